@@ -97,3 +97,12 @@ pub fn command(text: &str) -> String {
     assert_eq!(found.len(), 1, "commands with {text} in them: {found:?}");
     found.remove(0)
 }
+
+/// The one shell block with this text in it.
+#[track_caller]
+pub fn script(text: &str) -> String {
+    let blocks = blocks().into_iter().filter(|block| block.info == "sh");
+    let mut found: Vec<Block> = blocks.filter(|block| block.text.contains(text)).collect();
+    assert_eq!(found.len(), 1, "shell blocks with {text} in them: {found:?}");
+    found.remove(0).text
+}
