@@ -23,7 +23,7 @@ fn main() {
     println!("cargo:rustc-env=TIDEMARK_COMMIT={commit}");
     println!("cargo:rerun-if-changed=src/build.rs");
     watch("HEAD");
-    // A development build need not be made anew for every commit; what is released tells the one it was built from.
+    // A development build need not be rebuilt for every commit; a release names the one it was built from.
     if std::env::var("PROFILE").is_ok_and(|profile| profile == "release")
         && let Some(branch) = git(&["symbolic-ref", "--quiet", "HEAD"])
     {

@@ -51,7 +51,7 @@ impl Completions {
 /// Answers a shell that asks for completions; `false` if none does.
 ///
 /// # Errors
-/// The shell is unknown, or nobody reads the answer.
+/// The shell is unknown, or standard output is closed.
 pub fn answer(arguments: &[OsString]) -> clap::error::Result<bool> {
     let directory = std::env::current_dir().ok();
     CompleteEnv::with_factory(Cli::command)
@@ -78,7 +78,7 @@ fn candidates(names: impl IntoIterator<Item = String>) -> Vec<CompletionCandidat
     names.into_iter().map(CompletionCandidate::new).collect()
 }
 
-/// None where nobody answers in time: a shell has no place for an error.
+/// None if there is no answer in time: a shell has no place for an error.
 fn names(name: impl Fn(&Topic) -> String) -> Vec<String> {
     let topics = match kubectl::completed_cluster() {
         Some(cluster) => runtime().and_then(|runtime| {

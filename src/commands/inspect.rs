@@ -18,7 +18,7 @@ Examples:
   tidemark inspect /var/lib/kafka/data --verify -o json
   tidemark inspect /data --plan --set retention.ms=3d --set retention.bytes=2Gi";
 
-/// Look into partition directories, Kafka's or our own, without changing anything
+/// Inspect partition directories of Kafka or Tidemark without changing anything
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Inspect {
@@ -30,7 +30,7 @@ pub struct Inspect {
     /// Read everything and check every checksum; exit code 1 if anything is wrong
     #[arg(long)]
     verify: bool,
-    /// Say what a retention pass would delete, segment by segment, and why
+    /// Show what a retention pass would delete, segment by segment, and why
     #[arg(long)]
     plan: bool,
     /// A setting for the plan, Kafka's default for all others; units such as 7d and 2Gi are understood
@@ -76,7 +76,7 @@ impl Inspect {
             Output::Json => show(&(serde_json::to_string_pretty(&report)? + "\n"))?,
         };
         if self.verify && !report.is_sound() {
-            bail!("the files are damaged; the report says where");
+            bail!("the files are damaged; the report shows where");
         }
         Ok(ExitStatus::Done)
     }

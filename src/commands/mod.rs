@@ -106,7 +106,7 @@ impl Command {
 pub enum ExitStatus {
     /// Exit code 0.
     Done,
-    /// Exit code 1: the arguments are wrong, which was said.
+    /// Exit code 1: the arguments are invalid; the error is already printed.
     Misused,
     /// Exit code 2: what was asked would be refused.
     WouldBeRefused,

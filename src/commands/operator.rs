@@ -25,7 +25,7 @@ Examples:
   tidemark operator --selector engine=blue   only Topics with that label: one engine of several
   tidemark operator --control http://127.0.0.1:9097 --namespace shop --namespace web";
 
-/// The longest that a stop waits for rounds that have begun.
+/// The longest that a stop waits for running reconciliations.
 const STOP_WITHIN: Duration = Duration::from_secs(20);
 
 /// Keeps Topic resources in force on one engine.

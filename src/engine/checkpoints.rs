@@ -20,7 +20,7 @@ pub(crate) struct Checkpoints {
     written: Mutex<Written>,
 }
 
-/// What the files say.
+/// The content of the files.
 #[derive(Debug)]
 struct Written {
     recovery_points: Offsets,

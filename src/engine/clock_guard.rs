@@ -4,10 +4,10 @@
 //! once. Monotonic time does not jump. Where the wall clock has run far ahead of it, deletion pauses until the wall clock is back, the hold
 //! has passed, or an operator confirms the new time.
 //!
-//! The last trusted time is stored for the next run. If the machine has not rebooted since, monotonic time says how much later it is now. If
+//! The last trusted time is stored for the next run. If the machine has not rebooted since, monotonic time shows how much later it is now. If
 //! it has, a machine that was off for long looks like one with a wrong clock, and deletion pauses as above.
 //!
-//! A clock that was set back deletes less, so it pauses nothing. Either way nobody knows which time is right, and a lowering may be harmless
+//! A clock that was set back deletes less, so it pauses nothing. Either way it is unknown which time is right, and a lowering may be harmless
 //! at one of them only. So a change has to be safe at both.
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,9 +26,9 @@ const TOLERANCE_MS: i64 = 10 * 60 * 1000;
 /// Why nothing is deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClockJump {
-    /// What the wall clock says, ms.
+    /// The time of the wall clock, ms.
     pub wall_ms: i64,
-    /// What it should say by monotonic time, ms.
+    /// The time expected by monotonic time, ms.
     pub expected_ms: i64,
     /// After how long the wall clock is trusted again at the latest.
     pub remaining: Duration,
@@ -117,7 +117,7 @@ enum WallTime {
 }
 
 impl Earlier {
-    /// What the store says; `is_new` is whether it knows no topic.
+    /// Reads the trusted time from the store; `is_new` is whether it knows no topic.
     ///
     /// # Errors
     /// The store cannot be read.
@@ -155,7 +155,7 @@ impl ClockGuard {
         let mut state = State::trusting(clock.wall_ms(), clock.monotonic());
         match earlier {
             Earlier::Nothing => {}
-            // Nothing says that it is any later.
+            // There is no evidence that time has passed.
             Earlier::Unknown => state.wall_ms = 0,
             Earlier::Trusted(last) => match since(last, clock.uptime()) {
                 Some(since) => state.wall_ms = last.wall_ms.saturating_add(millis(since)),
@@ -184,7 +184,7 @@ impl ClockGuard {
         let expected_ms = state.wall_ms.saturating_add(millis(since));
         let ahead_ms = wall_ms.saturating_sub(expected_ms);
         if ahead_ms > state.tolerance_ms || ahead_ms < -TOLERANCE_MS {
-            // One doubt is not the other's: a clock that jumps again is doubted anew.
+            // Another jump of the clock starts another pause.
             let same = |doubt: &Doubt| ahead_ms.abs_diff(doubt.ahead_ms) <= TOLERANCE_MS.unsigned_abs();
             let begins = Doubt {
                 since: monotonic,

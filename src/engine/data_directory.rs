@@ -9,7 +9,7 @@
 //!
 //! A freshly formatted volume carries `lost+found`, and people put things of their own beside ours: what is not ours is
 //! neither read nor counted nor removed. A path of ours that turns out to be a symbolic link is refused, because
-//! following it would let whoever made it choose what we write to and delete.
+//! following it would let its creator choose what we write to and delete.
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt;
@@ -171,7 +171,7 @@ impl DataDirectory {
     /// Gives the lock back: nothing is touched after this.
     pub fn release(&self) {
         if let Some((lock, _)) = self.locks.lock().take() {
-            // Said in words: a child between its fork and its start holds the file open, and with it a lock that is only let go of.
+            // Unlock explicitly: a child between its fork and its start holds the file open, and with it the lock.
             let _ = rustix::fs::flock(&lock, FlockOperation::Unlock);
         }
     }
@@ -213,7 +213,7 @@ impl DataDirectory {
     }
 }
 
-/// The generation of the state store that `identity.json` in `root` names, of a directory that nobody has open.
+/// The generation of the state store that `identity.json` in `root` names, of a directory that no engine has open.
 pub fn recorded_generation(root: &Path) -> Option<u64> {
     read_identity(&root.join("identity.json"))
         .ok()
@@ -256,7 +256,7 @@ fn lock(path: &Path, try_lock: impl Fn(&File) -> Result<(), Errno>) -> Result<Fi
             let read = (&mut file).take(SMALL_FILE).read_to_string(&mut holder);
             let holder = match (read, holder.trim()) {
                 (Ok(_), holder) if !holder.is_empty() => holder.to_owned(),
-                _ => "it did not say who it is".to_owned(),
+                _ => "the lock file does not name it".to_owned(),
             };
             return Err(DataDirectoryError::InUse {
                 path: path.to_path_buf(),
@@ -414,7 +414,7 @@ fn write_identity(root: &Path, identity: &Identity) -> Result<(), DataDirectoryE
     replace(&path, &format!("{text}\n"))
 }
 
-/// Writes `meta.properties` where it does not already say the same; Kafka refuses a directory whose `cluster.id` or
+/// Writes `meta.properties` where it does not already have this content; Kafka refuses a directory whose `cluster.id` or
 /// `node.id` is not its own.
 fn write_meta_properties(logs: &Path, identity: &Identity) -> Result<(), DataDirectoryError> {
     let path = logs.join(names::META_PROPERTIES);

@@ -23,11 +23,11 @@ pub struct StorageHealth {
     state: ArcSwap<Health>,
     /// Wall time since when it has not served, ms; -1 while it serves.
     unhealthy_since_ms: AtomicI64,
-    /// Size of the file system when it was last asked for, bytes; 0 where it has not said.
+    /// Size of the file system when it was last asked for, bytes; 0 if it is unknown.
     size_bytes: AtomicI64,
 }
 
-/// What the file system says of itself.
+/// What the file system reports about itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FileSystem {
     /// Size in bytes.
@@ -109,7 +109,7 @@ impl StorageHealth {
         changed.then_some((old, found))
     }
 
-    /// The volume, as the file system says.
+    /// The volume, as the file system reports it.
     pub fn volume(&self) -> Volume {
         (self.ask.0)(&self.logs).map_or_else(
             |_| Volume::default(),

@@ -191,7 +191,7 @@ impl Housekeeping {
             if let Err(error) = flushed
                 && matches!(log.phase(), Phase::Open)
             {
-                tracing::warn!(topic, partition, %error, "cannot flush");
+                tracing::warn!(topic, partition, %error, "cannot flush partition");
             }
         });
     }

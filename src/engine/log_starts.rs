@@ -30,7 +30,7 @@ pub struct DurableLogStarts {
 #[derive(Debug)]
 struct State {
     known: Offsets,
-    /// What Kafka's file says; `None` where nobody can tell.
+    /// The content of Kafka's file; `None` if it is unknown.
     written: Option<Offsets>,
 }
 
@@ -75,7 +75,7 @@ impl DurableLogStarts {
         found.copied().unwrap_or(0)
     }
 
-    /// Replaces Kafka's file by what the logs say now, and drops from the store what file names imply by now. `starts` is handed what was
+    /// Replaces Kafka's file by the current log starts, and drops from the store what file names imply by now. `starts` is handed what was
     /// known so far, for partitions that cannot be asked; no topic is made or forgotten while it runs.
     ///
     /// # Errors
@@ -106,7 +106,7 @@ impl DurableLogStarts {
         batch.remove_prefix(Table::LogStarts, prefix(topic));
     }
 
-    /// Has Kafka's file say nothing of `topic` either, which is about to be made.
+    /// Removes `topic`, which is about to be created, from Kafka's file as well.
     ///
     /// # Errors
     /// It cannot be written, so that the topic must not be made.

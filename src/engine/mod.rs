@@ -128,7 +128,7 @@ impl Engine {
         self.passes.run()
     }
 
-    /// Somebody confirmed that the wall clock is right; runs the pass that waited for it. Blocks.
+    /// Confirms that the wall clock is right; runs the pass that waited for it. Blocks.
     pub(crate) fn confirm_clock(&self) -> PassReport {
         self.clock_guard.confirm();
         self.clock_guard.store(&self.topics.store);
@@ -136,7 +136,7 @@ impl Engine {
         self.passes.run()
     }
 
-    /// Somebody confirmed that the state store is to be used as it is; runs the pass that waited for it. Blocks.
+    /// Confirms that the state store is to be used as it is; runs the pass that waited for it. Blocks.
     ///
     /// # Errors
     /// It cannot be stored; the doubt stays.

@@ -1,6 +1,6 @@
 //! The guard's verdict on a data directory at rest: no engine runs, and nothing in the directory is changed.
 //!
-//! Segments are looked at with [`crate::log::inspect`], positions come from a copy of the state store, and the verdict is
+//! Segments are read with [`crate::log::inspect`], positions come from a copy of the state store, and the verdict is
 //! the one that a running engine makes. A directory that an engine holds is refused: it is the one to ask.
 use std::collections::BTreeMap;
 use std::fs;
@@ -65,7 +65,7 @@ impl From<StoreError> for OfflineError {
     }
 }
 
-/// A data directory at rest, held so that no engine starts on it meanwhile.
+/// A data directory at rest, locked so that no engine starts on it meanwhile.
 #[derive(Debug)]
 pub struct AtRest {
     data: PathBuf,
@@ -214,7 +214,7 @@ impl AtRest {
 impl Drop for AtRest {
     fn drop(&mut self) {
         self.store.close();
-        // The copy is of no use to anybody; what cannot be removed lies in the system's temporary directory.
+        // The copy is no longer needed; if it cannot be removed it stays in the system's temporary directory.
         let _ = fs::remove_dir_all(&self.scratch);
     }
 }

@@ -66,7 +66,7 @@ impl Removals {
                 Ok(()) => finished.push(removal.topic),
                 Err(error) => {
                     tracing::warn!(directory = %removal.directory.display(), %error,
-                        "a deleted partition could not be removed; it is tried again");
+                        "cannot remove the directory of a deleted partition; retrying");
                     self.add(removal.directory, removal.topic, now.saturating_add(RETRY_AFTER));
                 }
             }

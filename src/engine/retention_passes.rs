@@ -143,7 +143,7 @@ impl RetentionPasses {
             Err(jump) => {
                 if !was_held {
                     let message = format!(
-                        "the wall clock says {} where {} was expected; nothing is deleted for {} s, until the clock is back or \
+                        "the wall clock shows {} where {} was expected; nothing is deleted for {} s, until the clock is back or \
                          POST /v1/retention/clock confirms it",
                         jump.wall_ms,
                         jump.expected_ms,
@@ -261,7 +261,7 @@ impl RetentionPasses {
             Err(_) if matches!(log.phase(), Phase::Closed | Phase::Deleted) => return,
             Err(error) => {
                 self.metrics.retention_errors.inc();
-                tracing::warn!(topic = name, partition, %error, "the pass skipped this partition");
+                tracing::warn!(topic = name, partition, %error, "retention pass skips this partition");
                 pass.left = Some("error".to_owned());
                 pass.message = Some(error.to_string());
             }

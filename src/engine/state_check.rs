@@ -1,11 +1,11 @@
 //! Whether the state store is the one that this data directory was last used with.
 //!
-//! Settings, owners and the positions of readers are in the store. One that is lost and begins anew, or that an older copy has replaced, knows
+//! Settings, owners and the positions of readers are in the store. One that is lost and created again, or that an older copy has replaced, knows
 //! fewer readers than there are, and every lowering would look harmless. So both the store and `identity.json` hold a generation, which
 //! grows at each start and at each clean stop, first in the store: a store that is behind `identity.json` is not the one that was there last.
 //!
-//! While that is so, no topic that was found at the start is lowered or deleted, and no retention pass touches it: its settings are gone (then it
-//! keeps everything) or may be outdated. The generations stay as they are, so the doubt outlives restarts. It ends when somebody confirms the
+//! Meanwhile no topic that was found at the start is lowered or deleted, and no retention pass touches it: its settings are gone (then it
+//! keeps everything) or may be outdated. The generations stay as they are, so the doubt outlives restarts. It ends when an administrator confirms the
 //! store, or when the right file is put back.
 use std::collections::HashSet;
 use std::path::Path;
@@ -47,7 +47,7 @@ impl StateCheck {
         let recorded = directory.state_generation();
         let lost = match recorded {
             Some(recorded) => stored < recorded,
-            // Written by a build that kept no generation: all that can be seen is that everything is gone.
+            // Written by a build that kept no generation: only the loss of everything can be detected.
             None => empty && stored == 0,
         };
         let check = Self::default();
@@ -93,7 +93,7 @@ impl StateCheck {
         })
     }
 
-    /// Ends the doubt: somebody confirmed that the state store is to be used as it is. Answers whether there was any.
+    /// Ends the doubt: an administrator confirmed that the state store is to be used as it is. Answers whether there was any.
     ///
     /// # Errors
     /// It cannot be stored; the doubt stays.
@@ -127,7 +127,7 @@ impl StateCheck {
     }
 }
 
-/// Whether a store is behind the one that was last used in `data`, where nobody has that directory open.
+/// Whether a store is behind the one that was last used in `data`, where no engine has that directory open.
 pub(crate) fn is_behind(data: &Path, store: &Store) -> Result<bool, StoreError> {
     let recorded = data_directory::recorded_generation(data).unwrap_or(0);
     Ok(generation_of(store)? < recorded)

@@ -128,7 +128,7 @@ impl MemoryBudget {
     }
 
     /// Checks that a client may add `added` bytes to a group, which it creates if there is none;
-    /// the error says which limit is exceeded.
+    /// the error names the limit that is exceeded.
     pub fn check(&self, id: &str, client: &ClientIdentity, added: usize, free: usize) -> Result<(), String> {
         let (count, max) = (self.groups.len(), self.config.max_groups);
         let exists = self.groups.contains_key(id);

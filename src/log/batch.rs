@@ -124,7 +124,7 @@ impl BatchHeader {
     ///
     /// # Errors
     /// [`BatchError::Torn`] if fewer bytes are there than the header has, [`BatchError::BadLength`],
-    /// [`BatchError::BadMagic`] and [`BatchError::BadHeader`] for what no batch can say. Checksum and records are not
+    /// [`BatchError::BadMagic`] and [`BatchError::BadHeader`] for a malformed header. Checksum and records are not
     /// checked.
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
         let (Some(length), Some(magic)) = (i32_at(bytes, 8), bytes.get(16)) else {
@@ -379,7 +379,7 @@ pub(crate) fn put_crc(batch: &mut [u8], crc: u32) {
     put(batch, CRC_AT, &crc.to_be_bytes());
 }
 
-/// Writes a v2 header in front of `records` (already compressed as `attributes` say), checksum included.
+/// Writes a v2 header in front of `records` (already compressed as `attributes` specify), checksum included.
 /// `header.size` and `header.crc` are computed, not taken.
 pub fn encode(header: &BatchHeader, records: &[u8]) -> Vec<u8> {
     let mut batch = Vec::with_capacity(HEADER_LEN + records.len());

@@ -25,7 +25,7 @@ pub type Offsets = BTreeMap<(String, i32), i64>;
 /// Reads an offset checkpoint; a missing file is an empty checkpoint.
 ///
 /// # Errors
-/// [`LogError::Malformed`] if the text is none; callers then go on as Kafka does, as if the file were empty, and say so.
+/// [`LogError::Malformed`] if the text is malformed; callers then continue as Kafka does, as if the file were empty, and log it.
 pub fn read_offsets(files: &dyn Files, path: &Path) -> Result<Offsets, LogError> {
     match read_text(files, path, CHECKPOINT_LIMIT)? {
         Some(text) => parse_offsets(&text).map_err(|what| LogError::malformed(path, what)),
@@ -185,7 +185,7 @@ pub fn write_topic_id(files: &dyn Files, path: &Path, id: Uuid) -> Result<(), Lo
     files::replace(files, path, text.as_bytes())
 }
 
-/// Says whether the last stop was clean, and removes the marker: a crash from here on counts as unclean (KAFKA-10471).
+/// Returns whether the last stop was clean, and removes the marker: a crash from here on counts as unclean (KAFKA-10471).
 ///
 /// On a file system that takes no changes the marker cannot be removed; that is an error and not a clean start.
 pub fn take_clean_shutdown(files: &dyn Files, path: &Path) -> Result<bool, LogError> {

@@ -134,7 +134,7 @@ impl dyn FileHandle {
         Ok(())
     }
 
-    /// Reads until the buffer is full or the file ends, and says how much that was.
+    /// Reads until the buffer is full or the file ends, and returns the number of bytes.
     pub fn read_full_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
         let mut done = 0;
         while let Some(rest) = buffer.get_mut(done..).filter(|rest| !rest.is_empty()) {
@@ -364,7 +364,7 @@ pub fn sync_parent(files: &dyn Files, path: &Path) -> Result<(), LogError> {
     files.sync_dir(directory).at("fsync", directory)
 }
 
-/// Removes a file; one that is not there counts as removed. Says whether it was there.
+/// Removes a file; one that is not there counts as removed. Returns whether it was there.
 pub fn unlink_if_present(files: &dyn Files, path: &Path) -> Result<bool, LogError> {
     match files.unlink(path) {
         Ok(()) => Ok(true),

@@ -93,7 +93,7 @@ impl<E: IndexEntry<N>, const N: usize> GrowingIndex<E, N> {
         self.last
     }
 
-    /// Adds an entry that comes after the last one. What cannot be said in an entry is left out: the index is sparse anyway.
+    /// Adds an entry that comes after the last one. An entry that cannot be encoded is left out: the index is sparse anyway.
     pub(crate) fn push(&mut self, entry: E) {
         if entry.encode(self.base_offset).is_some() {
             self.pending.push(entry);

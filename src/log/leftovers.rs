@@ -36,7 +36,7 @@ impl LiveFiles {
     }
 
     fn leave_alone(&mut self, path: &Path, name: &str) {
-        tracing::warn!(path = %path.display(), "no segment can have this name; the file is left alone");
+        tracing::warn!(path = %path.display(), "file name is not a valid segment name; the file is ignored");
         if self.strange.len() < MOST_STRANGE {
             self.strange.push(name.to_owned());
         }
@@ -113,7 +113,7 @@ fn remove(files: &dyn Files, path: &Path) -> usize {
     match files::unlink_if_present(files, path) {
         Ok(removed) => usize::from(removed),
         Err(error) => {
-            tracing::warn!(path = %path.display(), %error, "cannot remove a leftover");
+            tracing::warn!(path = %path.display(), %error, "cannot remove a leftover file");
             0
         }
     }
@@ -134,7 +134,7 @@ fn without_bogus(
             && !is_whole(files, &swap.path(directory), swap.offset)?
         {
             let path = swap.path(directory);
-            tracing::warn!(path = %path.display(), "a replacement is damaged; the segment that it was for stays");
+            tracing::warn!(path = %path.display(), "swap file is damaged; the segment that it was to replace is kept");
             bogus.insert(swap.offset);
         }
     }

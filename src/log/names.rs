@@ -65,7 +65,7 @@ impl SegmentFile {
     }
 }
 
-/// What a suffix after the ordinary name says about a file.
+/// What a suffix after the ordinary name means.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FileState {
     /// No suffix.

@@ -134,7 +134,7 @@ impl PartitionDirectory {
         for file in SEGMENT_FILES {
             let path = self.segment_path(base_offset, file);
             if let Err(error) = files::unlink_if_present(self.files.as_ref(), &path) {
-                tracing::warn!(path = %path.display(), %error, "cannot remove the file of a segment that was not begun");
+                tracing::warn!(path = %path.display(), %error, "cannot remove the file of a segment whose creation failed");
             }
         }
     }

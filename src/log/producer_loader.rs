@@ -98,7 +98,7 @@ impl ProducerLoader<'_> {
     fn remove_snapshot(self, offset: i64) {
         let path = self.directory.segment_path(offset, SegmentFile::Snapshot);
         if let Err(error) = files::unlink_if_present(self.open.files.as_ref(), &path) {
-            tracing::warn!(%error, "cannot remove a producer snapshot that is of no use");
+            tracing::warn!(%error, "cannot remove an obsolete producer snapshot");
         }
     }
 
@@ -174,7 +174,7 @@ impl ProducerLoader<'_> {
     }
 }
 
-/// What a control batch says; a damaged one says nothing.
+/// The marker in a control batch, unless it is damaged.
 fn marker(file: &dyn FileHandle, batch: &BatchInFile) -> io::Result<Option<EndTxnMarker>> {
     let header = batch.header;
     if !header.is_control() {

@@ -242,7 +242,7 @@ impl ProducerStates {
         }
     }
 
-    /// Forgets the eighth that has been idle for longest, by offset: timestamps are what clients say. Like after an expiry, such a producer
+    /// Forgets the eighth that has been idle for longest, by offset: timestamps are set by clients. Like after an expiry, such a producer
     /// goes on with any sequence; only a retry from before would be written twice.
     fn forget_oldest(&mut self) {
         let idle = self

@@ -82,7 +82,7 @@ impl RetentionPass<'_> {
                 Ok(()) => rolled = true,
                 Err(error) => {
                     tracing::warn!(topic = directory.topic, partition = directory.partition, %error,
-                        "cannot begin a new segment; the active one is kept for now");
+                        "cannot roll a new segment; the active one is kept for now");
                     deleted.pop();
                 }
             }

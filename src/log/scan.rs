@@ -16,7 +16,7 @@ use crate::retention::{CLOCK_TOLERANCE_MS, WithoutFuture};
 /// Bytes that are read at once while searching for the next good batch.
 const SEARCH_WINDOW: usize = 256 * 1024;
 
-/// Where a segment lies and what its batches may say.
+/// The size of a segment and the offsets that its batches may have.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Extent {
     /// Base offset; no batch may begin below it.
@@ -28,7 +28,7 @@ pub(crate) struct Extent {
 }
 
 impl Extent {
-    /// Whether an offset may lie in the segment that an index cannot say.
+    /// Whether an offset may lie in the segment that an index cannot encode.
     pub(crate) fn may_outgrow_indexes(&self) -> bool {
         outgrows_indexes(self.base_offset, self.next_base)
     }

@@ -24,7 +24,7 @@ use crate::retention::SegmentFacts;
 /// Largest size of a segment in bytes: positions have 31 bits.
 const MAX_SEGMENT_BYTES: u64 = i32::MAX as u64;
 
-/// Loads the segments of one partition, oldest first, and gathers what they say.
+/// Loads the segments of one partition, oldest first, and collects leader epochs and damage.
 #[derive(Debug)]
 pub(crate) struct SegmentLoader<'a> {
     open: &'a OpenLog,

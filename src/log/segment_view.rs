@@ -80,7 +80,7 @@ impl SegmentView {
         starts.filter(|from| *from > position).min().unwrap_or(self.size)
     }
 
-    /// Walks from position `from` (0, or what an index says) to the first batch that reaches `offset`. Damage
+    /// Walks from position `from` (0, or one from an index) to the first batch that reaches `offset`. Damage
     /// on the way is stepped over and added to `found` unless it is known.
     pub fn walk(
         &self,

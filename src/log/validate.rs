@@ -194,7 +194,7 @@ fn walk(
     Ok(())
 }
 
-/// The batch with its records' own timestamps, whatever its header says of who stamped them.
+/// The batch with its records' own timestamps, whatever timestamp type its header has.
 fn as_sent<'a>(sent: &BatchSlice<'a>) -> BatchSlice<'a> {
     let append_time = batch::attributes(Codec::None, true, false, false);
     BatchSlice {

@@ -98,7 +98,7 @@ impl FakeStorage {
         StorageError::Refused(Box::new(Problem::new(code, detail)))
     }
 
-    /// The reader catches up: what waits goes in, as in the engine.
+    /// The reader catches up: the pending change is applied, as in the engine.
     pub fn catch_up(&self) {
         self.behaviour.lock().reader_at = None;
         let mut topics = self.topics.lock();

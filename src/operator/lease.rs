@@ -25,7 +25,7 @@ pub struct LeaseTimes {
     pub lasts: Duration,
     /// How long a holder goes on without having renewed; less than `lasts`.
     pub renew_within: Duration,
-    /// How often a holder renews and another one looks.
+    /// How often a holder renews and a standby polls.
     pub every: Duration,
 }
 
@@ -41,7 +41,7 @@ impl Default for LeaseTimes {
 
 /// What a process is in the election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Standing {
+pub enum LeaseRole {
     /// The lease has not been read yet.
     #[default]
     Unknown,
@@ -60,7 +60,7 @@ pub struct Elector {
     times: LeaseTimes,
     metrics: OperatorMetrics,
     clock: Arc<dyn Clock>,
-    seen: Option<(String, Instant)>,
+    observed: Option<(String, Instant)>,
 }
 
 impl Elector {
@@ -81,14 +81,14 @@ impl Elector {
             times,
             metrics,
             clock,
-            seen: None,
+            observed: None,
         }
     }
 
-    /// Runs until `stop` and keeps `standing` up to date; then releases the lease, once `done` reports the end of all writes.
+    /// Runs until `stop` and keeps `role` up to date; then releases the lease, once `done` reports the end of all writes.
     pub async fn run(
         mut self,
-        standing: watch::Sender<Standing>,
+        role: watch::Sender<LeaseRole>,
         stop: CancellationToken,
         done: CancellationToken,
     ) {
@@ -97,37 +97,37 @@ impl Elector {
             match tokio::time::timeout(self.times.renew_within, self.attempt()).await {
                 Ok(Ok(true)) => {
                     renewed = Instant::now();
-                    if standing.send_replace(Standing::Leader) != Standing::Leader {
+                    if role.send_replace(LeaseRole::Leader) != LeaseRole::Leader {
                         tracing::info!(lease = self.name, identity = self.identity, "lease acquired");
                     }
                 }
                 Ok(Ok(false)) => {
-                    if standing.send_replace(Standing::Standby) == Standing::Leader {
+                    if role.send_replace(LeaseRole::Standby) == LeaseRole::Leader {
                         tracing::warn!(lease = self.name, "lease lost to another process");
                     }
                 }
                 Ok(Err(error)) => tracing::warn!(lease = self.name, %error, "cannot renew lease"),
                 Err(_) => tracing::warn!(lease = self.name, "cannot renew lease: request timed out"),
             }
-            if *standing.borrow() == Standing::Leader && renewed.elapsed() >= self.times.renew_within {
-                standing.send_replace(Standing::Standby);
+            if *role.borrow() == LeaseRole::Leader && renewed.elapsed() >= self.times.renew_within {
+                role.send_replace(LeaseRole::Standby);
                 tracing::warn!(lease = self.name, "lease expired: it was not renewed in time");
             }
             self.metrics
                 .leader
-                .set(i64::from(*standing.borrow() == Standing::Leader));
+                .set(i64::from(*role.borrow() == LeaseRole::Leader));
             tokio::select! {
                 () = stop.cancelled() => break,
                 () = tokio::time::sleep(self.times.every) => {}
             }
         }
         done.cancelled().await;
-        if *standing.borrow() == Standing::Leader {
+        if *role.borrow() == LeaseRole::Leader {
             self.release().await;
         }
     }
 
-    /// Renews, takes, or looks. Whether the lease is ours afterwards.
+    /// Renews, acquires, or observes. Whether the lease is ours afterwards.
     async fn attempt(&mut self) -> Result<bool, kube::Error> {
         let current = self.api.get_opt(&self.name).await;
         self.metrics.request("lease", current.is_ok());
@@ -146,12 +146,12 @@ impl Elector {
         let version = lease.metadata.resource_version.clone().unwrap_or_default();
         if holder != self.identity && !holder.is_empty() {
             let unchanged = self
-                .seen
+                .observed
                 .as_ref()
-                .filter(|(seen, _)| *seen == version)
+                .filter(|(observed, _)| *observed == version)
                 .map(|(_, since)| *since);
             let since = unchanged.unwrap_or_else(Instant::now);
-            self.seen = Some((version, since));
+            self.observed = Some((version, since));
             let promised = spec
                 .lease_duration_seconds
                 .and_then(|seconds| u64::try_from(seconds).ok());

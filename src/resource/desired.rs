@@ -1,7 +1,7 @@
 //! Converts a Topic to the desired state of the control API.
 //!
 //! Every value is checked here by the same table and parser as the schema's rules were made from, so a Topic that comes
-//! from a directory, or through an API server with an older schema, is held to the same rules. All errors are reported,
+//! from a directory, or through an API server with an older schema, is checked by the same rules. All errors are reported,
 //! not the first only.
 use std::fmt;
 
@@ -167,7 +167,7 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
         return Err(errors);
     }
     if topic.spec.cluster_ref.is_some() {
-        // Readers of a cluster can be invisible, so that none is known says little.
+        // Readers of a cluster can be invisible, so there may be some although none is known.
         let declared = topic.spec.readers.as_ref().and_then(|readers| readers.when_none);
         readers.when_none = declared.unwrap_or(WhenNone::Refuse);
     }

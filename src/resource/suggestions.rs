@@ -1,6 +1,6 @@
 //! Suggestions for misspelt names.
 
-/// The longest name that anything is looked for.
+/// The longest name that gets a suggestion.
 const LONGEST: usize = 100;
 
 /// The nearest known name: another spelling (underscores, camel case), or one with at most two typing errors.

@@ -94,7 +94,7 @@ pub struct ProjectedPartition {
 pub struct ShortStop {
     /// That long, ms.
     pub ms: i64,
-    /// The limit that says so: `retention.ms` or `retention.bytes`.
+    /// The limit that causes it: `retention.ms` or `retention.bytes`.
     pub limit: &'static str,
     /// How fast the partition has grown lately.
     pub bytes_per_second: i64,

@@ -25,7 +25,7 @@ pub struct Promises {
 }
 
 impl Promises {
-    /// No promise: a pass takes what the rules say.
+    /// No promise: a pass deletes by the rules alone.
     pub const NONE: Self = Self {
         promises: Vec::new(),
         read_to: i64::MAX,

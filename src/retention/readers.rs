@@ -10,7 +10,7 @@ use crate::resource::contract::{ReaderKind, ReadersPolicy};
 /// What is known of one reader on one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Known {
-    /// Nothing, and nothing says that it reads this partition.
+    /// No position, and no sign that it reads this partition.
     #[default]
     Absent,
     /// It is assigned the partition and has not committed: it reads from the log start.

@@ -162,7 +162,7 @@ pub struct Store {
 #[derive(Debug)]
 struct Shared {
     path: PathBuf,
-    /// `None` while the file could not be opened after a fault, or could not be created on a full disk.
+    /// `None` while the file could not be opened after an error, or could not be created on a full disk.
     database: RwLock<Option<Database>>,
     writer: parking_lot::Mutex<Option<std::thread::JoinHandle<()>>>,
     /// Transactions made durable so far.

@@ -12,7 +12,7 @@ use super::{Batch, Operation, Shared, StoreError, sound};
 use crate::log::files::with_suffix;
 use crate::telemetry::failpoints::fail_point;
 
-/// Operations after which a shared transaction is closed, so that nobody waits for an endless one.
+/// Operations after which a shared transaction is closed, so that its writers do not wait forever.
 const MOST_OPERATIONS: usize = 16_384;
 /// Pages kept in memory; the working state of the engine lives elsewhere.
 const CACHE_BYTES: usize = 4 << 20;
@@ -33,7 +33,7 @@ pub(super) enum Reply {
 
 impl Reply {
     fn send(self, result: Result<(), StoreError>) {
-        // Whoever asked may have gone away; the write stands or fails without them.
+        // The caller may be gone; that does not affect the write.
         match self {
             Self::Async(sender) => drop(sender.send(result)),
             Self::Blocking(sender) => drop(sender.send(result)),
@@ -87,7 +87,7 @@ fn close(shared: &Shared) {
         Ok(())
     });
     if let Err(error) = closed {
-        tracing::error!(%error, "the state store could not be closed in order");
+        tracing::error!(%error, "cannot close the state store cleanly");
     }
 }
 
@@ -131,7 +131,7 @@ fn reopen(shared: &Shared) {
     match sound(&shared.path, || open(&shared.path)) {
         Ok(opened) => *database = Some(opened),
         Err(error) => {
-            tracing::error!(%error, "the state store could not be opened again; it is tried at the next write")
+            tracing::error!(%error, "cannot reopen the state store; the next write tries again")
         }
     }
 }

@@ -12,7 +12,7 @@ pub trait Clock: Debug + Send + Sync + 'static {
     /// Time since an arbitrary fixed moment; never goes back.
     fn monotonic(&self) -> Duration;
 
-    /// How long the machine has been up; `None` where it does not say. Unlike [`Self::monotonic`] it can be compared over a restart
+    /// How long the machine has been up; `None` if it is unknown. Unlike [`Self::monotonic`] it can be compared over a restart
     /// of the process.
     fn uptime(&self) -> Option<Uptime>;
 }

@@ -68,7 +68,7 @@ impl Collector for Process {
                 most.and_then(|most| i64::try_from(most).ok()),
             ),
         ] {
-            // Where the kernel does not say, there is no series rather than a zero.
+            // Where the kernel does not report it, there is no series rather than a zero.
             if let Some(value) = value {
                 encoder
                     .encode_descriptor(name, help, None, MetricType::Gauge)?

@@ -96,7 +96,7 @@ async fn an_engine_that_starts_far_in_the_future_deletes_nothing_until_an_operat
     let told = scene.engine.recent_events(0);
     assert!(
         told.iter()
-            .any(|event| event.message.contains("the wall clock says")),
+            .any(|event| event.message.contains("the wall clock shows")),
         "{told:?}"
     );
     ten_minutes(&scene).await;

@@ -39,12 +39,12 @@ pub struct Segment {
     pub gone: bool,
 }
 
-/// An offset with something to say about it.
+/// An offset with a label.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Marker {
     /// Where it points.
     pub offset: i64,
-    /// What it says.
+    /// The label.
     pub text: String,
 }
 

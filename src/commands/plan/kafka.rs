@@ -116,7 +116,7 @@ async fn plan_declared(
     }
     let mut desired = declared.desired.clone();
     let readers = declared.topic.spec.readers.as_ref();
-    // Readers of a cluster can be invisible, so that none is known says little.
+    // Readers of a cluster can be invisible, so there may be some although none is known.
     desired.readers.when_none = readers
         .and_then(|readers| readers.when_none)
         .unwrap_or(WhenNone::Refuse);

@@ -119,7 +119,7 @@ pub struct PlanCommand {
     /// is not in the verdict: a clock in doubt, and that a reader waits for an open transaction
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// With --data: the check interval, which a reader must survive where `readers.headroom` says nothing
+    /// With --data: the check interval, which is the headroom where `readers.headroom` is not set
     #[arg(long, env = "TIDEMARK_CHECK_INTERVAL", default_value = "5m", value_name = "DURATION", value_parser = duration)]
     check_interval: Duration,
     /// Namespace of manifests that name none

@@ -62,7 +62,7 @@ impl Planned {
         self.verdict.verdict == Outcome::Refused
     }
 
-    /// The line to look at: that of the first changed setting, else of the document.
+    /// The line to annotate: that of the first changed setting, else of the document.
     pub fn line_of_change(&self) -> usize {
         let mut keys = self.verdict.changes.iter().map(|change| &change.key);
         let line = keys.find_map(|key| self.setting_lines.get(key));

@@ -16,7 +16,7 @@ use crate::operator::source::directory::{DirectorySettings, DirectorySource};
 use crate::resource::contract::WhenNone;
 use crate::telemetry::clock::SystemClock;
 
-/// Keeps the topics of a cluster as the manifests in `topics` declare them, until it is told to stop.
+/// Keeps the topics of a cluster as the manifests in `topics` declare them, until it is stopped.
 ///
 /// # Errors
 /// When the cluster does not answer at the start, or what is known of its topics cannot be read from `data`.
@@ -27,7 +27,7 @@ pub(super) async fn serve(client: KafkaClient, topics: &Path, data: &Path) -> an
     let clock = Arc::new(SystemClock::new());
     let storage = Arc::new(ClusterStorage::new(client, managed, clock.clone()));
     let mut settings = DirectorySettings::new(topics.to_owned(), data.join("status"));
-    // Readers of a cluster can be invisible, so that none is known says little.
+    // Readers of a cluster can be invisible, so there may be some although none is known.
     settings.when_none = Some(WhenNone::Refuse);
     let source = DirectorySource::new(settings, Arc::clone(&storage), clock, reporter());
     let (id, manifests) = (&cluster.id, topics.display());

@@ -87,7 +87,7 @@ impl<'a> StatusDirectory<'a> {
         Ok(())
     }
 
-    /// Prints what changes until nobody reads on.
+    /// Prints changes until standard output is closed.
     fn watch(&self, mut screen: Screen, mut shown: Shown) -> anyhow::Result<()> {
         let (sender, changes) = std::sync::mpsc::channel();
         let mut watcher = notify::recommended_watcher(sender).context("watch the status directory")?;

@@ -61,8 +61,8 @@ pub(super) async fn stream(
     Ok(Sse::new(events))
 }
 
-/// Returns once a topic could be observed, another one at each turn. Whoever listens takes silence for what it is: an engine that hangs
-/// answers nobody, although the task that writes the stream goes on.
+/// Returns once a topic could be observed, another one at each turn. So the stream falls silent when the engine hangs,
+/// although the task that writes it still runs.
 async fn observed(control: &Control, turn: usize) {
     let Some(engine) = control.engine() else { return };
     let observed = tokio::task::spawn_blocking(move || engine.observer.observe_by_turn(turn));

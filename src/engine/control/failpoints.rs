@@ -1,4 +1,4 @@
-//! The routes by which a test arms a point of the engine, or has whoever comes there stand still, as a disk that does not answer would.
+//! The routes by which a test makes the engine fail at a failpoint, or block there as on a disk that does not answer.
 use axum::extract::Path;
 use axum::http::StatusCode;
 
@@ -13,7 +13,7 @@ pub(super) async fn arm(Path((point, hits)): Path<(String, u32)>) -> StatusCode 
     }
 }
 
-/// `PUT /v1/failpoints/{point}/{hits}`: whoever comes to `point` fails there, for the next `hits` times.
+/// `PUT /v1/failpoints/{point}/{hits}`: a thread that reaches `point` fails there, for the next `hits` times.
 pub(super) async fn fail_at(Path((point, hits)): Path<(String, u32)>) -> StatusCode {
     match fail::cfg(point, &format!("{hits}*panic->off")) {
         Ok(()) => StatusCode::NO_CONTENT,
@@ -21,7 +21,7 @@ pub(super) async fn fail_at(Path((point, hits)): Path<(String, u32)>) -> StatusC
     }
 }
 
-/// `PUT /v1/failpoints/{point}`: whoever comes to `point` from now on stands still there until it is released.
+/// `PUT /v1/failpoints/{point}`: a thread that reaches `point` blocks there until it is released.
 pub(super) async fn hold(Path(point): Path<String>) -> StatusCode {
     match fail::cfg(point, "pause") {
         Ok(()) => StatusCode::NO_CONTENT,
@@ -29,7 +29,7 @@ pub(super) async fn hold(Path(point): Path<String>) -> StatusCode {
     }
 }
 
-/// `DELETE /v1/failpoints/{point}`: whoever stands still at `point` goes on.
+/// `DELETE /v1/failpoints/{point}`: releases the threads that are blocked at `point`.
 pub(super) async fn release(Path(point): Path<String>) -> StatusCode {
     fail::remove(point);
     StatusCode::NO_CONTENT

@@ -1,4 +1,4 @@
-//! What readers lost because somebody accepted it. The sums are durable, so that they are those of the topic and not of one process.
+//! Records that readers lost to changes whose loss was accepted. The sums are durable, so that they are those of the topic and not of one process.
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;

@@ -140,7 +140,7 @@ impl Transition {
         Self::unchanged(verdict)
     }
 
-    /// A change of a topic's record that takes no record from anybody.
+    /// A change of a topic's record that deletes no data.
     pub fn of_record(
         record: TopicRecord,
         pending: PendingUpdate,
@@ -318,7 +318,7 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     }
 }
 
-/// Notes what a change that goes in owes to readers. Nothing is owed where no reader was checked, or losses are accepted.
+/// Notes what an applied change owes to readers. Nothing is owed where no reader was checked, or losses are accepted.
 fn note_promise(record: &mut TopicRecord, facts: &ChangeFacts<'_>) {
     let baseline = facts.record.baseline();
     let is_owed = facts.evaluation.decision() == Decision::Apply

@@ -20,7 +20,7 @@ pub(crate) fn target(desired: &DesiredTopic) -> Result<Target, Refusal> {
         return Err(Refusal::InvalidConfig {
             field: "readers.declared".to_owned(),
             message:
-                "counts on topics of a Kafka cluster only; here every consumer is seen by what it fetches"
+                "counts on topics of a Kafka cluster only; the engine detects every consumer by its fetches"
                     .to_owned(),
         });
     }

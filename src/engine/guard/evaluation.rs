@@ -15,7 +15,7 @@ pub(crate) struct Evaluation {
     pub clamped: Vec<(i32, Clamped)>,
     /// How old the first record is that each of the readers listed has not read, ms.
     pub behind_ms: Vec<Option<i64>>,
-    /// Partitions that nobody can look at and that the change might lower.
+    /// Partitions that cannot be read and that the change might lower.
     pub unseen: Vec<i32>,
     /// Why what is known of the readers cannot be believed, where the change might lower anything.
     pub doubt: Option<String>,
@@ -34,7 +34,7 @@ impl Evaluation {
         }
     }
 
-    /// The worse of two, where nobody knows which of them is right. What is safe in between is not known either: a clamp
+    /// The worse of two, where it is unknown which of them is right. What is safe in between is not known either: a clamp
     /// is a refusal.
     pub fn or_worse(self, other: Self) -> Self {
         let rank = |evaluation: &Self| match evaluation.decision() {
@@ -58,7 +58,7 @@ impl Evaluation {
         }
     }
 
-    /// What readers lose where it goes in all the same, because somebody allowed it.
+    /// What readers lose if the change is applied because the loss is accepted.
     pub fn accepted(&self, topic: &str) -> AcceptedLosses {
         if self.decision() == Decision::Apply && self.guard_verdict.reason == Reason::LossAccepted {
             AcceptedLosses::of(topic, &self.guard_verdict.losses)
@@ -67,7 +67,7 @@ impl Evaluation {
         }
     }
 
-    /// The limits that go in instead of those asked for.
+    /// The limits that are applied instead of the requested ones.
     pub fn clamped_rules(&self) -> BTreeMap<i32, Rules> {
         self.clamped
             .iter()

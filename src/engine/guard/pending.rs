@@ -160,7 +160,7 @@ impl Pending {
         }
     }
 
-    /// What the verdict says that does not hold once this reader is at `position`.
+    /// What is outdated in the verdict once this reader is at `position`.
     fn outdated_by(&self, kind: ReaderKind, reader: &str, partition: i32, position: i64) -> Outdated {
         let verdict = &self.verdict;
         let start = verdict
@@ -339,10 +339,10 @@ impl PendingChanges {
     pub fn note_time(&self, times: Times) {
         let mut state = self.state.lock();
         let before = state.times.replace(times);
-        let anew = before.is_some_and(|before| {
+        let changed = before.is_some_and(|before| {
             times.now_ms < before.now_ms || times.or_ms.is_some() != before.or_ms.is_some()
         });
-        if anew {
+        if changed {
             self.wake_all_locked(&mut state);
         }
     }

@@ -56,7 +56,7 @@ impl PendingRunner {
         Ok(())
     }
 
-    /// Part of a change is in force whose rest is not pending any more: nobody can tell what it was, so no part of it stays in force.
+    /// Part of a change is in force whose rest is not pending any more: the change is unknown, so no part of it stays in force.
     fn take_back(&self, lock: &TopicLock<'_>, topic: &Arc<TopicState>) -> Result<(), Refusal> {
         if let Some(transition) = decide::take_back(&topic.record, self.guard.config.clock.wall_ms()) {
             self.guard.commit_unchecked(lock, topic, transition)?;
@@ -110,7 +110,7 @@ impl PendingRunner {
             if topic.record.before.is_some()
                 && let Err(refusal) = self.recheck(name)
             {
-                tracing::warn!(topic = name, %refusal, "the pass skips this topic: cannot check which records are unread");
+                tracing::warn!(topic = name, %refusal, "retention pass skips this topic: cannot check which records are unread");
                 unchecked.insert(name.clone());
             }
         }
@@ -133,7 +133,7 @@ impl PendingRunner {
             if self.guard.pending.get(name).is_none()
                 && let Err(refusal) = self.take_back(&lock, topic)
             {
-                tracing::warn!(topic = name, %refusal, "passes skip this topic until its settings can be stored");
+                tracing::warn!(topic = name, %refusal, "retention passes skip this topic until its settings can be stored");
             }
             // It may have been replaced just now.
             let Some(topic) = self.guard.topics.catalog.by_name(name) else {

@@ -1,4 +1,4 @@
-//! Timestamps of single records, for metrics. Each is a look into a log, which may be on a cold disk, so it is read once and kept for as long
+//! Timestamps of single records, for metrics. Each comes from a log, which may be on a cold disk, so it is read once and kept for as long
 //! as a scrape asks for it.
 use std::collections::HashMap;
 

@@ -26,14 +26,14 @@ pub(crate) struct ReaderSeries {
     pub committed: Option<i64>,
     /// Records that it has not read.
     pub lag: i64,
-    /// How long it may stop; nothing is known of that where nobody knows its position.
+    /// How long it may stop; unknown if its position is.
     pub headroom_ms: Option<i64>,
     pub headroom_bytes: Option<i64>,
     /// Unread records that the next pass takes.
     pub at_risk: Option<i64>,
 }
 
-/// What a scrape says of the readers that count.
+/// What a scrape reports about the readers that count.
 #[derive(Debug, Default)]
 pub(crate) struct ReadersScraped {
     /// For each reader and each of its topics the partition where it is closest to a loss. Those that are guarded come first and are all
@@ -138,13 +138,13 @@ impl ReadersScraped {
         let closest = of_reader.swap_remove(closest);
         self.guarded += usize::from(closest.guarded);
         self.closest.push(closest);
-        // Memory for a bounded number, however many groups read what nobody guards.
+        // Memory for a bounded number, however many groups read unguarded topics.
         if self.closest.len() >= 2 * MOST_SERIES.max(self.guarded) {
             self.keep_closest();
         }
-        let room = MOST_SERIES.saturating_sub(self.others.len());
-        self.leave_out(of_reader.len().saturating_sub(room));
-        self.others.extend(of_reader.into_iter().take(room));
+        let free = MOST_SERIES.saturating_sub(self.others.len());
+        self.leave_out(of_reader.len().saturating_sub(free));
+        self.others.extend(of_reader.into_iter().take(free));
     }
 
     fn keep_closest(&mut self) {
@@ -158,9 +158,9 @@ impl ReadersScraped {
     /// Other partitions have the series that are left.
     fn finish(&mut self) {
         self.keep_closest();
-        let room = MOST_SERIES.saturating_sub(self.closest.len());
-        self.leave_out(self.others.len().saturating_sub(room));
-        self.others.truncate(room);
+        let free = MOST_SERIES.saturating_sub(self.closest.len());
+        self.leave_out(self.others.len().saturating_sub(free));
+        self.others.truncate(free);
     }
 
     fn leave_out(&mut self, count: usize) {

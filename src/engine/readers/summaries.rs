@@ -126,7 +126,7 @@ impl ReaderSummaries {
         due.extend(new.map(|topic| topic.record.name.clone()));
         // Commits wait for this lock.
         drop(state);
-        // A reader that has stopped says nothing: what it does not read does.
+        // A reader that has stopped sends no commit: only its lag shows it.
         let has_grown = |summary: &Arc<Summary>| {
             let topic = topics.by_id(summary.topic_id)?;
             let is_same = summary.earlier.as_ref() == Some(&summary.ends) && summary.ends == ends_of(topic);
@@ -205,7 +205,7 @@ pub(crate) struct ReaderReports {
 }
 
 impl ReaderReports {
-    /// Has the operator observe the topics again whose readers differ from what it was last told.
+    /// Has the operator observe the topics again whose readers differ from what was last reported to it.
     pub fn refresh(&self) {
         let now = self.clock.monotonic();
         for name in self.summaries.due(now, &self.catalog.snapshot()) {

@@ -5,7 +5,7 @@ use crate::resource::settings::{self, Overrides};
 use crate::wire::broker::{ConfigChange, ConfigOperation};
 
 /// The whole resulting set of overrides, in canonical form. As in Kafka the whole set is checked, so that an older override
-/// which has become invalid has to be mended first.
+/// which has become invalid has to be corrected first.
 ///
 /// # Errors
 /// Unknown keys, values out of range, null values, list operations on what is no list.

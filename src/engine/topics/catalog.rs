@@ -88,7 +88,7 @@ impl Snapshot {
     }
 }
 
-/// The topics that are served. Whoever changes it holds the lock on changes.
+/// The topics that are served. It is modified only under the lock on changes.
 #[derive(Debug, Default)]
 pub struct Catalog(ArcSwap<Snapshot>);
 

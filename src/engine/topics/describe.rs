@@ -1,4 +1,4 @@
-//! What `DescribeConfigs` says of a topic and of this broker: value, source and synonyms as a real broker gives them.
+//! What `DescribeConfigs` returns for a topic and for this broker: value, source and synonyms as a real broker gives them.
 use std::net::SocketAddr;
 
 use crate::engine::config::EngineConfig;

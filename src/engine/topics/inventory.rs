@@ -2,7 +2,7 @@
 //!
 //! Two rules keep data safe. A directory is removed only under a deletion that was recorded, for the topic id that was
 //! recorded; a suffix alone proves nothing. And a directory that should be there and is not was lost: the partition stays
-//! offline and says so, instead of starting anew at offset 0 as if nothing had ever been in it.
+//! offline and is reported, instead of starting again at offset 0 as if nothing had ever been in it.
 use std::collections::BTreeMap;
 
 use uuid::Uuid;
@@ -156,7 +156,7 @@ fn deletion_of(deletions: &[DeletionRecord], directory: &FoundDirectory) -> Opti
     let recorded = |id: Uuid| deletions.iter().any(|deletion| deletion.id == id);
     match &directory.topic_id {
         Ok(Some(id)) => recorded(*id).then_some(*id),
-        // We mark with the topic id, so the name tells when the file inside is gone already.
+        // We mark with the topic id, so the name identifies it when the file inside is gone already.
         Ok(None) | Err(_) => deletions
             .iter()
             .map(|deletion| deletion.id)
@@ -165,7 +165,7 @@ fn deletion_of(deletions: &[DeletionRecord], directory: &FoundDirectory) -> Opti
 }
 
 /// A record for directories of which nothing is remembered. Their settings did not come with them, so the topic keeps
-/// everything until somebody says what it keeps.
+/// everything until its retention is configured.
 fn adopt(name: &str, directories: &[Live<'_>], now_ms: i64) -> Option<TopicRecord> {
     let last = directories.iter().map(|live| live.partition).max()?;
     let mut ids: Vec<(i32, Uuid)> = directories

@@ -99,7 +99,7 @@ impl Layers {
                         .map_or_else(|| "unset".to_owned(), |value| value.value.clone())
                 };
                 let (from, to) = (value(&before), value(&after));
-                // What changes for the whole topic is said once.
+                // What changes for the whole topic is reported once.
                 let is_known =
                     |known: &SettingChange| known.key == *key && known.from == from && known.to == to;
                 if from != to && !changes.iter().any(is_known) {
@@ -142,7 +142,7 @@ pub struct TopicRecord {
     pub name: String,
     pub partitions: i32,
     /// How many of them had their directory made. The rest is made at the next start; one below this number whose directory
-    /// is missing was lost, and is never made anew over the loss.
+    /// is missing was lost, and is never replaced by an empty one.
     pub directories: i32,
     /// The highest leader epoch that its partitions were ever led under.
     #[serde(default)]
@@ -234,13 +234,13 @@ impl TopicRecord {
         self.before.is_some() || self.promises.iter().any(|promise| now_ms <= promise.until_ms)
     }
 
-    /// Adds what a lowering that goes in now owes to readers.
+    /// Adds what a lowering that is applied now owes to readers.
     pub fn add_promise(&mut self, promise: PromiseRecord, now_ms: i64) {
         promise.add(&mut self.promises, now_ms);
     }
 
     /// The answer to an earlier request that is repeated after a newer one. The newest is not among them: it is evaluated
-    /// again, which finds everything done or repairs what somebody else changed since.
+    /// again, which finds everything done or repairs what another client changed since.
     pub fn stale_answer(&self, request_id: &str) -> Option<&Verdict> {
         let newest = self.requests.len().checked_sub(1)?;
         self.requests
@@ -264,7 +264,7 @@ impl TopicRecord {
         }
     }
 
-    /// Fills in what a verdict says about the topic itself.
+    /// Fills in what a verdict reports about the topic itself.
     pub fn describe(&self, verdict: &mut Verdict) {
         verdict.in_force = self.layers.in_force();
         verdict.topic_id = format_id(self.id);

@@ -212,7 +212,7 @@ impl ClassicGroup {
 }
 
 impl ClassicMember {
-    /// Takes over what a member says about itself when it joins again.
+    /// Takes over what a member reports about itself when it joins again.
     fn update(&mut self, join: &Join) {
         self.protocols = protocols_of(&join.request);
         self.session_timeout_ms = join.request.session_timeout_ms;

@@ -449,7 +449,7 @@ impl ConsumerGroup {
             return;
         }
         for member_id in expired {
-            tracing::info!(group = %self.id, member = %member_id, "no answer in time, member removed");
+            tracing::info!(group = %self.id, member = %member_id, "session or rebalance timed out, member removed");
             self.remove(&member_id, step);
         }
         step.records.push(self.record());

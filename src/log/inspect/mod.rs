@@ -1,8 +1,8 @@
 //! Reports about partition directories, which are not changed.
 //!
-//! For any directory in Kafka's format, whoever wrote it: what lies in it, whether it is sound, and what a retention pass with
+//! For any directory in Kafka's format, whichever program wrote it: what it contains, whether it is sound, and what a retention pass with
 //! given settings would delete and why. Nothing is opened for writing, no index is trusted: offsets and timestamps come from
-//! the batch headers themselves, and the indexes are held against them. The directory may be in use meanwhile.
+//! the batch headers themselves, and the indexes are compared with them. The directory may be in use meanwhile.
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;

@@ -49,7 +49,7 @@ pub struct PartitionReport {
     /// Entries that are none of a partition's; they are never touched.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub foreign: Vec<String>,
-    /// What is wrong with it, beside what its segments say.
+    /// Its problems, apart from those of its segments.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<String>,
     /// What a retention pass would do, if it was asked for.

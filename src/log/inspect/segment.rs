@@ -62,7 +62,7 @@ pub struct BatchReport {
     pub size_bytes: u32,
     pub base_offset: i64,
     pub last_offset: i64,
-    /// Records in it; -1 where the format does not say.
+    /// Records in it; -1 where the format has no count.
     pub record_count: i32,
     /// Leader epoch, -1 if unknown.
     pub leader_epoch: i32,

@@ -1,4 +1,4 @@
-//! The certificate of the webhook: made in memory, or read from files that somebody else renews.
+//! The certificate of the webhook: made in memory, or read from files that another program renews.
 //!
 //! The private key of a certificate that is made here never leaves the process, so there is no Secret to protect or to expire. API servers
 //! trust its authority through `caBundle`, see [`registration`](super::registration).

@@ -1,7 +1,7 @@
 //! What only the operator knows of its webhook: the authority of its certificate, and which Topics it keeps.
 //!
 //! The holder of the lease writes these fields, and no others, into its `ValidatingWebhookConfiguration` by server-side apply. It writes
-//! them again every minute, so that a configuration that was deleted and applied anew works again.
+//! them again every minute, so that a configuration that was deleted and applied again works again.
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -110,7 +110,7 @@ pub struct WebhookRegistration {
 }
 
 impl WebhookRegistration {
-    /// Writes the fields; without `authorities`, somebody else writes those.
+    /// Writes the fields; without `authorities`, another program writes those.
     async fn write(&self, authorities: Option<&str>) -> bool {
         let [namespaces, labels] = self.scope.selectors();
         let mut webhook = json!({"name": WEBHOOK, "namespaceSelector": namespaces, "objectSelector": labels});
@@ -136,7 +136,7 @@ impl WebhookRegistration {
         written.is_ok()
     }
 
-    /// Registers a webhook whose certificate somebody else makes and renews, while `leading`.
+    /// Registers a webhook whose certificate another program makes and renews, while `leading`.
     pub async fn keep(self, mut leading: watch::Receiver<bool>, stop: CancellationToken) {
         while wait(&mut leading, &stop).await {
             self.write(None).await;

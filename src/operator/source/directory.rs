@@ -226,9 +226,9 @@ impl<S: Storage> DirectorySource<S> {
         let unwatched =
             |error: &notify::Error| tracing::warn!(%error, "cannot watch directory; it is read every second");
         let mut watcher = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
-            // Reading a file is an event as well, and would wake us for our own looks.
+            // Reading a file is an event as well, and would wake us for our own scans.
             if event.is_ok_and(|event| !event.kind.is_access()) {
-                // A full channel means that a look is due anyway.
+                // A full channel means that a scan is due anyway.
                 let _full = changed.try_send(());
             }
         })
@@ -327,7 +327,7 @@ impl<S: Storage> DirectorySource<S> {
         self.report_errors(&scan);
     }
 
-    /// Marks Topics as deleted whose manifests have gone, and says of the others why not, or when.
+    /// Marks Topics as deleted whose manifests have gone, and reports for the others why not, or when.
     fn check_missing(&mut self, scan: &mut Scan, grace: &Grace) {
         let present = self.topics.iter().filter(|(key, _)| self.named.contains(*key));
         let oldest = OldestPresent::of(present.filter_map(|(_, entry)| entry.presence.as_ref()));

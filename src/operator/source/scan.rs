@@ -28,7 +28,7 @@ pub struct Scan {
     pub place: DirectoryId,
     /// For each Topic the files that declare it.
     pub declared: BTreeMap<Key, BTreeMap<String, Declaration>>,
-    /// Faults by file.
+    /// Validation errors by file.
     pub errors: BTreeMap<String, Vec<ValidationError>>,
     /// Files and folders that may declare unknown Topics.
     pub unreadable: BTreeSet<String>,

@@ -21,13 +21,13 @@ pub enum EventKind {
     DeletedBehindReader,
     /// A change of a Kafka cluster was in force for a moment and was set back.
     RolledBack,
-    /// Somebody else lowered the retention of a topic on a Kafka cluster, and a reader may lose records by it.
+    /// Another client lowered the retention of a topic on a Kafka cluster, and a reader may lose records by it.
     LoweredBehindReader,
     /// A reader has little time left before it loses records.
     HeadroomLow,
     /// Ordinary retention took records that a reader had not read.
     RecordsLost,
-    /// What was kept of a change that waits cannot be read; the settings from before it are in force.
+    /// What was kept of a pending change cannot be read; the settings from before it are in force.
     ChangeDropped,
     /// Storage changed between serving and not.
     StorageChanged,

@@ -85,7 +85,7 @@ impl Health {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Volume {
-    /// Size of the file system, as the file system says, not as a claim asks.
+    /// Size of the file system, as it reports it, not as a claim requests it.
     pub total_bytes: i64,
     /// Bytes free to us.
     pub free_bytes: i64,

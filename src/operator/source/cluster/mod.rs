@@ -30,7 +30,7 @@ use super::watch_backoff::WatchBackoff;
 use super::writes;
 use crate::operator::backoff::{Backoff, spread};
 use crate::operator::events::TopicEvent;
-use crate::operator::lease::{Elector, LeaseTimes, Standing};
+use crate::operator::lease::{Elector, LeaseRole, LeaseTimes};
 use crate::operator::metrics::OperatorMetrics;
 use crate::operator::probes::Readiness;
 use crate::operator::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler};
@@ -57,7 +57,7 @@ pub struct ClusterSettings {
     pub lease_name: String,
     /// Name of this process in the lease and in events: the pod's name.
     pub identity: String,
-    /// LeaseTimes of the lease.
+    /// Timing of the lease.
     pub lease_times: LeaseTimes,
     /// Largest number of concurrent reconciliations of the engine's Topics.
     pub concurrency: u16,
@@ -170,7 +170,7 @@ pub async fn run<S: Storage>(
     stop: CancellationToken,
 ) {
     let leases: Api<Lease> = Api::namespaced(client.clone(), &settings.lease_namespace);
-    let (lease, mut standing) = watch::channel(Standing::Unknown);
+    let (lease, mut role) = watch::channel(LeaseRole::Unknown);
     let stopped = CancellationToken::new();
     let elector = Elector::new(
         leases,
@@ -184,16 +184,16 @@ pub async fn run<S: Storage>(
     while !stop.is_cancelled() {
         tokio::select! {
             () = stop.cancelled() => break,
-            leads = lead_comes(&mut standing, &readiness) => if !leads { break },
+            leads = wait_for_lease(&mut role, &readiness) => if !leads { break },
         }
         readiness.set_ready(false);
         settings.leading.send_replace(true);
         let lost = stop.child_token();
         let until = {
             let lost = lost.clone();
-            let mut standing = standing.clone();
+            let mut role = role.clone();
             async move {
-                let _closed = standing.wait_for(|now| *now != Standing::Leader).await;
+                let _closed = role.wait_for(|now| *now != LeaseRole::Leader).await;
                 lost.cancel();
             }
         };
@@ -224,14 +224,14 @@ pub async fn run<S: Storage>(
 
 /// Waits until this process leads; `false` if the election has ended. Until then it is ready if it is a standby, which can take over; not
 /// before it has read the lease, because most often it leads a moment later and has listed no Topic yet.
-async fn lead_comes(standing: &mut watch::Receiver<Standing>, readiness: &Readiness) -> bool {
+async fn wait_for_lease(role: &mut watch::Receiver<LeaseRole>, readiness: &Readiness) -> bool {
     loop {
-        let now = *standing.borrow_and_update();
-        readiness.set_ready(now == Standing::Standby);
-        if now == Standing::Leader {
+        let now = *role.borrow_and_update();
+        readiness.set_ready(now == LeaseRole::Standby);
+        if now == LeaseRole::Leader {
             return true;
         }
-        if standing.changed().await.is_err() {
+        if role.changed().await.is_err() {
             return false;
         }
     }
@@ -404,7 +404,7 @@ fn controller<S: Storage>(
         )
         .for_each(|result| {
             if let Err(error) = result {
-                tracing::debug!(%error, "controller");
+                tracing::debug!(%error, "controller skips a reconciliation");
             }
             future::ready(())
         });

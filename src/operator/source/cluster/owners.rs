@@ -1,4 +1,4 @@
-//! Which resources exist, and why one is being deleted, as the API server says.
+//! Which resources exist, and why one is being deleted, according to the API server.
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt as _;
