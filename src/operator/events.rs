@@ -16,20 +16,21 @@ pub struct TopicEvent {
     pub reason: &'static str,
     /// What the operator or the engine did.
     pub action: &'static str,
-    /// The message, at most 1,024 characters.
+    /// The message, at most 1,024 bytes.
     pub note: String,
 }
 
-/// The API server accepts 1,024 characters.
+/// The API server rejects an event whose note has more than 1,024 bytes.
 const LONGEST_NOTE: usize = 1_000;
 
 impl TopicEvent {
     fn new(warning: bool, reason: &'static str, action: &'static str, note: &str) -> Self {
+        let fitting = note.char_indices().take_while(|(at, _)| *at < LONGEST_NOTE);
         Self {
             warning,
             reason,
             action,
-            note: truncated(note, LONGEST_NOTE),
+            note: truncated(note, fitting.count()),
         }
     }
 

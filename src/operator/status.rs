@@ -23,6 +23,7 @@ use crate::resource::status::{
 };
 use crate::resource::topic::Topic;
 use crate::resource::units;
+use crate::telemetry::text;
 
 /// What a status is computed from.
 #[derive(Debug)]
@@ -124,7 +125,11 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
         .map(|pending| pending_change(pending, found, facts));
     status.readers = Some(StatusReaders {
         checked: i32::try_from(found.readers.checked).unwrap_or(i32::MAX),
-        slowest: found.readers.slowest.as_ref().map(|slowest| slowest.name.clone()),
+        slowest: found
+            .readers
+            .slowest
+            .as_ref()
+            .map(|slowest| text::name(&slowest.name)),
     });
     status.capacity = capacity(found);
     status.last_applied_time = Some(found.last_applied_ms).filter(|ms| *ms >= 0).map(time);
@@ -222,7 +227,7 @@ fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<
     let readers = verdict.readers_at_risk.iter().take(MOST_LISTED);
     let readers = readers.map(|reader| StatusReaderAtRisk {
         kind: reader.kind,
-        name: reader.name.clone(),
+        name: text::name(&reader.name),
         partition: reader.partition,
         position: reader.position,
         records_at_risk: reader.records_at_risk,

@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use thiserror::Error;
 
 use super::{schema, suggestions, units};
+pub use crate::telemetry::text::{escaped, truncated};
 
 #[path = "key_table.rs"]
 mod table;
@@ -127,26 +128,6 @@ impl InvalidValue {
 pub fn shortened(value: &str) -> String {
     const MOST: usize = 120;
     escaped(&truncated(value, MOST))
-}
-
-/// The text with at most `most` characters; an ellipsis marks the cut.
-pub fn truncated(text: &str, most: usize) -> String {
-    match text.char_indices().nth(most) {
-        Some((at, _)) => format!("{}…", text.get(..at).unwrap_or_default()),
-        None => text.to_owned(),
-    }
-}
-
-/// The text with every character that does not show as one written out.
-pub fn escaped(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '"' | '\'' | '\\' => escaped.push(c),
-            other => escaped.extend(other.escape_debug()),
-        }
-    }
-    escaped
 }
 
 pub fn topic_key(name: &str) -> Option<&'static TopicKey> {

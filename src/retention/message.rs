@@ -9,6 +9,7 @@ use super::rules::Rules;
 use crate::resource::contract::ReaderKind;
 use crate::resource::reason::Reason;
 use crate::resource::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms};
+use crate::telemetry::text;
 
 impl AtRisk {
     /// Why the reader is at risk, where its position alone does not show it.
@@ -54,7 +55,11 @@ impl AtRisk {
             ReaderKind::Share => "start offset",
             ReaderKind::Declared => "offset by behindAtMost",
         };
-        let mut text = format!("{kind} {}, partition {}: ", self.name, self.partition);
+        let mut text = format!(
+            "{kind} {}, partition {}: ",
+            text::name(&self.name),
+            self.partition
+        );
         _ = match (self.counted_position, self.detail()) {
             (CountedPosition::At(position), None) => write!(text, "{offset} {position}"),
             (CountedPosition::At(position), Some(detail)) => write!(text, "{offset} {position} ({detail})"),

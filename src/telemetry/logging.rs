@@ -1,10 +1,13 @@
 //! Log lines: to standard error, filtered by target and level, as text or as one JSON object a line.
 //!
 //! Requests are not logged; they are counted and timed in [`crate::telemetry::metrics`].
+use std::io;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tracing_subscriber::EnvFilter;
+
+use super::text;
 
 /// A filter that cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -46,6 +49,29 @@ impl LineLimit {
     }
 }
 
+/// Standard error for log lines, each of which comes in one write. Escaping here covers every field of every
+/// line, those of libraries too.
+struct EscapedLines {
+    json: bool,
+}
+
+impl io::Write for EscapedLines {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let escape = if self.json {
+            text::escaped_json
+        } else {
+            text::escaped
+        };
+        let line = escape(String::from_utf8_lossy(bytes).trim_end_matches('\n')) + "\n";
+        io::stderr().write_all(line.as_bytes())?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
+    }
+}
+
 /// Starts logging for the whole process; later calls change nothing.
 pub fn init(filter: &str, json: bool) -> Result<(), InvalidFilter> {
     // To the parser a word alone is a target, so a misspelt level would silence everything without a word.
@@ -66,7 +92,7 @@ pub fn init(filter: &str, json: bool) -> Result<(), InvalidFilter> {
     })?;
     let builder = tracing_subscriber::fmt()
         .with_env_filter(parsed)
-        .with_writer(std::io::stderr);
+        .with_writer(move || EscapedLines { json });
     // A second call, as tests make, finds a subscriber in place and leaves it.
     let _ = if json {
         builder.json().flatten_event(true).try_init()

@@ -18,6 +18,8 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
+use super::text;
+
 /// The most series of one name that carry a topic, partition or reader.
 pub const MOST_SERIES: usize = 10_000;
 
@@ -79,18 +81,18 @@ impl TopicReader {
     }
 
     /// Label of the readers without a series of their own.
-    fn others() -> Self {
+    pub fn others() -> Self {
         Self::new("", "(others)", "")
     }
 }
 
-/// The name of a reader as a label. Of one that is longer than 256 bytes it has the beginning and a checksum: no reader is left out for its name,
-/// and no two share a series.
+/// The name of a reader as a label. Of one that is longer than 256 bytes or not printable it has the escaped
+/// beginning and a checksum: no reader is left out for its name, and no two share a series.
 pub fn reader_label(name: &str) -> String {
-    if name.len() <= LONGEST_LABEL {
+    if name.len() <= LONGEST_LABEL && name.chars().all(text::is_printable) {
         return name.to_owned();
     }
-    let beginning: String = name.chars().take(60).collect();
+    let beginning: String = text::name(name).chars().take(60).collect();
     format!("{beginning}…{:08x}", crc32c::crc32c(name.as_bytes()))
 }
 

@@ -11,3 +11,4 @@ pub mod metrics;
 pub mod old_names;
 pub mod process;
 pub mod series;
+pub mod text;

@@ -19,6 +19,7 @@ use crate::operator::storage::{Storage, StorageError};
 use crate::resource::contract::Verdict;
 use crate::resource::topic::Topic;
 use crate::telemetry::clock::SystemClock;
+use crate::telemetry::text;
 
 mod github;
 mod junit;
@@ -271,7 +272,7 @@ fn invalid(errors: &[String]) -> anyhow::Error {
 impl Output {
     fn write(&self, planned: &[Planned]) -> anyhow::Result<()> {
         let text = match self.format {
-            PlanFormat::Json => serde_json::to_string_pretty(planned)? + "\n",
+            PlanFormat::Json => text::escaped_json(&serde_json::to_string_pretty(planned)?) + "\n",
             PlanFormat::Table => table(planned, self.file.is_none().then(output::columns).flatten()),
             PlanFormat::Markdown => markdown::document(planned),
             PlanFormat::Github => github::commands(planned),

@@ -6,6 +6,7 @@ use crate::commands::table::table;
 use crate::resource::contract::{Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, Verdict};
 use crate::resource::reason::Reason;
 use crate::resource::units;
+use crate::telemetry::text;
 
 /// What `tidemark plan` prints about one topic.
 ///
@@ -103,7 +104,7 @@ fn reader(reader: &ReaderAtRisk) -> [String; 6] {
         ReaderKind::Declared => "declared",
     };
     [
-        format!("{kind} {}", reader.name),
+        format!("{kind} {}", text::name(&reader.name)),
         reader.partition.to_string(),
         reader
             .position

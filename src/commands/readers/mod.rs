@@ -13,9 +13,9 @@ use super::output::{BAD, painted, show};
 use super::shared::{EngineAddress, runtime};
 use super::table::table;
 use crate::cluster::LagPoller;
-use crate::resource::keys;
 use crate::resource::units::{about_bytes, about_duration_ms};
 use crate::telemetry::clock::millis;
+use crate::telemetry::text;
 
 mod cluster;
 pub mod engine;
@@ -142,7 +142,7 @@ impl ReadersView {
         loop {
             let rows = poll().await?;
             let text = match self.output {
-                ReadersFormat::Json => serde_json::to_string_pretty(&rows)? + "\n",
+                ReadersFormat::Json => text::escaped_json(&serde_json::to_string_pretty(&rows)?) + "\n",
                 ReadersFormat::Table => text(&rows),
             };
             let read_on = show(&text)?;
@@ -177,7 +177,7 @@ fn text(rows: &[ReaderRow]) -> String {
             [
                 row.topic.clone(),
                 row.partition.to_string(),
-                keys::escaped(&row.reader),
+                text::name(&row.reader),
                 or(row.position.map(|position| position.to_string()), "unknown"),
                 or(row.lag.map(|lag| lag.to_string()), "-"),
                 or(row.behind_ms.map(about_duration_ms), "-"),

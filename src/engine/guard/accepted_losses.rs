@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use crate::resource::contract::ReaderKind;
 use crate::retention::Losses;
 use crate::store::{Batch, Store, StoreError, Table};
-use crate::telemetry::metrics::TopicReader;
+use crate::telemetry::metrics::{MOST_SERIES, TopicReader};
 
 /// What readers lose by one change.
 #[derive(Debug, Default)]
@@ -22,6 +22,25 @@ impl AcceptedLosses {
             *sum = sum.saturating_add(u64::try_from(loss.records).unwrap_or(0));
         }
         Self(readers)
+    }
+
+    /// The new values of the `sums` that these losses change. Readers beyond [`MOST_SERIES`] share one sum.
+    fn added_to(&self, sums: &BTreeMap<TopicReader, u64>) -> BTreeMap<TopicReader, u64> {
+        let mut count = sums.len();
+        let mut changed = BTreeMap::new();
+        for (label, records) in &self.0 {
+            let is_new = !sums.contains_key(label);
+            count += usize::from(is_new);
+            let label = if is_new && count >= MOST_SERIES {
+                TopicReader::others()
+            } else {
+                label.clone()
+            };
+            let before = sums.get(&label).copied().unwrap_or(0);
+            let sum = changed.entry(label).or_insert(before);
+            *sum = sum.saturating_add(*records);
+        }
+        changed
     }
 }
 
@@ -43,6 +62,9 @@ fn key(label: &TopicReader) -> String {
 /// The labels of a key that [`key`] has made.
 fn label(key: &str) -> Option<TopicReader> {
     let (topic, reader) = key.split_once('\0')?;
+    if topic.is_empty() {
+        return Some(TopicReader::others());
+    }
     let with_kind = NO_GROUPS.iter().find_map(|kind| {
         let reader = reader.strip_suffix(kind.label())?.strip_suffix('\0')?;
         Some((reader, kind.label()))
@@ -78,9 +100,7 @@ impl LossLedger {
     /// Adds the new sums to the write of the change that they belong to, so that a crash leaves both or neither. The caller holds the lock on
     /// changes until [`Self::add`].
     pub fn write(&self, losses: &AcceptedLosses, batch: &mut Batch) {
-        let sums = self.0.lock();
-        for (label, records) in &losses.0 {
-            let sum = sums.get(label).copied().unwrap_or(0).saturating_add(*records);
+        for (label, sum) in &losses.added_to(&self.0.lock()) {
             batch.put(Table::AcceptedLosses, key(label), sum.to_string());
         }
     }
@@ -88,14 +108,29 @@ impl LossLedger {
     /// Counts losses that are durable.
     pub fn add(&self, losses: &AcceptedLosses) {
         let mut sums = self.0.lock();
-        for (label, records) in &losses.0 {
-            let sum = sums.entry(label.clone()).or_default();
-            *sum = sum.saturating_add(*records);
-        }
+        let changed = losses.added_to(&sums);
+        sums.extend(changed);
     }
 
     /// Records that each reader lost so far.
     pub fn sums(&self) -> BTreeMap<TopicReader, u64> {
         self.0.lock().clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn readers_beyond_the_limit_share_a_sum() {
+        let loss = |number: usize| (TopicReader::new("t", &number.to_string(), "group"), 1);
+        let losses = AcceptedLosses((0..MOST_SERIES + 4).map(loss).collect());
+        let ledger = LossLedger(Mutex::default());
+        ledger.add(&losses);
+        ledger.add(&losses);
+        let (sums, others) = (ledger.sums(), TopicReader::others());
+        assert_eq!((sums.len(), sums[&others]), (MOST_SERIES, 10));
+        assert_eq!(label(&key(&others)), Some(others));
     }
 }

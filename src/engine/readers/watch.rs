@@ -13,6 +13,7 @@ use crate::resource::contract::EventKind;
 use crate::retention::{CountedReader, Rules};
 use crate::telemetry::clock::millis;
 use crate::telemetry::metrics::{Metrics, TopicReader};
+use crate::telemetry::text;
 
 /// Topic, reader and partition.
 type ReaderOnPartition = (String, Arc<str>, i32);
@@ -57,6 +58,7 @@ impl ReaderWatch {
             let reader = &counted.reader.name;
             let label = TopicReader::new(name, reader, counted.reader.kind.label());
             self.metrics.reader_lost(label, lost.unsigned_abs());
+            let reader = text::name(reader);
             let message =
                 format!("retention deleted up to {lost} records of topic {name} that {reader} had not read");
             self.events
@@ -92,6 +94,7 @@ impl ReaderWatch {
             let Some(state) = self.catalog.by_name(topic) else {
                 continue;
             };
+            let reader = text::name(reader);
             let message = format!(
                 "{reader} is about to lose records of topic {topic} partition {partition}: its headroom is below the alert threshold"
             );

@@ -7,6 +7,7 @@ use kafka_protocol::messages::{HeartbeatRequest, LeaveGroupRequest, OffsetCommit
 
 use super::{ClassicGroup, ClassicGroupState};
 use crate::groups::step::CoordinatorStep;
+use crate::telemetry::text;
 use crate::wire::error_code::{self, ErrorCode};
 
 impl ClassicGroup {
@@ -66,7 +67,7 @@ impl ClassicGroup {
             return Ok(false);
         }
         self.check_member(&member_id, instance_id)?;
-        tracing::debug!(group = %self.id, member = %member_id, reason = leaving.reason.as_deref(), "member left");
+        tracing::debug!(group = %text::name(&self.id), member = %text::name(&member_id), reason = leaving.reason.as_deref().map(text::name), "member left");
         self.remove_member(&member_id, step);
         Ok(true)
     }
@@ -146,7 +147,7 @@ impl ClassicGroup {
             return;
         }
         for member_id in expired {
-            tracing::info!(group = %self.id, member = %member_id, "session timed out, member removed");
+            tracing::info!(group = %text::name(&self.id), member = %text::name(&member_id), "session timed out, member removed");
             self.remove_member(&member_id, step);
         }
         self.rebalance_after_loss(step);
@@ -162,7 +163,7 @@ impl ClassicGroup {
             return;
         }
         for member_id in std::mem::take(&mut self.pending_sync) {
-            tracing::info!(group = %self.id, member = %member_id, "no SyncGroup in time, member removed");
+            tracing::info!(group = %text::name(&self.id), member = %text::name(&member_id), "no SyncGroup in time, member removed");
             self.remove_member(&member_id, step);
         }
         self.prepare_rebalance(step);

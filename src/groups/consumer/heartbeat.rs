@@ -12,6 +12,7 @@ use super::assignor::{Assignor, Input, Partitions, Subscriber};
 use super::member::{AWAY, ConsumerMember, JOINING, LEAVING, MemberState, is_subset};
 use crate::groups::step::CoordinatorStep;
 use crate::groups::topics::TopicImages;
+use crate::telemetry::text;
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::text;
 use crate::wire::error_code::ErrorCode;
@@ -449,7 +450,7 @@ impl ConsumerGroup {
             return;
         }
         for member_id in expired {
-            tracing::info!(group = %self.id, member = %member_id, "session or rebalance timed out, member removed");
+            tracing::info!(group = %text::name(&self.id), member = %text::name(&member_id), "session or rebalance timed out, member removed");
             self.remove(&member_id, step);
         }
         step.records.push(self.record());
