@@ -1,7 +1,7 @@
 //! The engine as the Kafka protocol sees it.
 //!
 //! Look-ups read a snapshot. Whatever writes state may wait for the disk, so it runs on a thread that may block.
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -27,6 +27,7 @@ use crate::wire::api_error::ApiError;
 use crate::wire::broker::{
     Broker, ConfigChange, ConfigEntry, ConfigResource, CreatedTopic, Endpoint, LogDirectory, NewTopic, Topic,
 };
+use crate::wire::creator::Creator;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::partition::{self, Partition};
 
@@ -139,7 +140,7 @@ impl Broker for KafkaBroker {
         &self,
         topic: &str,
         count: i32,
-        made_by: Option<IpAddr>,
+        made_by: Option<Creator>,
         validate_only: bool,
     ) -> Result<(), ApiError> {
         let name = topic.to_owned();
@@ -148,7 +149,7 @@ impl Broker for KafkaBroker {
             let lock = topics.lock()?;
             let topic = topics.catalog.known(&name)?;
             if topic.record.owner.is_none() {
-                topics.check_undeclared(count.saturating_sub(topic.record.partitions), made_by)?;
+                topics.check_undeclared(count.saturating_sub(topic.record.partitions), made_by.as_ref())?;
             }
             topics
                 .grow(&lock, &topic, count, made_by, validate_only)
@@ -230,7 +231,7 @@ impl KafkaBroker {
         let lock = topics.lock()?;
         let partitions = topic.partitions.unwrap_or(self.config.default_partitions);
         topics.check_new(&topic.name, partitions)?;
-        topics.check_undeclared(partitions, topic.made_by)?;
+        topics.check_undeclared(partitions, topic.made_by.as_ref())?;
         let mut overrides = Overrides::new();
         for (key, value) in &topic.config {
             let value = value.clone().ok_or_else(|| Refusal::InvalidConfig {
@@ -253,7 +254,7 @@ impl KafkaBroker {
             });
         }
         let mut record = topics.new_record(&topic.name, partitions, layers);
-        record.made_by = topic.made_by;
+        record.made_by.clone_from(&topic.made_by);
         let created = topics.create(&lock, record)?;
         Ok(CreatedTopic {
             id: created.record.id,

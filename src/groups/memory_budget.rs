@@ -1,4 +1,4 @@
-//! The memory that groups and positions may hold, and how many groups an address may create.
+//! The memory that groups and positions may hold, and how many groups a principal or address may create.
 //!
 //! Kafka limits a group by the size of one record of its offsets topic and a broker by its heap, so a client
 //! that creates groups without end takes it down. Here every group and position is weighed, and a request
@@ -7,13 +7,13 @@
 //!
 //! Weights are estimates of what the structures take in memory, on the high side.
 use std::collections::HashMap;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, JoinGroupRequest};
 
 use crate::groups::config::GroupConfig;
-use crate::wire::connection_limit::AddressShares;
+use crate::wire::connection_limit::ClientShares;
+use crate::wire::creator::Creator;
 use crate::wire::group_coordinator::ClientIdentity;
 
 /// A group without members, bytes.
@@ -63,8 +63,8 @@ pub(super) fn weight_of_heartbeat(request: &ConsumerGroupHeartbeatRequest) -> us
 #[derive(Debug, Default)]
 struct GroupUsage {
     bytes: usize,
-    /// Address that created the group; `None` for a group of an earlier process.
-    creator: Option<IpAddr>,
+    /// Who created the group; `None` for a group of an earlier process.
+    creator: Option<Creator>,
 }
 
 /// What all groups hold, and the limits.
@@ -73,7 +73,7 @@ pub(super) struct MemoryBudget {
     config: Arc<GroupConfig>,
     groups: HashMap<Arc<str>, GroupUsage>,
     bytes: usize,
-    created: AddressShares<IpAddr>,
+    created: ClientShares<Creator>,
 }
 
 impl MemoryBudget {
@@ -82,7 +82,7 @@ impl MemoryBudget {
             config,
             groups: HashMap::new(),
             bytes: 0,
-            created: AddressShares::default(),
+            created: ClientShares::default(),
         }
     }
 
@@ -99,7 +99,7 @@ impl MemoryBudget {
                 usage
                     .creator
                     .iter()
-                    .for_each(|address| self.created.remove(address));
+                    .for_each(|creator| self.created.remove(creator));
             }
             return;
         };
@@ -112,12 +112,12 @@ impl MemoryBudget {
     /// Notes which client creates a group.
     pub fn set_creator(&mut self, id: &Arc<str>, client: &ClientIdentity) {
         let usage = self.groups.entry(Arc::clone(id)).or_default();
-        let earlier = std::mem::replace(&mut usage.creator, client.network());
-        earlier.iter().for_each(|address| self.created.remove(address));
+        let earlier = std::mem::replace(&mut usage.creator, client.creator());
+        earlier.iter().for_each(|creator| self.created.remove(creator));
         usage
             .creator
             .iter()
-            .for_each(|address| self.created.add(*address));
+            .for_each(|creator| self.created.add(creator.clone()));
     }
 
     /// Whether a group may hold `added` bytes more while `free` are left for all groups. A request that adds
@@ -133,14 +133,10 @@ impl MemoryBudget {
         let (count, max) = (self.groups.len(), self.config.max_groups);
         let exists = self.groups.contains_key(id);
         let free_groups = max.saturating_sub(count);
-        let address = client.network();
-        if !exists
-            && !address.map_or(free_groups > 0, |address| {
-                self.created.allows(&address, free_groups)
-            })
-        {
+        let allows = |creator: Creator| self.created.allows(&creator, free_groups);
+        if !exists && !client.creator().map_or(free_groups > 0, allows) {
             return Err(format!(
-                "There are {count} groups, of {max} that this server keeps for all addresses together."
+                "There are {count} groups, of {max} that this server keeps for all clients together."
             ));
         }
         if (exists || GROUP.saturating_add(id.len()) <= free) && self.allows_growth(id, added, free) {

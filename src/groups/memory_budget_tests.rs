@@ -5,6 +5,7 @@ use bytes::Bytes;
 use crate::groups::config::GroupConfig;
 use crate::groups::harness::*;
 use crate::wire::error_code::ErrorCode;
+use crate::wire::principal::Principal;
 
 fn bounded(max_groups: usize, max_group_bytes: usize, max_bytes: usize) -> Harness {
     Harness::with(GroupConfig {
@@ -227,4 +228,19 @@ fn one_address_leaves_groups_for_the_others() {
     assert_ne!(join_from("/10.0.0.2", "honest"), refused);
     // Who is in a group goes on.
     assert_ne!(join_from("/10.0.0.1", "greedy-0"), refused);
+}
+
+#[test]
+fn one_principal_has_one_share_of_groups_from_any_address() {
+    let mut harness = bounded(100, 1 << 20, 1 << 30);
+    let mut joins = |user: &str, number: usize| {
+        let mut context = context(9);
+        let client = Arc::make_mut(&mut context.client);
+        client.host = format!("/10.0.0.{number}").into();
+        client.principal = Principal::user(user);
+        let token = harness.join_as(context, join_request(&format!("{user}-{number}")));
+        harness.joined(token).and_then(|reply| reply.error()) != Some(ErrorCode::GroupMaxSizeReached)
+    };
+    assert_eq!((0..100).filter(|number| joins("greedy", *number)).count(), 75);
+    assert!(joins("honest", 0));
 }

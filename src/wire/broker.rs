@@ -1,7 +1,6 @@
 //! What the protocol needs of the storage engine, without the structs of the protocol crate.
 //!
 //! The engine implements [`Broker`]; nothing here knows how it stores topics.
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use uuid::Uuid;
@@ -10,6 +9,7 @@ use crate::resource::keys::ConfigType;
 use crate::telemetry::clock::Clock;
 use crate::telemetry::metrics::Metrics;
 use crate::wire::api_error::ApiError;
+use crate::wire::creator::Creator;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::group_coordinator::GroupCoordinator;
 use crate::wire::partition::Partition;
@@ -49,8 +49,8 @@ pub struct NewTopic {
     pub partitions: Option<i32>,
     /// Settings by Kafka's topic key; a null value is INVALID_CONFIG.
     pub config: Vec<(String, Option<String>)>,
-    /// The address of the client that creates it, for limits; see [`crate::wire::group_coordinator::ClientIdentity::network`].
-    pub made_by: Option<IpAddr>,
+    /// Who creates it, for limits.
+    pub made_by: Option<Creator>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -201,12 +201,12 @@ pub trait Broker: Send + Sync + 'static {
     /// Deletes a topic and its records (guarded).
     fn delete_topic(&self, name: &str) -> impl Future<Output = Result<(), ApiError>> + Send;
 
-    /// Grows a topic to `count` partitions, for a client at `made_by`.
+    /// Grows a topic to `count` partitions, which count for `made_by`.
     fn create_partitions(
         &self,
         topic: &str,
         count: i32,
-        made_by: Option<IpAddr>,
+        made_by: Option<Creator>,
         validate_only: bool,
     ) -> impl Future<Output = Result<(), ApiError>> + Send;
 

@@ -14,17 +14,17 @@ use parking_lot::Mutex;
 /// The most that one address may hold for each that is free.
 const HELD_PER_FREE: usize = 3;
 
-/// How many of a limited resource each address holds.
+/// How many of a limited resource each address, or each principal, holds.
 #[derive(Debug)]
-pub struct AddressShares<A>(HashMap<A, usize>);
+pub struct ClientShares<A>(HashMap<A, usize>);
 
-impl<A> Default for AddressShares<A> {
+impl<A> Default for ClientShares<A> {
     fn default() -> Self {
         Self(HashMap::new())
     }
 }
 
-impl<A: Hash + Eq> AddressShares<A> {
+impl<A: Hash + Eq> ClientShares<A> {
     /// Whether the address may take one of `free`.
     pub fn allows<Q: Hash + Eq + ?Sized>(&self, address: &Q, free: usize) -> bool
     where
@@ -60,7 +60,7 @@ pub struct ConnectionLimit {
 #[derive(Debug, Default)]
 struct OpenConnections {
     count: usize,
-    by_address: AddressShares<IpAddr>,
+    by_address: ClientShares<IpAddr>,
 }
 
 /// Allows one connection until it is dropped.

@@ -3,7 +3,6 @@
 //! The messages are the structs of the protocol crate. Their texts and bytes are slices of the request's
 //! frame: an implementation copies what it keeps, or the whole frame stays in memory.
 use std::future::Future;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
@@ -21,6 +20,7 @@ use uuid::Uuid;
 
 use crate::wire::api_error::ApiError;
 use crate::wire::connection_limit::network_of;
+use crate::wire::creator::Creator;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::principal::Principal;
 
@@ -37,9 +37,13 @@ pub struct ClientIdentity {
 }
 
 impl ClientIdentity {
-    /// The address that limits count for, see [`network_of`].
-    pub fn network(&self) -> Option<IpAddr> {
-        self.host.trim_start_matches('/').parse().ok().map(network_of)
+    /// Who the groups and partitions that this client creates count for.
+    pub fn creator(&self) -> Option<Creator> {
+        if self.principal != Principal::anonymous() {
+            return Some(Creator::Principal(self.principal.as_str().to_owned()));
+        }
+        let address = self.host.trim_start_matches('/').parse().ok()?;
+        Some(Creator::Address(network_of(address)))
     }
 }
 

@@ -13,6 +13,7 @@ mod close_reason;
 pub mod codec;
 mod connection;
 pub mod connection_limit;
+pub mod creator;
 mod encode;
 pub mod error_code;
 mod fetch;

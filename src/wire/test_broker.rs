@@ -1,6 +1,6 @@
 //! A broker for tests of this module: real logs in a temporary directory, everything else in memory.
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
@@ -36,6 +36,7 @@ use crate::wire::broker::{
     Broker, ConfigChange, ConfigEntry, ConfigResource, ConfigSource, CreatedTopic, Endpoint, LogDirectory,
     NewTopic, Topic,
 };
+use crate::wire::creator::Creator;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::group_coordinator::{ClientIdentity, FetchPosition, GroupCoordinator, RequestContext};
 use crate::wire::limits::Limits;
@@ -225,7 +226,7 @@ impl Broker for TestBroker {
         &self,
         topic: &str,
         count: i32,
-        _made_by: Option<IpAddr>,
+        _made_by: Option<Creator>,
         validate_only: bool,
     ) -> Result<(), ApiError> {
         let current = self.topic(topic).map_or(0, |topic| topic.partitions.len());

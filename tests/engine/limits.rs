@@ -23,6 +23,7 @@ use tidemark::telemetry::clock::{Clock, SystemClock};
 use tidemark::wire::apis::{text, topic_name};
 use tidemark::wire::broker::{Broker, NewTopic};
 use tidemark::wire::client::{Client, ClientRecord};
+use tidemark::wire::creator::Creator;
 
 use crate::scene::{Desired, Scene};
 use crate::support::process::Start;
@@ -325,7 +326,7 @@ async fn one_address_leaves_partitions_for_the_others() {
         name: name.to_owned(),
         partitions: Some(partitions),
         config: Vec::new(),
-        made_by: Some(address.parse().unwrap()),
+        made_by: Some(Creator::Address(address.parse().unwrap())),
     };
     let again = new("again", "127.0.0.1", 1);
     assert!(
@@ -345,13 +346,13 @@ async fn one_address_leaves_partitions_for_the_others() {
         .create_topic(other, false)
         .await
         .unwrap();
-    let other = Some("192.0.2.1".parse().unwrap());
+    let other = Some(Creator::Address("192.0.2.1".parse().unwrap()));
     assert!(
         scene
             .engine
             .broker()
             .unwrap()
-            .create_partitions("other", 15, other, false)
+            .create_partitions("other", 15, other.clone(), false)
             .await
             .is_err()
     );
@@ -363,4 +364,23 @@ async fn one_address_leaves_partitions_for_the_others() {
         .await
         .unwrap();
     scene.apply("declared", &Desired::new().partitions(30)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_principal_leaves_partitions_for_the_others_over_a_restart() {
+    let create = async |scene: &Scene, user: &str, partitions: i32| {
+        let topic = NewTopic {
+            name: format!("{user}-{partitions}"),
+            partitions: Some(partitions),
+            config: Vec::new(),
+            made_by: Some(Creator::Principal(format!("User:{user}"))),
+        };
+        scene.engine.broker().unwrap().create_topic(topic, false).await
+    };
+    let mut scene = Scene::with(|config| config.max_partitions = 16).await;
+    create(&scene, "greedy", 9).await.unwrap();
+    scene.restart(|_| {}).await;
+    let refusal = format!("{:?}", create(&scene, "greedy", 1).await.unwrap_err());
+    assert!(refusal.contains("User:greedy, which created 9"), "{refusal}");
+    create(&scene, "honest", 2).await.unwrap();
 }

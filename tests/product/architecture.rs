@@ -74,6 +74,7 @@ const FILES: [(&str, &[&str]); 2] = [
             "group_coordinator",
             "partition",
             "api_error",
+            "creator",
             "connection_limit",
             "limits",
             "web",

@@ -1,6 +1,5 @@
 //! What is remembered of a topic, and how its layers of settings become the settings of a partition.
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -14,6 +13,7 @@ use crate::resource::contract::{
 use crate::resource::keys::InvalidValue;
 use crate::resource::settings::{self, EffectiveValue, Overrides, TopicSettings};
 use crate::retention::Promise;
+use crate::wire::creator::Creator;
 
 /// How many answered requests are remembered of a topic.
 const REQUESTS_KEPT: usize = 16;
@@ -152,9 +152,9 @@ pub struct TopicRecord {
     /// The resource that it was kept for when that was deleted. Only one of the same name gets it back without asking for it.
     #[serde(default)]
     pub retained_for: Option<Owner>,
-    /// The address whose client made it, see [`crate::wire::connection_limit::network_of`]; `None` for one that a resource declared.
+    /// Whose share its partitions use; `None` for one that a resource declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub made_by: Option<IpAddr>,
+    pub made_by: Option<Creator>,
     #[serde(default)]
     pub readers: ReadersPolicy,
     /// What becomes of the data when the resource is deleted.

@@ -3,7 +3,6 @@
 //! A new topic is recorded first, then its directories are created, then the record notes that they all were; a client is answered after
 //! that. A deletion is recorded first too: from then on the topic is never served again. Its directories are renamed, and removed after
 //! `file.delete.delay.ms`; a start continues where a crash stopped.
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,6 +30,7 @@ use crate::resource::names as topic_names;
 use crate::store::{Batch, Store, Table};
 use crate::telemetry::failpoints::fail_point;
 use crate::wire::connection_limit;
+use crate::wire::creator::Creator;
 use crate::wire::partition::OpenedLog;
 
 /// The lock on changes of topics, held.
@@ -115,12 +115,12 @@ impl TopicRegistry {
         Ok(())
     }
 
-    /// Checks that `added` partitions leave enough for declared topics, and for clients at other addresses than `made_by`: topics without a Topic
-    /// resource have three quarters of all partitions, and of these one address has as many as [`connection_limit::may_take`] lets it.
+    /// Checks that `added` partitions leave enough for declared topics, and for other clients than `made_by`: topics without a Topic
+    /// resource have three quarters of all partitions, and of these one creator has as many as [`connection_limit::may_take`] lets it.
     ///
     /// # Errors
     /// They do not.
-    pub fn check_undeclared(&self, added: i32, made_by: Option<IpAddr>) -> Result<(), Refusal> {
+    pub fn check_undeclared(&self, added: i32, made_by: Option<&Creator>) -> Result<(), Refusal> {
         let topics = self.catalog.snapshot();
         let undeclared = || topics.iter().filter(|topic| topic.record.owner.is_none());
         let there: usize = undeclared().map(|topic| topic.partitions.len()).sum();
@@ -131,13 +131,13 @@ impl TopicRegistry {
                 "{added} more partitions are too many: topics without a Topic resource have {there} of the {most} that they may have"
             )));
         }
-        let own = undeclared().filter(|topic| topic.record.made_by == made_by);
+        let own = undeclared().filter(|topic| topic.record.made_by.as_ref() == made_by);
         let held: usize = own.map(|topic| topic.partitions.len()).sum();
         if !connection_limit::may_take(held, most - there, more) {
-            let client = made_by.map_or_else(|| "this client".to_owned(), |address| address.to_string());
+            let client = made_by.map_or_else(|| "this client".to_owned(), Creator::to_string);
             return Err(Refusal::InvalidPartitions(format!(
                 "{added} more partitions are too many for {client}, which created {held}: the remaining {} for topics without a Topic resource \
-                 are shared with clients at other addresses",
+                 are shared with other clients",
                 most - there
             )));
         }
@@ -204,7 +204,7 @@ impl TopicRegistry {
         }
     }
 
-    /// Grows a topic to `count` partitions; all of them count for the client at `made_by` then.
+    /// Grows a topic to `count` partitions; all of them count for `made_by` then.
     ///
     /// # Errors
     /// Not more than there are, too many, or the disk does not take them.
@@ -213,7 +213,7 @@ impl TopicRegistry {
         _lock: &TopicLock<'_>,
         topic: &TopicState,
         count: i32,
-        made_by: Option<IpAddr>,
+        made_by: Option<Creator>,
         validate_only: bool,
     ) -> Result<Arc<TopicState>, Refusal> {
         let now = topic.record.partitions;

@@ -1,5 +1,4 @@
 //! CreatePartitions (37): one result per topic, always.
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
@@ -9,6 +8,7 @@ use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::{once, repeated, text};
 use crate::wire::broker::Broker;
+use crate::wire::creator::Creator;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::registry::Call;
 
@@ -23,7 +23,7 @@ pub(super) async fn handle<S: Broker>(
         let outcome = if repeated.contains(&topic.name) {
             Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
         } else {
-            grow(&*broker, &topic, call.client.network(), request.validate_only).await
+            grow(&*broker, &topic, call.client.creator(), request.validate_only).await
         };
         let result = CreatePartitionsTopicResult::default().with_name(topic.name);
         results.push(match outcome {
@@ -39,7 +39,7 @@ pub(super) async fn handle<S: Broker>(
 async fn grow<S: Broker>(
     broker: &S,
     asked: &CreatePartitionsTopic,
-    made_by: Option<IpAddr>,
+    made_by: Option<Creator>,
     validate_only: bool,
 ) -> Result<(), ApiError> {
     let topic = broker

@@ -1,7 +1,6 @@
 //! CreateTopics (19).
 //!
 //! One broker can hold one replica: a replication factor above 1 is the same error as in Kafka with one node.
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use kafka_protocol::messages::create_topics_request::{
@@ -14,6 +13,7 @@ use crate::wire::api_error::ApiError;
 use crate::wire::apis::config_resources::setting;
 use crate::wire::apis::{once, repeated, text, weight};
 use crate::wire::broker::{Broker, CreatedTopic, NewTopic};
+use crate::wire::creator::Creator;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::registry::Call;
 
@@ -38,7 +38,7 @@ pub(super) async fn handle<S: Broker>(
             continue;
         }
         let asked = topic.configs.clone();
-        let made_by = call.client.network();
+        let made_by = call.client.creator();
         results.push(
             match create(&*broker, topic, made_by, request.validate_only).await {
                 Ok(created) => {
@@ -59,7 +59,7 @@ pub(super) async fn handle<S: Broker>(
 async fn create<S: Broker>(
     broker: &S,
     topic: CreatableTopic,
-    made_by: Option<IpAddr>,
+    made_by: Option<Creator>,
     validate_only: bool,
 ) -> Result<CreatedTopic, ApiError> {
     let partitions = if topic.assignments.is_empty() {

@@ -94,7 +94,7 @@ async fn by_name<S: Broker>(
             name: name.to_string(),
             partitions: None,
             config: Vec::new(),
-            made_by: client.network(),
+            made_by: client.creator(),
         };
         match broker.create_topic(new, false).await {
             // The topic is there now; as in Kafka the client finds it with its next request.
