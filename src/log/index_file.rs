@@ -222,6 +222,12 @@ pub(crate) fn write(files: &dyn Files, path: &Path, content: &[u8], durable: boo
     if durable {
         return files::replace(files, path, content);
     }
+    // Most indexes survive a crash intact, and ext4 writes a file to disk when it was truncated and written
+    // again (`auto_da_alloc`): that would be most of the time of a recovery.
+    let found = files::read_small(files, path, content.len() as u64);
+    if found.is_ok_and(|found| found.as_deref() == Some(content)) {
+        return Ok(());
+    }
     let handle = files.open(path, OpenMode::Truncate).at("create", path)?;
     handle.write_all_at(content, 0).at("write", path)
 }

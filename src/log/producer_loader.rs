@@ -86,8 +86,9 @@ impl ProducerLoader<'_> {
         let offsets = self.live.of(SegmentFile::Snapshot);
         let bases: Vec<i64> = self.segments.iter().map(|segment| segment.base_offset).collect();
         let strays = snapshot::strays(&offsets, &bases);
-        let is_usable =
-            |offset: &i64| !strays.contains(offset) && *offset <= self.log_end && *offset > self.log_start;
+        let is_usable = |offset: &i64| {
+            strays.binary_search(offset).is_err() && *offset <= self.log_end && *offset > self.log_start
+        };
         let (usable, useless): (Vec<i64>, Vec<i64>) = offsets.into_iter().partition(is_usable);
         for offset in useless {
             self.remove_snapshot(offset);

@@ -3,6 +3,7 @@
 //! Kafka's `ProducerStateManager` and its `ProducerSnapshot` schema, version 1: a snapshot holds every
 //! producer as of just before the offset in its name, with its last batch only. A damaged one is never fatal:
 //! the next older is taken and more of the log replayed.
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::log::error::{LogError, PathContext};
@@ -109,12 +110,13 @@ pub fn write(
 /// Which of the snapshots at `offsets` (ascending) belong to no segment and go at start: those at no
 /// segment's base, except the largest of them if it lies above every base.
 pub fn strays(offsets: &[i64], segment_bases: &[i64]) -> Vec<i64> {
+    let segment_bases: BTreeSet<i64> = segment_bases.iter().copied().collect();
     let mut strays: Vec<i64> = offsets
         .iter()
         .copied()
         .filter(|offset| !segment_bases.contains(offset))
         .collect();
-    let last_base = segment_bases.iter().max();
+    let last_base = segment_bases.last();
     let keep = strays
         .last()
         .is_some_and(|largest| last_base.is_none_or(|base| largest > base));
