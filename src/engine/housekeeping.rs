@@ -13,7 +13,7 @@ use crate::engine::config::EngineConfig;
 use crate::engine::events::Events;
 use crate::engine::guard::pending_runner::PendingRunner;
 use crate::engine::health::StorageHealth;
-use crate::engine::readers::summaries::ReaderReports;
+use crate::engine::reader_summaries::ReaderReports;
 use crate::engine::retention_passes::RetentionPasses;
 use crate::engine::topics::registry::TopicRegistry;
 use crate::groups::Groups;

@@ -6,15 +6,14 @@
 //! |---|---|
 //! | `control`, `kafka_broker` | serve the control API and Kafka clients |
 //! | `housekeeping` | the loop for periodic work |
-//! | `observer`, `scrape` | what the engine shows of itself |
+//! | `observer`, `scrape`, `reader_summaries` | what the engine shows of itself |
 //! | `retention_passes` | delete what the rules let go |
 //! | `guard` | the one way for every change that could delete unread records |
 //! | `readers` | who reads a topic, and how long each reader may stop |
 //! | `topics` | topics and their partitions, created, changed and deleted crash-safe |
-//! | `checkpoints`, `log_starts`, `removals`, `health`, `clock_guard`, `state_check`, `producer_ids`, `events` | state of one thing each |
+//! | `log_starts`, `removals`, `health`, `clock_guard`, `state_check`, `producer_ids`, `events` | state of one thing each |
 //!
 //! Invariant: what decides about deletion is durable before the first byte is deleted, and a full disk can always be freed.
-mod checkpoints;
 pub mod clock_guard;
 pub mod config;
 mod control;
@@ -30,6 +29,7 @@ pub mod log_starts;
 mod observer;
 pub mod offline;
 pub mod producer_ids;
+mod reader_summaries;
 mod readers;
 pub mod refusal;
 pub mod removals;

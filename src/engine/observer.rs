@@ -6,7 +6,7 @@ use crate::engine::config::EngineConfig;
 use crate::engine::findings;
 use crate::engine::guard::pending::{Pending, PendingChanges, Target};
 use crate::engine::health::StorageHealth;
-use crate::engine::readers::summaries::ReaderReports;
+use crate::engine::reader_summaries::ReaderReports;
 use crate::engine::readers::{TopicReaders, headroom_of};
 use crate::engine::refusal::Refusal;
 use crate::engine::retention_passes::{RetentionPasses, describe_blocked};

@@ -27,6 +27,7 @@ use crate::log::error::{LogError, PathContext};
 use crate::log::flush_state::FlushState;
 use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::leftovers;
+use crate::log::load_report::LoadReport;
 use crate::log::log_segments::LogSegments;
 use crate::log::log_state::LogState;
 use crate::log::log_writer::LogWriter;
@@ -42,27 +43,6 @@ use crate::telemetry::failpoints::fail_point;
 
 /// How many damaged ranges of a partition a start names in the log.
 const MOST_REPORTED: usize = 20;
-
-/// What opening a log found and did.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct LoadReport {
-    /// Segments that were read from end to end.
-    pub recovered_segments: usize,
-    /// Bytes cut off the end of the active segment.
-    pub truncated_bytes: i64,
-    /// Segments whose indexes were rebuilt.
-    pub rebuilt_indexes: usize,
-    /// Leftover files that were removed or put in place.
-    pub tidied_files: usize,
-    /// Ranges that cannot be read.
-    pub damage: Vec<DamagedRange>,
-    /// Offsets that were on disk and are lost with the end of the log: from the first up to this one.
-    pub lost_end: Option<(i64, i64)>,
-    /// The recorded log start and the end of the files, if these were removed because they were all below it.
-    pub emptied: Option<(i64, i64)>,
-    /// Files that are named like segments and cannot be any.
-    pub left_alone: Vec<String>,
-}
 
 /// The state of a log that was loaded.
 #[derive(Debug)]

@@ -29,7 +29,21 @@ impl LogSegments {
 
     /// The segment that holds `offset`, or would, prepared for a search for `wanted`.
     pub fn view(&self, offset: i64, wanted: i64) -> Option<SegmentView> {
-        SegmentView::new(self, self.profile.position_of(offset)?, wanted)
+        self.view_at(self.profile.position_of(offset)?, wanted)
+    }
+
+    /// The same for the segment at `index`.
+    pub fn view_at(&self, index: usize, wanted: i64) -> Option<SegmentView> {
+        let facts = self.profile.get(index)?;
+        let active = facts.base_offset == self.active.base_offset;
+        Some(SegmentView {
+            base_offset: facts.base_offset,
+            end_offset: self.end_of(index),
+            size: facts.size_bytes.unsigned_abs(),
+            active,
+            searched: active.then(|| self.active.offset_index.search(wanted)),
+            damage: self.damage.of_segment(facts.base_offset).copied().collect(),
+        })
     }
 
     /// The offset after the segment at `index`: the next one's base, or the log end.

@@ -41,6 +41,7 @@ pub mod inspect;
 pub mod leader_epochs;
 mod leftovers;
 pub mod legacy;
+pub mod load_report;
 mod local_log;
 pub mod log_loader;
 mod log_reader;

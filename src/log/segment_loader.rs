@@ -13,7 +13,7 @@ use crate::log::index::{self, OffsetIndex, OffsetPosition};
 use crate::log::index_file;
 use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::leftovers::LiveFiles;
-use crate::log::log_loader::LoadReport;
+use crate::log::load_report::LoadReport;
 use crate::log::names::{CLEANER_CHECKPOINT, SegmentFile};
 use crate::log::open_log::OpenLog;
 use crate::log::partition_directory::PartitionDirectory;

@@ -8,7 +8,6 @@ use crate::log::error::LogError;
 use crate::log::files::FileHandle;
 use crate::log::index::OffsetPosition;
 use crate::log::index_file::Searched;
-use crate::log::log_segments::LogSegments;
 use crate::log::names::SegmentFile;
 use crate::log::partition_directory::PartitionDirectory;
 use crate::log::scan;
@@ -39,19 +38,6 @@ pub(crate) enum Walked {
 }
 
 impl SegmentView {
-    pub fn new(segments: &LogSegments, index: usize, wanted: i64) -> Option<Self> {
-        let facts = segments.profile.get(index)?;
-        let active = facts.base_offset == segments.active.base_offset;
-        Some(Self {
-            base_offset: facts.base_offset,
-            end_offset: segments.end_of(index),
-            size: facts.size_bytes.unsigned_abs(),
-            active,
-            searched: active.then(|| segments.active.offset_index.search(wanted)),
-            damage: segments.damage.of_segment(facts.base_offset).copied().collect(),
-        })
-    }
-
     pub fn extent(&self) -> scan::Extent {
         scan::Extent {
             base_offset: self.base_offset,

@@ -98,9 +98,8 @@ impl TimestampLookup<'_> {
             state.phase.check_readable(&log.directory.path)?;
             let segments = &state.segments;
             let chosen = choose(&segments.profile);
-            let chosen = chosen.and_then(|(index, timestamp)| {
-                Some((SegmentView::new(segments, index, state.log_start)?, timestamp))
-            });
+            let chosen = chosen
+                .and_then(|(index, timestamp)| Some((segments.view_at(index, state.log_start)?, timestamp)));
             let Some((segment, timestamp)) = chosen else {
                 return Ok(None);
             };

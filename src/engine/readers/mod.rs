@@ -1,7 +1,5 @@
 //! The readers of topics: who counts, how long each may stop, and what is reported of them.
 pub(crate) mod record_times;
-pub(crate) mod series;
-pub(crate) mod summaries;
 pub(crate) mod watch;
 
 use std::sync::Arc;

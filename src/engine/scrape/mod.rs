@@ -6,6 +6,7 @@
 //!
 //! [`MOST_SERIES`]: crate::telemetry::metrics::MOST_SERIES
 mod partitions;
+mod reader_series;
 mod readers;
 
 use std::fmt;
@@ -16,7 +17,7 @@ use prometheus_client::encoding::DescriptorEncoder;
 
 use crate::engine::Engine;
 use crate::engine::readers::record_times::RecordTimes;
-use crate::engine::readers::series::ReadersScraped;
+use crate::engine::scrape::reader_series::ReadersScraped;
 use crate::telemetry::series::{GaugeValue, Labels, Series};
 
 /// Reads the engine at each scrape.

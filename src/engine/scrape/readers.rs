@@ -6,7 +6,7 @@ use prometheus_client::encoding::DescriptorEncoder;
 
 use crate::engine::Engine;
 use crate::engine::readers::record_times::Lookup;
-use crate::engine::readers::series::{ReaderSeries, ReadersScraped};
+use crate::engine::scrape::reader_series::{ReaderSeries, ReadersScraped};
 use crate::telemetry::metrics::{TopicReader, reader_label};
 use crate::telemetry::series::{GaugeValue, Labels, Series};
 

@@ -1,6 +1,7 @@
 //! Topics: their names, settings, partitions and directories.
 pub mod alter;
 pub mod catalog;
+pub(crate) mod checkpoints;
 pub mod describe;
 pub mod inventory;
 pub(crate) mod load;

@@ -11,13 +11,13 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
 
-use crate::engine::checkpoints::Checkpoints;
 use crate::engine::config::EngineConfig;
 use crate::engine::events::Events;
 use crate::engine::refusal::Refusal;
 use crate::engine::removals::{self, Removals};
 use crate::engine::threads;
 use crate::engine::topics::catalog::{Catalog, TopicState};
+use crate::engine::topics::checkpoints::Checkpoints;
 use crate::engine::topics::partitions::{LastStop, PartitionOpener, Term};
 use crate::engine::topics::record::{DeletionRecord, Layers, TopicRecord};
 use crate::groups::Groups;

@@ -282,5 +282,5 @@ fn behind(topic: &TopicState, counted: &CountedReader, ends: Option<&[i64]>) -> 
 }
 
 #[cfg(test)]
-#[path = "summaries_tests.rs"]
+#[path = "reader_summaries_tests.rs"]
 mod tests;
