@@ -41,11 +41,11 @@ pub struct Inspect {
     at: Option<i64>,
     /// How to print
     #[arg(short, long, value_enum, default_value = "text", value_name = "FORMAT")]
-    output: Output,
+    output: InspectFormat,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Output {
+enum InspectFormat {
     /// Tables for people
     Text,
     /// One JSON document
@@ -72,8 +72,8 @@ impl Inspect {
             }
         }
         match self.output {
-            Output::Text => show(&text::render(&report, now_ms))?,
-            Output::Json => show(&(serde_json::to_string_pretty(&report)? + "\n"))?,
+            InspectFormat::Text => show(&text::render(&report, now_ms))?,
+            InspectFormat::Json => show(&(serde_json::to_string_pretty(&report)? + "\n"))?,
         };
         if self.verify && !report.is_sound() {
             bail!("the files are damaged; the report shows where");

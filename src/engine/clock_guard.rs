@@ -89,21 +89,21 @@ pub struct ClockGuard {
     clock: Arc<dyn Clock>,
     /// `None` switches the guard off.
     hold: Option<Duration>,
-    state: Mutex<State>,
+    state: Mutex<ClockState>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct State {
+struct ClockState {
     /// Wall and monotonic time when the wall clock was last trusted.
     wall_ms: i64,
     monotonic: Duration,
     /// How far ahead it may be without doubt.
     tolerance_ms: i64,
-    doubt: Option<Doubt>,
+    doubt: Option<ClockDoubt>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Doubt {
+struct ClockDoubt {
     /// Monotonic time at which it began.
     since: Duration,
     /// How far the wall clock was ahead then.
@@ -152,7 +152,7 @@ impl ClockGuard {
 
     /// A guard that doubts a clock for at most `hold`; with `None`, never.
     pub fn new(clock: Arc<dyn Clock>, hold: Option<Duration>, earlier: &Earlier) -> Self {
-        let mut state = State::trusting(clock.wall_ms(), clock.monotonic());
+        let mut state = ClockState::trusting(clock.wall_ms(), clock.monotonic());
         match earlier {
             Earlier::Nothing => {}
             // There is no evidence that time has passed.
@@ -185,8 +185,8 @@ impl ClockGuard {
         let ahead_ms = wall_ms.saturating_sub(expected_ms);
         if ahead_ms > state.tolerance_ms || ahead_ms < -TOLERANCE_MS {
             // Another jump of the clock starts another pause.
-            let same = |doubt: &Doubt| ahead_ms.abs_diff(doubt.ahead_ms) <= TOLERANCE_MS.unsigned_abs();
-            let begins = Doubt {
+            let same = |doubt: &ClockDoubt| ahead_ms.abs_diff(doubt.ahead_ms) <= TOLERANCE_MS.unsigned_abs();
+            let begins = ClockDoubt {
                 since: monotonic,
                 ahead_ms,
             };
@@ -205,7 +205,7 @@ impl ClockGuard {
                 };
             }
         }
-        *state = State::trusting(wall_ms, monotonic);
+        *state = ClockState::trusting(wall_ms, monotonic);
         WallTime::Trusted(wall_ms)
     }
 
@@ -246,7 +246,7 @@ impl ClockGuard {
 
     /// An operator's word that the wall clock is right.
     pub fn confirm(&self) {
-        *self.state.lock() = State::trusting(self.clock.wall_ms(), self.clock.monotonic());
+        *self.state.lock() = ClockState::trusting(self.clock.wall_ms(), self.clock.monotonic());
     }
 }
 
@@ -258,7 +258,7 @@ fn since(last: &ClockReading, now: Option<Uptime>) -> Option<Duration> {
         .flatten()
 }
 
-impl State {
+impl ClockState {
     fn trusting(wall_ms: i64, monotonic: Duration) -> Self {
         Self {
             wall_ms,

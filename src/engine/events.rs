@@ -18,12 +18,12 @@ const KEPT: usize = 1_024;
 #[derive(Debug)]
 pub struct Events {
     clock: Arc<dyn Clock>,
-    state: Mutex<State>,
+    state: Mutex<EventLog>,
     sender: broadcast::Sender<EngineEvent>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct EventLog {
     last: u64,
     kept: VecDeque<EngineEvent>,
 }

@@ -24,11 +24,11 @@ pub struct DurableLogStarts {
     store: Store,
     files: Arc<dyn Files>,
     checkpoint: PathBuf,
-    state: Mutex<State>,
+    state: Mutex<KnownStarts>,
 }
 
 #[derive(Debug)]
-struct State {
+struct KnownStarts {
     known: Offsets,
     /// The content of Kafka's file; `None` if it is unknown.
     written: Option<Offsets>,
@@ -64,7 +64,7 @@ impl DurableLogStarts {
             store,
             files,
             checkpoint,
-            state: Mutex::new(State { known, written }),
+            state: Mutex::new(KnownStarts { known, written }),
         })
     }
 
@@ -124,7 +124,7 @@ impl DurableLogStarts {
         self.write(&mut state, &known)
     }
 
-    fn write(&self, state: &mut State, offsets: &Offsets) -> Result<(), LogError> {
+    fn write(&self, state: &mut KnownStarts, offsets: &Offsets) -> Result<(), LogError> {
         state.written = None;
         checkpoints::write_offsets(self.files.as_ref(), &self.checkpoint, offsets)?;
         state.written = Some(offsets.clone());

@@ -14,11 +14,11 @@ const KEY: &str = "next-producer-id-block";
 #[derive(Debug)]
 pub struct ProducerIds {
     store: Store,
-    state: Mutex<State>,
+    state: Mutex<IdBlock>,
 }
 
 #[derive(Debug)]
-struct State {
+struct IdBlock {
     next: i64,
     end: i64,
 }
@@ -35,7 +35,7 @@ impl ProducerIds {
         let next = recorded.unwrap_or(first);
         Ok(Self {
             store,
-            state: Mutex::new(State { next, end: next }),
+            state: Mutex::new(IdBlock { next, end: next }),
         })
     }
 

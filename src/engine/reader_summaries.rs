@@ -28,10 +28,10 @@ const ALL_EVERY: Duration = Duration::from_secs(30);
 
 /// What was last reported of the readers of each topic that a resource owns.
 #[derive(Debug, Default)]
-pub(crate) struct ReaderSummaries(Mutex<State>);
+pub(crate) struct ReaderSummaries(Mutex<SummaryState>);
 
 #[derive(Debug, Default)]
-struct State {
+struct SummaryState {
     by_topic: HashMap<String, Arc<Summary>>,
     /// Topics with a reader that was not there before, or that is gone.
     changed: BTreeSet<String>,
@@ -56,7 +56,7 @@ struct Summary {
 impl ReaderListener for ReaderSummaries {
     fn moved(&self, topic: &str, _: ReaderKind, reader: &str, _: i32, _: i64) {
         let mut state = self.0.lock();
-        let State {
+        let SummaryState {
             by_topic,
             changed,
             moved,
@@ -103,12 +103,12 @@ impl ReaderSummaries {
         if state.all_at.is_none_or(|at| now.saturating_sub(at) >= ALL_EVERY) {
             state.all_at = Some(now);
             due = topics.iter().map(|topic| topic.record.name.clone()).collect();
-            let State { by_topic, moved, .. } = &mut *state;
+            let SummaryState { by_topic, moved, .. } = &mut *state;
             by_topic.retain(|topic, _| due.contains(topic));
             moved.retain(|topic| by_topic.contains_key(topic));
             return due;
         }
-        let State { by_topic, moved, .. } = &mut *state;
+        let SummaryState { by_topic, moved, .. } = &mut *state;
         let mut sampled = Vec::new();
         for (topic, summary) in by_topic.iter().filter(|(_, summary)| summary.is_due(now)) {
             if moved.remove(topic) {

@@ -14,7 +14,7 @@ use crate::log::files::{FileKind, Files};
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
-struct Removal {
+struct ScheduledRemoval {
     directory: PathBuf,
     topic: Uuid,
     due: Duration,
@@ -22,12 +22,12 @@ struct Removal {
 
 /// Directories to remove, each with its due time.
 #[derive(Debug, Default)]
-pub struct Removals(Mutex<Vec<Removal>>);
+pub struct Removals(Mutex<Vec<ScheduledRemoval>>);
 
 impl Removals {
     /// Has `directory` of a deleted topic removed once the monotonic clock reaches `due`.
     pub fn add(&self, directory: PathBuf, topic: Uuid, due: Duration) {
-        self.0.lock().push(Removal {
+        self.0.lock().push(ScheduledRemoval {
             directory,
             topic,
             due,
@@ -51,7 +51,7 @@ impl Removals {
 
     /// Removes what is due. Answers the topics of which nothing is left to remove.
     pub fn run(&self, files: &dyn Files, now: Duration) -> Vec<Uuid> {
-        let due: Vec<Removal> = {
+        let due: Vec<ScheduledRemoval> = {
             let mut waiting = self.0.lock();
             if waiting.iter().all(|removal| removal.due > now) {
                 return Vec::new();

@@ -25,11 +25,11 @@ const GENERATION: &str = "state-generation";
 /// What the check at the start found.
 #[derive(Debug, Default)]
 pub(crate) struct StateCheck {
-    doubt: Mutex<Option<Doubt>>,
+    doubt: Mutex<Option<StateDoubt>>,
 }
 
 #[derive(Debug, Clone)]
-struct Doubt {
+struct StateDoubt {
     message: String,
     /// The topics that were there at the start: what is known of them is missing or may be outdated.
     topics: HashSet<Uuid>,
@@ -74,7 +74,7 @@ impl StateCheck {
             path.display(),
             topics.len()
         );
-        *check.doubt.lock() = Some(Doubt { message, topics });
+        *check.doubt.lock() = Some(StateDoubt { message, topics });
         Ok(check)
     }
 

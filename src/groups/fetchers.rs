@@ -38,7 +38,7 @@ struct FetchedPosition {
 }
 
 #[derive(Debug, Default)]
-struct Connection {
+struct FetchConnection {
     closed: bool,
     topics: HashMap<Uuid, BTreeMap<i32, FetchedPosition>>,
 }
@@ -48,9 +48,9 @@ type GroupMember = (Arc<str>, Arc<str>);
 
 /// All connections of one client id and address.
 #[derive(Debug)]
-struct Source {
+struct FetchSource {
     name: Arc<str>,
-    connections: HashMap<u64, Connection>,
+    connections: HashMap<u64, FetchConnection>,
     /// Its positions without a group before the engine started, by topic.
     restored: HashMap<Uuid, BTreeMap<i32, FetchedPosition>>,
     /// Topic and member -> time of the last commit or LeaveGroup.
@@ -59,7 +59,7 @@ struct Source {
 
 #[derive(Debug, Default)]
 struct Shard {
-    sources: HashMap<(Arc<str>, Arc<str>), Source>,
+    sources: HashMap<(Arc<str>, Arc<str>), FetchSource>,
     /// Bytes that the sources hold; each sweep corrects them.
     held_bytes: usize,
 }
@@ -72,7 +72,7 @@ fn weight_of_member(topic: &str, (group, member): &GroupMember) -> usize {
     NODE + topic.len() + group.len() + member.len()
 }
 
-impl Source {
+impl FetchSource {
     fn weight(&self) -> usize {
         let topics = self
             .connections
@@ -134,8 +134,8 @@ pub(super) fn name(client_id: &str, host: &str) -> Arc<str> {
     Arc::from(format!("{client_id}@{}", host.trim_start_matches('/')))
 }
 
-fn source(client: &ClientIdentity) -> Source {
-    Source {
+fn source(client: &ClientIdentity) -> FetchSource {
+    FetchSource {
         name: name(&client.id, &client.host),
         connections: HashMap::new(),
         restored: HashMap::new(),
@@ -274,7 +274,7 @@ impl Fetchers {
                 self.note_overflow(now);
                 return None;
             }
-            Entry::Vacant(free) => free.insert(Connection::default()),
+            Entry::Vacant(free) => free.insert(FetchConnection::default()),
         };
         connection.closed = false;
         let mut moved = Vec::new();
@@ -352,10 +352,10 @@ impl Fetchers {
     /// The source of a client; `None` if another one would exceed the limit.
     fn source<'a>(
         &self,
-        sources: &'a mut HashMap<(Arc<str>, Arc<str>), Source>,
+        sources: &'a mut HashMap<(Arc<str>, Arc<str>), FetchSource>,
         held_bytes: &mut usize,
         client: &ClientIdentity,
-    ) -> Option<&'a mut Source> {
+    ) -> Option<&'a mut FetchSource> {
         match sources.entry(key(client)) {
             Entry::Occupied(known) => Some(known.into_mut()),
             Entry::Vacant(_) if !self.reserve(held_bytes, weight_of_source(client)) => None,
@@ -433,7 +433,7 @@ impl Fetchers {
                 source.members.retain(|_, at_ms| *at_ms > since_ms);
                 !source.connections.is_empty() || !source.members.is_empty() || !source.restored.is_empty()
             });
-            let (before, now) = (*held_bytes, sources.values().map(Source::weight).sum());
+            let (before, now) = (*held_bytes, sources.values().map(FetchSource::weight).sum());
             *held_bytes = now;
             self.held_bytes
                 .fetch_add(now.wrapping_sub(before), Ordering::Relaxed);
@@ -453,7 +453,7 @@ fn recent(
 }
 
 /// Removes positions of closed connections that are not beyond those of the client's new connection.
-fn supersede(source: &mut Source, by: u64, positions: &[FetchPosition]) -> usize {
+fn supersede(source: &mut FetchSource, by: u64, positions: &[FetchPosition]) -> usize {
     let mut removed = 0;
     for (id, connection) in &mut source.connections {
         if *id == by || !connection.closed {

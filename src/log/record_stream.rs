@@ -40,7 +40,7 @@ pub fn walk(
     cap: usize,
     mut each: impl FnMut(RecordFacts) -> ControlFlow<()>,
 ) -> Result<(), BatchError> {
-    let mut stream = Stream {
+    let mut stream = RecordStream {
         source: compression::reader(codec, records, cap)?,
         codec,
         cap,
@@ -62,7 +62,7 @@ pub fn walk(
     Ok(())
 }
 
-struct Stream<'a> {
+struct RecordStream<'a> {
     source: Box<dyn Read + 'a>,
     codec: Codec,
     cap: usize,
@@ -75,7 +75,7 @@ struct Stream<'a> {
     index: i32,
 }
 
-impl Stream<'_> {
+impl RecordStream<'_> {
     fn record(&mut self) -> Result<RecordFacts, BatchError> {
         let length = self.varint()?;
         let length = usize::try_from(length).map_err(|_| self.bad("its length is negative"))?;

@@ -119,7 +119,7 @@ pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
     };
     // Editors on Windows begin a file with a byte order mark.
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let mut reader = Reader {
+    let mut reader = DocumentReader {
         parser: Parser::new_from_str_with_options(text, options),
         nodes: 0,
         anchors: HashMap::new(),
@@ -139,14 +139,14 @@ pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
     }
 }
 
-struct Reader<'a> {
+struct DocumentReader<'a> {
     parser: Parser<'a, StrInput<'a>>,
     nodes: usize,
     /// Values with a name that aliases refer to.
     anchors: HashMap<usize, Node>,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> DocumentReader<'a> {
     fn next(&mut self) -> Result<Option<(Event<'a>, Span)>, InvalidDocument> {
         self.parser
             .next_event()

@@ -70,13 +70,13 @@ impl SegmentFacts {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Slot {
+struct SegmentSlot {
     facts: SegmentFacts,
     /// Bytes in all slots before this one, those already popped included.
     bytes_before: i64,
 }
 
-impl Slot {
+impl SegmentSlot {
     fn bytes_through(&self) -> i64 {
         self.bytes_before.saturating_add(self.facts.size_bytes)
     }
@@ -87,7 +87,7 @@ impl Slot {
 /// Base offsets rise strictly. Positions (`usize`) count from the oldest segment that is still there.
 #[derive(Debug, Clone, Default)]
 pub struct SegmentProfile {
-    slots: Vec<Slot>,
+    slots: Vec<SegmentSlot>,
     /// How many slots at the front are popped already; they go when the vector is rebuilt.
     popped: usize,
     latest: MaxTree,
@@ -217,8 +217,8 @@ impl SegmentProfile {
         if self.popped > self.slots.len() / 2 {
             self.compact();
         }
-        let bytes_before = self.slots.last().map_or(0, Slot::bytes_through);
-        self.slots.push(Slot {
+        let bytes_before = self.slots.last().map_or(0, SegmentSlot::bytes_through);
+        self.slots.push(SegmentSlot {
             facts: sane(facts),
             bytes_before,
         });
@@ -249,11 +249,11 @@ impl SegmentProfile {
         }
     }
 
-    fn live(&self) -> &[Slot] {
+    fn live(&self) -> &[SegmentSlot] {
         self.slots.get(self.popped..).unwrap_or_default()
     }
 
-    fn slot(&self, index: usize) -> Option<&Slot> {
+    fn slot(&self, index: usize) -> Option<&SegmentSlot> {
         self.live().get(index)
     }
 
@@ -263,7 +263,7 @@ impl SegmentProfile {
         self.slots = facts
             .into_iter()
             .map(|facts| {
-                let slot = Slot { facts, bytes_before };
+                let slot = SegmentSlot { facts, bytes_before };
                 bytes_before = slot.bytes_through();
                 slot
             })

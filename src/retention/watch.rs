@@ -18,7 +18,7 @@ pub struct Watch {
     fetchers: HashMap<Arc<str>, usize>,
     /// Partitions that are waited for, with their column.
     places: HashMap<i32, usize>,
-    columns: Vec<Column>,
+    columns: Vec<WatchColumn>,
     /// Row by row, which readers are waited for on which partition.
     awaited: Bits,
     /// Which of them are still short of the position.
@@ -37,7 +37,7 @@ pub struct Watch {
 
 /// One partition that is waited for.
 #[derive(Debug, Clone, Copy)]
-struct Column {
+struct WatchColumn {
     /// The position that every reader must reach.
     position: i64,
     short: usize,
@@ -110,7 +110,7 @@ impl Watch {
             {
                 *column = Some(watch.columns.len());
                 watch.places.insert(loss.partition, watch.columns.len());
-                watch.columns.push(Column { position, short: 0 });
+                watch.columns.push(WatchColumn { position, short: 0 });
             }
         }
         let mut rows: Vec<Option<usize>> = vec![None; readers];

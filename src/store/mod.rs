@@ -155,12 +155,12 @@ pub type Entry = (Vec<u8>, Vec<u8>);
 /// A handle on the store; clones share it.
 #[derive(Debug, Clone)]
 pub struct Store {
-    shared: Arc<Shared>,
+    shared: Arc<StoreState>,
     jobs: UnboundedSender<Job>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct StoreState {
     path: PathBuf,
     /// `None` while the file could not be opened after an error, or could not be created on a full disk.
     database: RwLock<Option<Database>>,
@@ -181,7 +181,7 @@ impl Store {
             Err(error) => return Err(error),
         };
         writer::make_reserve(path);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(StoreState {
             path: path.to_path_buf(),
             database: RwLock::new(database),
             writer: parking_lot::Mutex::new(None),

@@ -8,7 +8,7 @@ use redb::{Database, Durability, ReadableTable};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 
-use super::{Batch, Operation, Shared, StoreError, sound};
+use super::{Batch, Operation, StoreError, StoreState, sound};
 use crate::log::files::with_suffix;
 use crate::telemetry::failpoints::fail_point;
 
@@ -41,7 +41,7 @@ impl Reply {
     }
 }
 
-pub(super) fn run(shared: &Shared, mut jobs: UnboundedReceiver<Job>) {
+pub(super) fn run(shared: &StoreState, mut jobs: UnboundedReceiver<Job>) {
     let mut closing = false;
     while !closing {
         let Some(first) = jobs.blocking_recv() else {
@@ -80,7 +80,7 @@ pub(super) fn run(shared: &Shared, mut jobs: UnboundedReceiver<Job>) {
     close(shared);
 }
 
-fn close(shared: &Shared) {
+fn close(shared: &StoreState) {
     let database = shared.database.write().take();
     let closed = sound(&shared.path, || {
         drop(database);
@@ -91,7 +91,7 @@ fn close(shared: &Shared) {
     }
 }
 
-fn commit_or_recover(shared: &Shared, batches: &[Batch]) -> Result<(), StoreError> {
+fn commit_or_recover(shared: &StoreState, batches: &[Batch]) -> Result<(), StoreError> {
     ensure_open(shared)?;
     let first = commit(shared, batches);
     let Err(error) = first else {
@@ -116,7 +116,7 @@ fn commit_or_recover(shared: &Shared, batches: &[Batch]) -> Result<(), StoreErro
     second
 }
 
-fn ensure_open(shared: &Shared) -> Result<(), StoreError> {
+fn ensure_open(shared: &StoreState) -> Result<(), StoreError> {
     if shared.database.read().is_some() {
         return Ok(());
     }
@@ -125,7 +125,7 @@ fn ensure_open(shared: &Shared) -> Result<(), StoreError> {
     Ok(())
 }
 
-fn reopen(shared: &Shared) {
+fn reopen(shared: &StoreState) {
     close(shared);
     let mut database = shared.database.write();
     match sound(&shared.path, || open(&shared.path)) {
@@ -136,7 +136,7 @@ fn reopen(shared: &Shared) {
     }
 }
 
-fn commit(shared: &Shared, batches: &[Batch]) -> Result<(), StoreError> {
+fn commit(shared: &StoreState, batches: &[Batch]) -> Result<(), StoreError> {
     let database = shared.database.read();
     let Some(database) = database.as_ref() else {
         return Err(StoreError::Closed);

@@ -222,12 +222,12 @@ impl ReaderListener for PendingChanges {
 #[derive(Debug, Default)]
 pub struct PendingChanges {
     count: AtomicUsize,
-    state: Mutex<State>,
+    state: Mutex<PendingState>,
     woken: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct PendingState {
     by_topic: HashMap<String, Pending>,
     dirty: BTreeSet<String>,
     /// Deletions to check again after a grace period.
@@ -255,7 +255,7 @@ impl PendingChanges {
     }
 
     /// The state, unless no change is pending.
-    fn lock_any(&self) -> Option<MutexGuard<'_, State>> {
+    fn lock_any(&self) -> Option<MutexGuard<'_, PendingState>> {
         (!self.is_empty()).then(|| self.state.lock())
     }
 
@@ -347,13 +347,13 @@ impl PendingChanges {
         }
     }
 
-    fn wake_all_locked(&self, state: &mut State) {
+    fn wake_all_locked(&self, state: &mut PendingState) {
         let topics: Vec<String> = state.by_topic.keys().cloned().collect();
         state.dirty.extend(topics);
         self.woken.notify_all();
     }
 
-    fn wake_locked(&self, state: &mut State, topic: &str) {
+    fn wake_locked(&self, state: &mut PendingState, topic: &str) {
         let change = state.by_topic.get(topic);
         if change.is_some_and(|pending| pending.record.target == Target::Deletion) {
             let now = Instant::now();

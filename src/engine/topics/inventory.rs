@@ -58,7 +58,7 @@ pub struct Inventory {
 }
 
 #[derive(Debug)]
-struct Live<'a> {
+struct LiveDirectory<'a> {
     partition: i32,
     directory: &'a FoundDirectory,
 }
@@ -71,7 +71,7 @@ pub fn take(
     now_ms: i64,
 ) -> Inventory {
     let mut inventory = Inventory::default();
-    let mut live: BTreeMap<String, Vec<Live<'_>>> = BTreeMap::new();
+    let mut live: BTreeMap<String, Vec<LiveDirectory<'_>>> = BTreeMap::new();
     for directory in found {
         let Some(name) = PartitionDirectoryName::parse(&directory.name) else {
             inventory.leave(directory, "it is not named as a partition");
@@ -85,7 +85,7 @@ pub fn take(
                 if names::check(&name.topic).is_err() {
                     inventory.leave(directory, "its name breaks Kafka's rules for topics");
                 } else if usize::try_from(name.partition).is_ok_and(|partition| partition < most_partitions) {
-                    live.entry(name.topic).or_default().push(Live {
+                    live.entry(name.topic).or_default().push(LiveDirectory {
                         partition: name.partition,
                         directory,
                     });
@@ -127,10 +127,10 @@ impl Inventory {
     /// Takes out the directories of a topic that was deleted before a newer one of the same name was made.
     fn without_deleted<'a>(
         &mut self,
-        directories: Vec<Live<'a>>,
+        directories: Vec<LiveDirectory<'a>>,
         deletions: &[DeletionRecord],
         current: Option<Uuid>,
-    ) -> Vec<Live<'a>> {
+    ) -> Vec<LiveDirectory<'a>> {
         let (kept, removed): (Vec<_>, Vec<_>) = directories.into_iter().partition(|live| {
             let id = live.directory.topic_id.as_ref().ok().copied().flatten();
             let deleted = match id {
@@ -166,7 +166,7 @@ fn deletion_of(deletions: &[DeletionRecord], directory: &FoundDirectory) -> Opti
 
 /// A record for directories of which nothing is remembered. Their settings did not come with them, so the topic keeps
 /// everything until its retention is configured.
-fn adopt(name: &str, directories: &[Live<'_>], now_ms: i64) -> Option<TopicRecord> {
+fn adopt(name: &str, directories: &[LiveDirectory<'_>], now_ms: i64) -> Option<TopicRecord> {
     let last = directories.iter().map(|live| live.partition).max()?;
     let mut ids: Vec<(i32, Uuid)> = directories
         .iter()
@@ -196,7 +196,7 @@ fn adopt(name: &str, directories: &[Live<'_>], now_ms: i64) -> Option<TopicRecor
     Some(record)
 }
 
-fn open(mut record: TopicRecord, adopted: bool, directories: &[Live<'_>]) -> TopicStart {
+fn open(mut record: TopicRecord, adopted: bool, directories: &[LiveDirectory<'_>]) -> TopicStart {
     let stored = record.clone();
     let last = directories
         .iter()
