@@ -173,3 +173,14 @@ pub fn of_engine(event: &EngineEvent) -> Option<TopicEvent> {
     };
     Some(TopicEvent::warning(reason, action, &event.message))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_note_is_cut_by_its_bytes() {
+        let event = TopicEvent::normal("Created", "Apply", &"語".repeat(900));
+        assert!((LONGEST_NOTE..=1_024).contains(&event.note.len()));
+    }
+}

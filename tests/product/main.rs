@@ -10,6 +10,7 @@ mod ci_templates;
 mod demo;
 #[cfg(feature = "peers")]
 mod embedded;
+mod hostile_names;
 mod manners;
 mod plan_at_rest;
 mod plan_changes;
