@@ -1,6 +1,9 @@
 //! kill -9 while a size limit is clamped, a producer goes on and passes never stop: no reader loses a record to the change.
 //!
-//! 40 kills in the normal run, 10,000 with `TIDEMARK_LONG=1`.
+//! 40 kills in the normal run, 10,000 with `TIDEMARK_LONG=1`. Those take minutes instead of an hour with an
+//! optimised binary (`TIDEMARK_TEST_ENGINE=$PWD/target/release/tidemark`) and `TIDEMARK_TEST_DIR` on a tmpfs:
+//! what kill -9 leaves is the page cache, with or without a disk below it.
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
@@ -8,8 +11,9 @@ use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::kill_load::{Random, committed, now_ms};
 use crate::scene::eventually;
+use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::Tidemark;
+use crate::support::tidemark::{BINARY, Tidemark};
 
 /// Engines that are killed side by side in the long run.
 const LANES: u32 = 4;
@@ -44,7 +48,9 @@ fn kill_over_and_over(kills: u32, seed: u64) {
     println!("seed {seed}");
     let mut random = Random(seed);
     let home = TempDir::new("kill-clamp");
-    let mut engine = Tidemark::engine(home.path(), &["--check-interval", "10ms"]);
+    let binary = std::env::var_os("TIDEMARK_TEST_ENGINE").unwrap_or_else(|| BINARY.into());
+    let program = Start::new("tidemark", binary).arg("engine");
+    let mut engine = Tidemark::engine_by(program, home.path(), &["--check-interval", "2ms"]);
     engine.http("PUT", "/v1/topics/t", Some(&body(-1))).json(200);
     let bootstrap = engine.bootstrap().to_owned();
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -53,9 +59,11 @@ fn kill_over_and_over(kills: u32, seed: u64) {
         .build()
         .unwrap();
     let (mut position, mut log_end) = (0_i64, 0_i64);
+    let mut log_starts = BTreeSet::new();
     for kill in 0..kills {
         let (taken, stopping) = (Arc::new(AtomicI64::new(0)), Arc::new(AtomicBool::new(false)));
-        let more = i64::try_from(random.below(30)).unwrap() + 5;
+        // More than any limit holds, so that the change stays clamped however fast the engine is.
+        let more = i64::try_from(random.below(20)).unwrap() + 20;
         // Never near the end, and never so far from it that most of the time goes into reading a long log again.
         let next = match random.below(4) {
             0 => position,
@@ -77,7 +85,7 @@ fn kill_over_and_over(kills: u32, seed: u64) {
             client.commit("g", "t", 0, next).await.unwrap();
         });
         position = next;
-        if random.below(3) == 0 {
+        if kill == 0 || random.below(3) == 0 {
             let limit = 2_000 + i64::try_from(random.below(8_000)).unwrap();
             engine.http("PUT", "/v1/topics/t", Some(&body(limit))).json(200);
         }
@@ -93,6 +101,11 @@ fn kill_over_and_over(kills: u32, seed: u64) {
         let offset = |key: &str| observed["partitions"][0][key].as_i64().unwrap();
         let log_start = offset("logStart");
         assert!(
+            observed["pending"].is_object(),
+            "kill {kill}, seed {seed}: no clamp: {observed}"
+        );
+        log_starts.insert(log_start);
+        assert!(
             log_start <= position,
             "kill {kill}, seed {seed}: the reader is at {position}, the log starts at {log_start}"
         );
@@ -103,7 +116,7 @@ fn kill_over_and_over(kills: u32, seed: u64) {
             "kill {kill}, seed {seed}: {acknowledged} records were acknowledged, the log ends at {log_end}"
         );
         if kill % 500 == 499 {
-            println!("seed {seed}: {} kills", kill + 1);
+            println!("seed {seed}: {} kills, {} log starts", kill + 1, log_starts.len());
         }
     }
     engine.pass();
