@@ -20,7 +20,7 @@ use crate::telemetry::clock::SystemClock;
 /// What becomes of a change that the guard would block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Effect {
-    /// It goes through with warnings, and stays pending
+    /// It is admitted with warnings, and stays pending
     Warn,
     /// It is refused
     Deny,
@@ -60,7 +60,7 @@ pub struct AdmissionFlags {
     /// Directory with tls.crt and tls.key that another program renews; without it the operator generates its certificate in memory
     #[arg(long, env = "TIDEMARK_ADMISSION_CERTIFICATE", value_name = "DIR")]
     admission_certificate: Option<PathBuf>,
-    /// After which time the certificate in memory is replaced
+    /// How often the certificate in memory is replaced
     #[arg(
         long,
         env = "TIDEMARK_ADMISSION_ROTATION",

@@ -234,7 +234,7 @@ fn advertised(text: &str) -> anyhow::Result<Advertised> {
 /// An empty identity is an unset variable, and must not accept any directory.
 fn identity(text: &str) -> anyhow::Result<String> {
     if text.trim().is_empty() {
-        bail!("an identity is not empty; leave it out to take the one that the data directory has");
+        bail!("an identity must not be empty; leave it out to take the one that the data directory has");
     }
     Ok(text.to_owned())
 }

@@ -21,9 +21,9 @@ Examples:
 /// How events are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum EventsFormat {
-    /// For people
+    /// Human-readable text
     Text,
-    /// A JSON object an event
+    /// One JSON object per event
     Json,
 }
 
@@ -33,7 +33,7 @@ pub struct EventsView {
     /// The topic; events of all topics and of the engine itself without it
     #[arg(add = topic_names())]
     topic: Option<String>,
-    /// How to show them
+    /// Output format
     #[arg(short, long, value_enum, default_value = "text", value_name = "FORMAT")]
     output: EventsFormat,
     /// Show new ones until interrupted

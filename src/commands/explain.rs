@@ -33,7 +33,7 @@ impl Explain {
         let mut known = Reason::ALL.iter();
         match known.find(|known| known.as_str().eq_ignore_ascii_case(&reason)) {
             Some(known) => show(known.page())?,
-            None => bail!("no condition has the reason {reason:?}; `tidemark explain` lists those there are"),
+            None => bail!("no condition has the reason {reason:?}; `tidemark explain` lists all of them"),
         };
         Ok(ExitStatus::Done)
     }

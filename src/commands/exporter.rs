@@ -35,7 +35,7 @@ line in the log.";
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExporterCommand {
-    /// A broker of the cluster, several with commas
+    /// Bootstrap servers of the cluster, separated by commas
     #[arg(long, env = "TIDEMARK_KAFKA", value_name = "HOST:PORT")]
     kafka: String,
     #[command(flatten)]

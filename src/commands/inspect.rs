@@ -39,14 +39,14 @@ pub struct Inspect {
     /// Plan for this time instead of now, ms since 1970
     #[arg(long, value_name = "MS")]
     at: Option<i64>,
-    /// How to print
+    /// Output format
     #[arg(short, long, value_enum, default_value = "text", value_name = "FORMAT")]
     output: InspectFormat,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum InspectFormat {
-    /// Tables for people
+    /// Human-readable tables
     Text,
     /// One JSON document
     Json,

@@ -34,7 +34,7 @@ const STOP_WITHIN: Duration = Duration::from_secs(20);
 pub struct Operator {
     #[command(flatten)]
     engine: EngineAddress,
-    /// A namespace whose Topics are kept; may be repeated. Its own namespace when left out
+    /// A namespace whose Topics are reconciled; may be repeated. Its own namespace when left out
     #[arg(
         long = "namespace",
         env = "TIDEMARK_NAMESPACE",
@@ -42,10 +42,10 @@ pub struct Operator {
         value_delimiter = ','
     )]
     namespaces: Vec<String>,
-    /// Keep the Topics of all namespaces
+    /// Reconcile the Topics of all namespaces
     #[arg(long, env = "TIDEMARK_ALL_NAMESPACES", conflicts_with = "namespaces")]
     all_namespaces: bool,
-    /// Keep only Topics with these labels, as in `kubectl get -l`
+    /// Reconcile only Topics with these labels, as in `kubectl get -l`
     #[arg(long, env = "TIDEMARK_SELECTOR", value_name = "LABELS")]
     selector: Option<String>,
     /// Namespace of the lease; its own when left out
@@ -54,7 +54,7 @@ pub struct Operator {
     /// Name of the lease: one for each engine
     #[arg(long, env = "TIDEMARK_LEASE", default_value = "tidemark", value_name = "NAME")]
     lease: String,
-    /// Name of this process in the lease and in events; another one for each process
+    /// Name of this process in the lease and in events; unique to each process
     #[arg(long, env = "TIDEMARK_OPERATOR_IDENTITY", value_name = "NAME")]
     identity: Option<String>,
     /// Where /healthz, /readyz and /metrics are served
@@ -99,7 +99,7 @@ impl Operator {
                     .to_owned(),
             ))?;
         let own = config.default_namespace.clone();
-        let client = kube::Client::try_from(config).context("make a client of the Kubernetes API")?;
+        let client = kube::Client::try_from(config).context("create a Kubernetes client")?;
         let storage = Arc::new(self.engine.client()?);
         let identity = self
             .identity

@@ -80,9 +80,9 @@ pub fn control_url(text: &str) -> anyhow::Result<String> {
 /// How log lines are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
-    /// One readable line an event
+    /// One readable line per event
     Text,
-    /// One JSON object an event
+    /// One JSON object per event
     Json,
 }
 

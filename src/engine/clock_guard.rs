@@ -1,14 +1,16 @@
 //! The clock guard: nothing is deleted while the wall clock cannot be trusted.
 //!
-//! Retention by time relies on the wall clock. A node that boots with a wrong one, or a time daemon that steps it, would expire everything at
-//! once. Monotonic time does not jump. Where the wall clock has run far ahead of it, deletion pauses until the wall clock is back, the hold
-//! has passed, or an operator confirms the new time.
+//! Retention by time relies on the wall clock. A node that boots with a wrong one, or a time daemon that
+//! steps it, would expire everything at once. Monotonic time does not jump. Where the wall clock has run far
+//! ahead of it, deletion pauses until the wall clock is back, the hold has passed, or an operator confirms
+//! the new time.
 //!
-//! The last trusted time is stored for the next run. If the machine has not rebooted since, monotonic time shows how much later it is now. If
-//! it has, a machine that was off for long looks like one with a wrong clock, and deletion pauses as above.
+//! The last trusted time is stored for the next run. If the machine has not rebooted since, monotonic time
+//! shows how much later it is now. If it has, a machine that was off for long looks like one with a wrong
+//! clock, and deletion pauses as above.
 //!
-//! A clock that was set back deletes less, so it pauses nothing. Either way it is unknown which time is right, and a lowering may be harmless
-//! at one of them only. So a change has to be safe at both.
+//! A clock that was set back deletes less, so it pauses nothing. Either way it is unknown which time is
+//! right, and a lowering may be harmless at one of them only. So a change has to be safe at both.
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -160,7 +162,8 @@ impl ClockGuard {
             Earlier::Trusted(last) => match since(last, clock.uptime()) {
                 Some(since) => state.wall_ms = last.wall_ms.saturating_add(millis(since)),
                 None => {
-                    // Nothing was deleted while the machine was off. An absence no longer than the hold is not worth one.
+                    // Nothing was deleted while the machine was off. An absence no longer than the hold is
+                    // not worth one.
                     state.wall_ms = last.wall_ms;
                     state.tolerance_ms = TOLERANCE_MS.max(millis(hold.unwrap_or_default()));
                 }
@@ -427,7 +430,8 @@ mod tests {
         assert_eq!(trusted_ms(&guard), Some(T + MINUTE));
     }
 
-    /// The time since the boot bounds the wall clock, however long the engine was off and however little the clock is wrong.
+    /// The time since the boot bounds the wall clock, however long the engine was off and however little the
+    /// clock is wrong.
     #[test]
     fn within_one_boot_the_time_since_it_was_last_seen_is_known() {
         let clock = Arc::new(ManualClock::at(T));

@@ -7,9 +7,9 @@
 //! DATA/state.redb      what is not Kafka's
 //! ```
 //!
-//! A freshly formatted volume carries `lost+found`, and people put things of their own beside ours: what is not ours is
-//! neither read nor counted nor removed. A path of ours that turns out to be a symbolic link is refused, because
-//! following it would let its creator choose what we write to and delete.
+//! A freshly formatted volume carries `lost+found`, and people put things of their own beside ours: what is
+//! not ours is neither read nor counted nor removed. A path of ours that turns out to be a symbolic link is
+//! refused, because following it would let its creator choose what we write to and delete.
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt;
@@ -99,8 +99,8 @@ pub struct Identity {
     pub node_id: i32,
     /// The id of this directory, 22 characters of URL-safe base64.
     pub directory_id: String,
-    /// The generation of the state store that was last used here, 0 before the first; see `engine::state_check`. Missing where a build wrote
-    /// the file that kept none.
+    /// The generation of the state store that was last used here, 0 before the first; see
+    /// `engine::state_check`. Missing where a build wrote the file that kept none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_generation: Option<u64>,
 }
@@ -171,7 +171,8 @@ impl DataDirectory {
     /// Gives the lock back: nothing is touched after this.
     pub fn release(&self) {
         if let Some((lock, _)) = self.locks.lock().take() {
-            // Unlock explicitly: a child between its fork and its start holds the file open, and with it the lock.
+            // Unlock explicitly: a child between its fork and its start holds the file open, and with it the
+            // lock.
             let _ = rustix::fs::flock(&lock, FlockOperation::Unlock);
         }
     }
@@ -213,7 +214,8 @@ impl DataDirectory {
     }
 }
 
-/// The generation of the state store that `identity.json` in `root` names, of a directory that no engine has open.
+/// The generation of the state store that `identity.json` in `root` names, of a directory that no engine has
+/// open.
 pub fn recorded_generation(root: &Path) -> Option<u64> {
     read_identity(&root.join("identity.json"))
         .ok()
@@ -279,8 +281,9 @@ fn lock(path: &Path, try_lock: impl Fn(&File) -> Result<(), Errno>) -> Result<Fi
     Ok(file)
 }
 
-/// Takes the lock that a Kafka broker would take on the log directory (its `FileLock`: a POSIX lock on `.lock`), so that
-/// neither starts on it while the other runs. A disk too full for the empty file is no reason not to start.
+/// Takes the lock that a Kafka broker would take on the log directory (its `FileLock`: a POSIX lock on
+/// `.lock`), so that neither starts on it while the other runs. A disk too full for the empty file is no
+/// reason not to start.
 fn lock_out_kafka(logs: &Path) -> Result<Option<File>, DataDirectoryError> {
     let path = logs.join(names::LOCK);
     let file = match open_no_follow(&path, OFlags::RDWR | OFlags::CREATE) {
@@ -301,8 +304,9 @@ fn lock_out_kafka(logs: &Path) -> Result<Option<File>, DataDirectoryError> {
     }
 }
 
-/// Whether an engine, or a Kafka broker, has the directory's logs. Asked without taking the lock, so that whoever starts
-/// at this moment is not turned away. Not for the process that has it: closing any handle of a file drops its POSIX locks.
+/// Whether an engine, or a Kafka broker, has the directory's logs. Asked without taking the lock, so that
+/// whoever starts at this moment is not turned away. Not for the process that has it: closing any handle of a
+/// file drops its POSIX locks.
 pub fn is_in_use(root: &Path) -> bool {
     let Ok(file) = File::open(root.join("logs/.lock")) else {
         return false;
@@ -414,8 +418,8 @@ fn write_identity(root: &Path, identity: &Identity) -> Result<(), DataDirectoryE
     replace(&path, &format!("{text}\n"))
 }
 
-/// Writes `meta.properties` where it does not already have this content; Kafka refuses a directory whose `cluster.id` or
-/// `node.id` is not its own.
+/// Writes `meta.properties` where it does not already have this content; Kafka refuses a directory whose
+/// `cluster.id` or `node.id` is not its own.
 fn write_meta_properties(logs: &Path, identity: &Identity) -> Result<(), DataDirectoryError> {
     let path = logs.join(names::META_PROPERTIES);
     let text = format!(
@@ -433,7 +437,8 @@ fn write_meta_properties(logs: &Path, identity: &Identity) -> Result<(), DataDir
     }
 }
 
-/// Writes a temporary file, makes it durable and renames it into place, so that a crash leaves the old or the new one.
+/// Writes a temporary file, makes it durable and renames it into place, so that a crash leaves the old or the
+/// new one.
 fn replace(path: &Path, text: &str) -> Result<(), DataDirectoryError> {
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(".tmp");

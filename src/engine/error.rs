@@ -58,7 +58,7 @@ impl EngineError {
     pub fn advice(&self, data: &Path) -> String {
         match self {
             Self::Store(_) | Self::State { .. } => format!(
-                "{self}. Settings, owners and the positions of readers are in {}: restore that file from a copy, or see to it that it can be \
+                "{self}. Settings, owners and the positions of readers are in {}: restore that file from a copy, or make sure that it can be \
                  read; until then nothing is served and nothing is deleted",
                 data.join("state.redb").display()
             ),

@@ -51,7 +51,7 @@ pub(crate) fn oversized_active(log: &PartitionLog, rules: &Rules) -> Option<Stri
     let active = log.with_profile(|profile, _| profile.active().map_or(0, |active| active.size_bytes));
     (active > limit).then(|| {
         format!(
-            "retention.bytes is {limit} and the active segment alone holds {active} bytes; it can go only once it is closed, at segment.bytes \
+            "retention.bytes is {limit} and the active segment alone holds {active} bytes; it can be deleted only once it is closed, at segment.bytes \
              ({}) or segment.ms ({})",
             rules.segment_bytes, rules.segment_ms
         )
@@ -68,7 +68,7 @@ pub(crate) fn warnings(log: &PartitionLog, rules: &Rules) -> Vec<String> {
     }
     if !report.left_alone.is_empty() {
         warnings.push(format!(
-            "files that are named like segments and can be none are left alone: {}",
+            "files with invalid segment names are ignored: {}",
             report.left_alone.join(", ")
         ));
     }

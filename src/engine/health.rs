@@ -139,7 +139,7 @@ impl StorageHealth {
             found if found != self.inode => {
                 return finding(
                     Reason::Corrupt,
-                    format!("the log directory {logs} is another one than at start"),
+                    format!("the log directory {logs} was replaced since the start"),
                 );
             }
             Some(_) => {}
@@ -164,7 +164,7 @@ impl StorageHealth {
             return finding(
                 Reason::DiskFull,
                 format!(
-                    "{} bytes are free on the file system of {logs}, {needed} are needed to take records",
+                    "{} bytes are free on the file system of {logs}, {needed} are needed to accept records",
                     found.free_bytes
                 ),
             );
@@ -226,7 +226,7 @@ mod tests {
         std::fs::create_dir(&logs).unwrap();
         assert_eq!(health.probe(99), None);
         assert!(
-            health.now().message.contains("another one"),
+            health.now().message.contains("was replaced"),
             "{}",
             health.now().message
         );

@@ -206,7 +206,7 @@ impl Housekeeping {
             return;
         };
         let message = if new.is_healthy() {
-            format!("storage serves again (it was {})", old.reason)
+            format!("storage is healthy again (it was {})", old.reason)
         } else {
             new.message.clone()
         };

@@ -1,11 +1,11 @@
 //! Log start offsets that no file name implies, kept twice.
 //!
-//! Kafka writes its checkpoint of log starts once a minute, so a record deletion that it has acknowledged can come undone
-//! by a crash. Here the new start is in the state store before the acknowledgement, and in Kafka's file beside it, so that
-//! losing either one loses nothing.
+//! Kafka writes its checkpoint of log starts once a minute, so a record deletion that it has acknowledged can
+//! come undone by a crash. Here the new start is in the state store before the acknowledgement, and in
+//! Kafka's file beside it, so that losing either one loses nothing.
 //!
-//! Both name a topic and not its id. So before a topic is made, whatever an earlier one of its name left in either is gone: a start
-//! beyond the end of a log means that nothing of that log may come back.
+//! Both name a topic and not its id. So before a topic is made, whatever an earlier one of its name left in
+//! either is gone: a start beyond the end of a log means that nothing of that log may come back.
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -75,8 +75,9 @@ impl DurableLogStarts {
         found.copied().unwrap_or(0)
     }
 
-    /// Replaces Kafka's file by the current log starts, and drops from the store what file names imply by now. `starts` is handed what was
-    /// known so far, for partitions that cannot be asked; no topic is made or forgotten while it runs.
+    /// Replaces Kafka's file by the current log starts, and drops from the store what file names imply by
+    /// now. `starts` is handed what was known so far, for partitions that cannot be asked; no topic is made
+    /// or forgotten while it runs.
     ///
     /// # Errors
     /// The file cannot be written; the store is up to date all the same.

@@ -36,7 +36,7 @@ use crate::telemetry::clock::{Clock, millis};
 /// Why a directory at rest cannot be asked.
 #[derive(Debug, thiserror::Error)]
 pub enum OfflineError {
-    #[error("{0} is no data directory: it holds no state.redb and no logs")]
+    #[error("{0} is not a data directory: it holds no state.redb and no logs")]
     NoDataDirectory(PathBuf),
     /// An engine holds it.
     #[error("an engine runs on {0}: ask it with --control")]
@@ -84,7 +84,7 @@ impl AtRest {
     /// within a runtime.
     ///
     /// # Errors
-    /// When it is no data directory, an engine holds it, or it cannot be read.
+    /// When it is not a data directory, an engine holds it, or it cannot be read.
     pub fn open(
         data: &Path,
         scratch: &Path,

@@ -1,7 +1,8 @@
 //! Retention passes: idle roll, then retention, each partition for itself.
 //!
-//! A partition that fails is reported and skipped; the others are passed over all the same. What a lowering promised to readers is compared with
-//! each log as it is when its segments are deleted, while no commit takes effect.
+//! A partition that fails is reported and skipped; the others are passed over all the same. What a lowering
+//! promised to readers is compared with each log as it is when its segments are deleted, while no commit
+//! takes effect.
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -196,8 +197,8 @@ impl RetentionPasses {
         }
     }
 
-    /// What a pass over these `partitions` of a topic at `now_ms` has to keep, each with its log; offline ones are left out. The caller holds the
-    /// commit lock exclusively.
+    /// What a pass over these `partitions` of a topic at `now_ms` has to keep, each with its log; offline
+    /// ones are left out. The caller holds the commit lock exclusively.
     fn promises_on<'a>(
         &self,
         topic: &'a TopicState,

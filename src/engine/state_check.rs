@@ -1,12 +1,14 @@
 //! Whether the state store is the one that this data directory was last used with.
 //!
-//! Settings, owners and the positions of readers are in the store. One that is lost and created again, or that an older copy has replaced, knows
-//! fewer readers than there are, and every lowering would look harmless. So both the store and `identity.json` hold a generation, which
-//! grows at each start and at each clean stop, first in the store: a store that is behind `identity.json` is not the one that was there last.
+//! Settings, owners and the positions of readers are in the store. One that is lost and created again, or
+//! that an older copy has replaced, knows fewer readers than there are, and every lowering would look
+//! harmless. So both the store and `identity.json` hold a generation, which grows at each start and at each
+//! clean stop, first in the store: a store that is behind `identity.json` is not the one that was there last.
 //!
-//! Meanwhile no topic that was found at the start is lowered or deleted, and no retention pass touches it: its settings are gone (then it
-//! keeps everything) or may be outdated. The generations stay as they are, so the doubt outlives restarts. It ends when an administrator confirms the
-//! store, or when the right file is put back.
+//! Meanwhile no topic that was found at the start is lowered or deleted, and no retention pass touches it:
+//! its settings are gone (then it keeps everything) or may be outdated. The generations stay as they are, so
+//! the doubt outlives restarts. It ends when an administrator confirms the store, or when the right file is
+//! put back.
 use std::collections::HashSet;
 use std::path::Path;
 
@@ -36,7 +38,8 @@ struct StateDoubt {
 }
 
 impl StateCheck {
-    /// Compares the store with `identity.json`. `topics` are those that this start found; `empty` is whether the store knew none of them.
+    /// Compares the store with `identity.json`. `topics` are those that this start found; `empty` is whether
+    /// the store knew none of them.
     pub fn new(
         directory: &DataDirectory,
         store: &Store,
@@ -93,7 +96,8 @@ impl StateCheck {
         })
     }
 
-    /// Ends the doubt: an administrator confirmed that the state store is to be used as it is. Answers whether there was any.
+    /// Ends the doubt: an administrator confirmed that the state store is to be used as it is. Answers
+    /// whether there was any.
     ///
     /// # Errors
     /// It cannot be stored; the doubt stays.
@@ -116,7 +120,8 @@ impl StateCheck {
         }
     }
 
-    /// Begins a new generation, in the store first: a crash in between leaves a store that is ahead, which is no doubt.
+    /// Begins a new generation, in the store first: a crash in between leaves a store that is ahead, which is
+    /// no doubt.
     pub fn advance(&self, directory: &DataDirectory, store: &Store) {
         if self.is_in_doubt() {
             return;

@@ -1,12 +1,13 @@
-//! Work on many partitions at once: each of them waits for the disk, which takes the fsyncs of several threads as one.
+//! Work on many partitions at once: each of them waits for the disk, which takes the fsyncs of several
+//! threads as one.
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Threads for work that waits for fsyncs.
 pub(crate) const FOR_FSYNCS: usize = 16;
 
-/// Applies `work` to each item on up to `threads` threads; the results are in the order of the items. Where no thread is to be had, the
-/// caller's does all of it.
+/// Applies `work` to each item on up to `threads` threads; the results are in the order of the items. Where
+/// no thread is to be had, the caller's does all of it.
 pub(crate) fn map<T: Sync, R: Send>(items: &[T], threads: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let share = || {

@@ -40,7 +40,8 @@ impl ArrivalRate {
         self.minute = minute;
     }
 
-    /// Bytes per second over the last ten minutes, or since the first append where that is less; 0 after less than ten seconds.
+    /// Bytes per second over the last ten minutes, or since the first append where that is less; 0 after less
+    /// than ten seconds.
     pub fn bytes_per_second(&self, now_ms: i64) -> i64 {
         let oldest = now_ms.div_euclid(MINUTE_MS) - (MINUTES as i64 - 1);
         let from_ms = self.since_ms.max(oldest.saturating_mul(MINUTE_MS));

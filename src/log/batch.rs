@@ -1,11 +1,12 @@
 //! The header of a record batch, and walking over batches laid one after another.
 //!
-//! A batch is the unit that is written, sent and deleted; the broker reads its first 61 bytes and leaves the rest
-//! as the producer made it. Base offset and leader epoch lie outside the checksum, so they are stamped in place without
-//! computing it again; timestamp type and largest timestamp lie inside.
+//! A batch is the unit that is written, sent and deleted; the broker reads its first 61 bytes and leaves the
+//! rest as the producer made it. Base offset and leader epoch lie outside the checksum, so they are stamped
+//! in place without computing it again; timestamp type and largest timestamp lie inside.
 //!
-//! Batches of magic 0 and 1 (written before Kafka 0.11) can still lie in old directories. They are read here as one
-//! "batch" per message, as Kafka does: the offset of a compressed one is that of its last inner message.
+//! Batches of magic 0 and 1 (written before Kafka 0.11) can still lie in old directories. They are read here
+//! as one "batch" per message, as Kafka does: the offset of a compressed one is that of its last inner
+//! message.
 //!
 //! Layout: Kafka's `DefaultRecordBatch` and `LegacyRecord`. All integers are big-endian.
 use crate::log::compression::{Codec, CompressionError};
@@ -89,8 +90,8 @@ impl From<CompressionError> for BatchError {
 
 /// The fields of a batch header.
 ///
-/// For magic 0 and 1 what the format lacks is filled in: one message, no producer (-1), no leader epoch (-1), and for
-/// magic 0 no timestamp (-1).
+/// For magic 0 and 1 what the format lacks is filled in: one message, no producer (-1), no leader epoch (-1),
+/// and for magic 0 no timestamp (-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchHeader {
     /// Offset of the first record; for magic 0 and 1 that of the message itself.
@@ -124,8 +125,8 @@ impl BatchHeader {
     ///
     /// # Errors
     /// [`BatchError::Torn`] if fewer bytes are there than the header has, [`BatchError::BadLength`],
-    /// [`BatchError::BadMagic`] and [`BatchError::BadHeader`] for a malformed header. Checksum and records are not
-    /// checked.
+    /// [`BatchError::BadMagic`] and [`BatchError::BadHeader`] for a malformed header. Checksum and records
+    /// are not checked.
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
         let (Some(length), Some(magic)) = (i32_at(bytes, 8), bytes.get(16)) else {
             return Err(torn(bytes, MIN_LEN));
@@ -346,7 +347,8 @@ pub fn set_leader_epoch(batch: &mut [u8], leader_epoch: i32) {
     put(batch, PREFIX_LEN, &leader_epoch.to_be_bytes());
 }
 
-/// Sets timestamp type and largest timestamp of a v2 batch. The checksum is computed again only if one of them changes.
+/// Sets timestamp type and largest timestamp of a v2 batch. The checksum is computed again only if one of
+/// them changes.
 ///
 /// `batch` is exactly one batch. `max_timestamp` is in ms, -1 for none.
 pub fn set_max_timestamp(batch: &mut [u8], log_append_time: bool, max_timestamp: i64) {
@@ -421,9 +423,9 @@ pub struct BatchSlice<'a> {
 
 /// Walks over the batches laid one after another in `bytes`.
 ///
-/// A torn tail (fewer than 18 bytes, or a batch longer than what is left) ends the walk silently, as in Kafka;
-/// [`Batches::position`] is then the end of the last whole batch. A header that no batch can have is an error and
-/// ends the walk. Checksums are not checked.
+/// A torn tail (fewer than 18 bytes, or a batch longer than what is left) ends the walk silently, as in
+/// Kafka; [`Batches::position`] is then the end of the last whole batch. A header that no batch can have is
+/// an error and ends the walk. Checksums are not checked.
 pub fn batches(bytes: &[u8]) -> Batches<'_> {
     Batches { bytes, position: 0 }
 }

@@ -1,14 +1,15 @@
 //! Walking over the batches of a `.log` file with bounded memory.
 //!
-//! Two walks: one reads headers only and jumps over the records (lookups), the other also checks every checksum
-//! (recovery, inspection). Neither holds more than its window, whatever length a header claims.
+//! Two walks: one reads headers only and jumps over the records (lookups), the other also checks every
+//! checksum (recovery, inspection). Neither holds more than its window, whatever length a header claims.
 use std::io;
 use std::ops::Range;
 
 use crate::log::batch::{BatchError, BatchHeader, Checksum, HEADER_LEN, MIN_LEN};
 use crate::log::files::FileHandle;
 
-/// Window of a walk that reads headers only: small batches come several a read, large ones cost one small read each.
+/// Window of a walk that reads headers only: small batches come several a read, large ones cost one small
+/// read each.
 const HEADER_WINDOW: usize = 4 * 1024;
 /// Window of a walk that reads everything.
 const CHECK_WINDOW: usize = 256 * 1024;
@@ -53,7 +54,8 @@ pub fn batches_in(file: &dyn FileHandle, range: Range<u64>) -> FileBatches<'_> {
 /// Reads one whole batch. `limit` bounds what is allocated.
 ///
 /// # Errors
-/// [`WalkError::Damaged`] if the header claims more than `limit` bytes, [`WalkError::Io`] if they cannot be read.
+/// [`WalkError::Damaged`] if the header claims more than `limit` bytes, [`WalkError::Io`] if they cannot be
+/// read.
 pub fn read_batch(file: &dyn FileHandle, batch: &BatchInFile, limit: u64) -> Result<Vec<u8>, WalkError> {
     let size = u64::from(batch.header.size);
     if size > limit {

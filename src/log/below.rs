@@ -1,9 +1,9 @@
 //! Files below one directory that are reached through no symbolic link.
 //!
-//! A link in a data directory could make the engine write to, and delete from, any other place. [`DiskFiles`] never
-//! follows the last component of a path; here no component below the root is followed. Each directory on the way is
-//! opened and the next one is opened relative to it, so nothing can be exchanged between a check and its use. The
-//! root itself may be a link: that is the owner's choice.
+//! A link in a data directory could make the engine write to, and delete from, any other place. [`DiskFiles`]
+//! never follows the last component of a path; here no component below the root is followed. Each directory
+//! on the way is opened and the next one is opened relative to it, so nothing can be exchanged between a
+//! check and its use. The root itself may be a link: that is the owner's choice.
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::path::{Component, Path, PathBuf};

@@ -1,8 +1,9 @@
 //! The small text files of a log directory: offset checkpoints, topic id, marker of a clean stop.
 //!
 //! Kafka's `CheckpointFile`, `PartitionMetadataFile` and `CleanShutdownFileHandler`. Every one of them
-//! is replaced whole, never edited, so that a crash leaves the old or the new content. Reading is as tolerant as Kafka's
-//! (an empty file is an empty checkpoint, lines split on any white space) and as strict (version, entry count).
+//! is replaced whole, never edited, so that a crash leaves the old or the new content. Reading is as tolerant
+//! as Kafka's (an empty file is an empty checkpoint, lines split on any white space) and as strict (version,
+//! entry count).
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::str::FromStr;
@@ -25,7 +26,8 @@ pub type Offsets = BTreeMap<(String, i32), i64>;
 /// Reads an offset checkpoint; a missing file is an empty checkpoint.
 ///
 /// # Errors
-/// [`LogError::Malformed`] if the text is malformed; callers then continue as Kafka does, as if the file were empty, and log it.
+/// [`LogError::Malformed`] if the text is malformed; callers then continue as Kafka does, as if the file were
+/// empty, and log it.
 pub fn read_offsets(files: &dyn Files, path: &Path) -> Result<Offsets, LogError> {
     match read_text(files, path, CHECKPOINT_LIMIT)? {
         Some(text) => parse_offsets(&text).map_err(|what| LogError::malformed(path, what)),
@@ -66,7 +68,8 @@ pub fn format_offsets(offsets: &Offsets) -> String {
     format_lines(lines)
 }
 
-/// Takes apart the format common to all checkpoints: version 0, a count, and that many lines of `words` words.
+/// Takes apart the format common to all checkpoints: version 0, a count, and that many lines of `words`
+/// words.
 ///
 /// A text without lines, or with the version alone, holds no entries. Blank lines at the end are ignored.
 pub fn parse_lines(text: &str, words: usize) -> Result<Vec<Vec<&str>>, String> {
@@ -76,7 +79,7 @@ pub fn parse_lines(text: &str, words: usize) -> Result<Vec<Vec<&str>>, String> {
         Some(version) => number::<i32>("version", version)?,
     };
     if version != 0 {
-        return Err(format!("version {version} is unknown, only 0 is"));
+        return Err(format!("version {version} is not supported; expected 0"));
     }
     let expected = match lines.next().map(str::trim) {
         None => return Ok(Vec::new()),
@@ -95,7 +98,7 @@ pub fn parse_lines(text: &str, words: usize) -> Result<Vec<Vec<&str>>, String> {
     }
     if entries.len() != expected {
         return Err(format!(
-            "{} entries are there, {expected} announced",
+            "it has {} entries, its header announces {expected}",
             entries.len()
         ));
     }
@@ -143,7 +146,8 @@ pub fn parse_id(text: &str) -> Result<Uuid, String> {
         .ok_or_else(|| format!("{:?} is not an id of 22 characters", shortened(text)))
 }
 
-/// Reads the topic id in a `partition.metadata`; `None` if the file is missing or (as after a crash in Kafka) empty.
+/// Reads the topic id in a `partition.metadata`; `None` if the file is missing or (as after a crash in Kafka)
+/// empty.
 pub fn read_topic_id(files: &dyn Files, path: &Path) -> Result<Option<Uuid>, LogError> {
     let Some(text) = read_text(files, path, SMALL_LIMIT)?.filter(|text| !text.is_empty()) else {
         return Ok(None);
@@ -185,9 +189,11 @@ pub fn write_topic_id(files: &dyn Files, path: &Path, id: Uuid) -> Result<(), Lo
     files::replace(files, path, text.as_bytes())
 }
 
-/// Returns whether the last stop was clean, and removes the marker: a crash from here on counts as unclean (KAFKA-10471).
+/// Returns whether the last stop was clean, and removes the marker: a crash from here on counts as unclean
+/// (KAFKA-10471).
 ///
-/// On a file system that takes no changes the marker cannot be removed; that is an error and not a clean start.
+/// On a file system that takes no changes the marker cannot be removed; that is an error and not a clean
+/// start.
 pub fn take_clean_shutdown(files: &dyn Files, path: &Path) -> Result<bool, LogError> {
     let was_clean = files::unlink_if_present(files, path)?;
     if was_clean {

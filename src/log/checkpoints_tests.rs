@@ -39,14 +39,14 @@ fn what_is_tolerated_and_what_is_not() {
     for (bad, what) in [
         ("1\n0\n", "version 1"),
         ("x\n0\n", "version is not a number"),
-        ("0\n1\n", "0 entries are there, 1 announced"),
+        ("0\n1\n", "it has 0 entries, its header announces 1"),
         ("0\n-1\n", "number of entries"),
-        ("0\n1\na 1 2\nb 1 2\n", "2 entries are there, 1 announced"),
+        ("0\n1\na 1 2\nb 1 2\n", "it has 2 entries, its header announces 1"),
         ("0\n1\na 1\n", "2 words instead of 3"),
         ("0\n1\na 1 2 3\n", "4 words instead of 3"),
         ("0\n1\na x 2\n", "partition is not a number"),
         ("0\n1\na 1 9223372036854775808\n", "offset is not a number"),
-        ("0\n99999999999\na 1 2\n", "announced"),
+        ("0\n99999999999\na 1 2\n", "announces"),
     ] {
         let error = parse_offsets(bad).unwrap_err();
         assert!(error.contains(what), "{bad:?}: {error}");

@@ -81,9 +81,9 @@ pub fn decompress(codec: Codec, input: &[u8], cap: usize) -> Result<Vec<u8>, Com
     }
 }
 
-/// The plain form of `input` as a stream, as strict as the strictest consumer: a frame that is followed by other bytes, or LZ4 blocks
-/// that depend on each other, are errors. No more than one block is held, and none of more than `cap` bytes; how much comes out in all
-/// is for the caller to bound.
+/// The plain form of `input` as a stream, as strict as the strictest consumer: a frame that is followed by
+/// other bytes, or LZ4 blocks that depend on each other, are errors. No more than one block is held, and none
+/// of more than `cap` bytes; how much comes out in all is for the caller to bound.
 ///
 /// # Errors
 /// [`CompressionError::Damaged`] if the stream does not even begin; later errors come from the reader.
@@ -181,8 +181,9 @@ fn zstd_error(code: usize) -> io::Error {
 /// What ends an LZ4 frame.
 const LZ4_END: &[u8] = &[0; 4];
 
-/// The decoder stops at the end of a frame whatever follows, and takes the end of its input for one; consumers complain about both.
-/// Behind the input lies a second end: a frame that reaches for it has none of its own.
+/// The decoder stops at the end of a frame whatever follows, and takes the end of its input for one;
+/// consumers complain about both. Behind the input lies a second end: a frame that reaches for it has none of
+/// its own.
 struct Lz4Reader<'a> {
     decoder: lz4_flex::frame::FrameDecoder<io::Chain<&'a [u8], &'static [u8]>>,
     ended: bool,
@@ -203,15 +204,16 @@ impl Read for Lz4Reader<'_> {
     }
 }
 
-/// As [`decompress`] for the LZ4 frames inside magic 0 messages, whose header checksum old clients computed over the wrong
-/// bytes: it is put right before the frame is decoded. Magic 1 frames, which are right, pass unchanged.
+/// As [`decompress`] for the LZ4 frames inside magic 0 messages, whose header checksum old clients computed
+/// over the wrong bytes: it is put right before the frame is decoded. Magic 1 frames, which are right, pass
+/// unchanged.
 pub fn decompress_legacy_lz4(input: &[u8], cap: usize) -> Result<Vec<u8>, CompressionError> {
     let plain = decompress(Codec::Lz4, input, cap);
     if !matches!(plain, Err(CompressionError::Damaged { .. })) {
         return plain;
     }
-    // Magic number (4), descriptor (2), optional content size (8), checksum (1): the second byte of xxHash32 over the
-    // descriptor. Only 256 values are possible, and the frame decoder knows the right one.
+    // Magic number (4), descriptor (2), optional content size (8), checksum (1): the second byte of xxHash32
+    // over the descriptor. Only 256 values are possible, and the frame decoder knows the right one.
     let at = match input.get(4) {
         Some(flags) if flags & 0b1000 != 0 => 14,
         _ => 6,
@@ -300,7 +302,8 @@ fn damaged(codec: Codec, error: impl std::fmt::Display) -> CompressionError {
     }
 }
 
-/// How snappy-java begins a stream; two version numbers follow, then blocks of (big-endian length, raw snappy).
+/// How snappy-java begins a stream; two version numbers follow, then blocks of (big-endian length, raw
+/// snappy).
 const XERIAL_MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 const XERIAL_HEADER_LEN: usize = 16;
 /// Bytes of plain data per block, as snappy-java cuts them by default.

@@ -1,10 +1,12 @@
 //! Ranges of a partition that cannot be read, remembered so that everything around them can.
 //!
-//! Kafka answers damage in a closed segment by cutting the segment there and dropping every later one, intact or not.
-//! Here the bytes stay as they are, the range is reported, and readers get an explicit error for it and for nothing else.
+//! Kafka answers damage in a closed segment by cutting the segment there and dropping every later one, intact
+//! or not. Here the bytes stay as they are, the range is reported, and readers get an explicit error for it
+//! and for nothing else.
 //!
-//! What is known is kept in the partition's directory, because a clean start does not read the segments again and a wrong checksum would
-//! be passed on to the reader. Kafka ignores the file. If it is lost, the damage is found again by a read.
+//! What is known is kept in the partition's directory, because a clean start does not read the segments again
+//! and a wrong checksum would be passed on to the reader. Kafka ignores the file. If it is lost, the damage
+//! is found again by a read.
 //!
 //! Invariant: ranges are sorted, do not overlap, and each lies within one segment.
 use std::path::Path;

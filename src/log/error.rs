@@ -1,7 +1,7 @@
 //! What can go wrong with a partition's files.
 //!
-//! Every message names the file. What the engine does with a failure depends on whether the disk is full (reads and
-//! retention continue) or the file system is read-only; both are decided here.
+//! Every message names the file. What the engine does with a failure depends on whether the disk is full
+//! (reads and retention continue) or the file system is read-only; both are decided here.
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -86,7 +86,8 @@ impl LogError {
         self.errno() == Some(rustix::io::Errno::ROFS)
     }
 
-    /// No descriptor was free (EMFILE, ENFILE), or no memory to open a file: nothing was tried on the disk, and it passes.
+    /// No descriptor was free (EMFILE, ENFILE), or no memory to open a file: nothing was tried on the disk,
+    /// and it passes.
     pub fn is_passing(&self) -> bool {
         use rustix::io::Errno;
         let opening = matches!(

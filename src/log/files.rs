@@ -7,8 +7,8 @@
 //!   metadata is read: a link in a data directory must not lead to files elsewhere.
 //! * Reads and writes are positional. There is no cursor, so handles are shared freely between threads.
 //!
-//! Positions and lengths are bytes as `u64`, as the operating system counts them; times are milliseconds since
-//! 1970-01-01T00:00:00Z as `i64`.
+//! Positions and lengths are bytes as `u64`, as the operating system counts them; times are milliseconds
+//! since 1970-01-01T00:00:00Z as `i64`.
 use std::fmt::Debug;
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice};
@@ -162,7 +162,8 @@ impl dyn FileHandle {
         Ok(())
     }
 
-    /// Writes all slices one after another, going on after short and interrupted writes. The slices are used up.
+    /// Writes all slices one after another, going on after short and interrupted writes. The slices are used
+    /// up.
     pub fn write_all_vectored_at(&self, mut slices: &mut [IoSlice<'_>], position: u64) -> io::Result<()> {
         let mut position = position;
         IoSlice::advance_slices(&mut slices, 0);
@@ -246,7 +247,8 @@ impl Files for DiskFiles {
     }
 }
 
-/// Never follow a link, never block on a FIFO that someone left in our directory, never pass the descriptor on.
+/// Never follow a link, never block on a FIFO that someone left in our directory, never pass the descriptor
+/// on.
 const NO_FOLLOW: i32 = rustix::fs::OFlags::NOFOLLOW
     .union(rustix::fs::OFlags::NONBLOCK)
     .union(rustix::fs::OFlags::CLOEXEC)

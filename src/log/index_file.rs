@@ -1,15 +1,17 @@
-//! What the offset and the time index share: fixed-size sorted entries, gathered in memory and searched in the file.
+//! What the offset and the time index share: fixed-size sorted entries, gathered in memory and searched in
+//! the file.
 //!
-//! Indexes are not mapped into memory (a mapped file that is cut short by someone else kills the process) and not
-//! loaded either: a closed segment's index is searched with a handful of small reads, so start-up cost and memory do
-//! not grow with the number of segments.
+//! Indexes are not mapped into memory (a mapped file that is cut short by someone else kills the process) and
+//! not loaded either: a closed segment's index is searched with a handful of small reads, so start-up cost
+//! and memory do not grow with the number of segments.
 //!
-//! Rule: an index is a hint. Its file has no checksum, and a hard stop can leave zeros that could be entries, so
-//! every entry is checked against the log before it is used.
+//! Rule: an index is a hint. Its file has no checksum, and a hard stop can leave zeros that could be entries,
+//! so every entry is checked against the log before it is used.
 //!
-//! Invariants of a [`GrowingIndex`]: `stored` entries are in the file and `pending` ones follow them in memory, at most [`PENDING_ENTRIES`]
-//! before they are due to be written; together they never exceed the capacity. After [`GrowingIndex::store`]
-//! and once it is cut to [`GrowingIndex::stored_bytes`] the file holds exactly the entries.
+//! Invariants of a [`GrowingIndex`]: `stored` entries are in the file and `pending` ones follow them in
+//! memory, at most [`PENDING_ENTRIES`] before they are due to be written; together they never exceed the
+//! capacity. After [`GrowingIndex::store`] and once it is cut to [`GrowingIndex::stored_bytes`] the file
+//! holds exactly the entries.
 use std::fmt::Debug;
 use std::io;
 use std::path::Path;
@@ -93,7 +95,8 @@ impl<E: IndexEntry<N>, const N: usize> GrowingIndex<E, N> {
         self.last
     }
 
-    /// Adds an entry that comes after the last one. An entry that cannot be encoded is left out: the index is sparse anyway.
+    /// Adds an entry that comes after the last one. An entry that cannot be encoded is left out: the index is
+    /// sparse anyway.
     pub(crate) fn push(&mut self, entry: E) {
         if entry.encode(self.base_offset).is_some() {
             self.pending.push(entry);
@@ -126,7 +129,8 @@ impl<E: IndexEntry<N>, const N: usize> GrowingIndex<E, N> {
         u64::from(self.stored) * N as u64
     }
 
-    /// The first entry in memory that `before` does not hold for, and how many entries of the file have to be searched first.
+    /// The first entry in memory that `before` does not hold for, and how many entries of the file have to be
+    /// searched first.
     pub fn first_beyond(&self, before: impl Fn(&E) -> bool) -> (Option<E>, u32) {
         let index = self.pending.partition_point(before);
         let stored = if index == 0 { self.stored } else { 0 };
@@ -152,8 +156,8 @@ pub fn encode_all<E: IndexEntry<N>, const N: usize>(base_offset: i64, entries: &
         .collect()
 }
 
-/// Finds where `before` ends to hold among the first `count` entries of the file (all of them if `None`): the last entry that it holds for,
-/// and the first that it does not. It must hold for a prefix of them.
+/// Finds where `before` ends to hold among the first `count` entries of the file (all of them if `None`): the
+/// last entry that it holds for, and the first that it does not. It must hold for a prefix of them.
 pub(crate) fn split<E: IndexEntry<N>, const N: usize>(
     handle: &dyn FileHandle,
     base_offset: i64,
@@ -216,8 +220,8 @@ fn entry_at<const N: usize>(handle: &dyn FileHandle, index: u32) -> io::Result<[
     Ok(entry)
 }
 
-/// Replaces an index with `content`. `durable` is for the index of a segment that no later recovery reads; one above the
-/// recovery point is rebuilt anyway after a crash.
+/// Replaces an index with `content`. `durable` is for the index of a segment that no later recovery reads;
+/// one above the recovery point is rebuilt anyway after a crash.
 pub(crate) fn write(files: &dyn Files, path: &Path, content: &[u8], durable: bool) -> Result<(), LogError> {
     if durable {
         return files::replace(files, path, content);

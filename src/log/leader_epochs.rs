@@ -1,8 +1,8 @@
 //! Which leader epoch began at which offset (`leader-epoch-checkpoint`).
 //!
-//! Kafka's `LeaderEpochFileCache`. Epochs and start offsets both grow strictly along the list. The list in memory is the
-//! truth; the file may lag behind after a crash, but only by holding entries that the loader's two truncations remove
-//! again, never by missing one that was assigned.
+//! Kafka's `LeaderEpochFileCache`. Epochs and start offsets both grow strictly along the list. The list in
+//! memory is the truth; the file may lag behind after a crash, but only by holding entries that the loader's
+//! two truncations remove again, never by missing one that was assigned.
 use std::path::Path;
 
 use serde::Serialize;
@@ -37,11 +37,11 @@ impl LeaderEpochs {
         self.entries.last().copied()
     }
 
-    /// Notes that records from `start_offset` on are of `epoch`. True if the list changed and must be written before the
-    /// records are acknowledged.
+    /// Notes that records from `start_offset` on are of `epoch`. True if the list changed and must be written
+    /// before the records are acknowledged.
     ///
-    /// A repetition of the newest epoch changes nothing; anything else first removes what it contradicts from the end
-    /// (entries of the same or a later epoch, or starting at or after it).
+    /// A repetition of the newest epoch changes nothing; anything else first removes what it contradicts from
+    /// the end (entries of the same or a later epoch, or starting at or after it).
     pub fn assign(&mut self, epoch: i32, start_offset: i64) -> bool {
         if epoch < 0 || start_offset < 0 {
             return false;
@@ -67,7 +67,8 @@ impl LeaderEpochs {
         self.entries.len() != before
     }
 
-    /// Forgets what lies below `start_offset`; the epoch that reaches across it then starts there. True if the list changed.
+    /// Forgets what lies below `start_offset`; the epoch that reaches across it then starts there. True if
+    /// the list changed.
     pub fn truncate_from_start(&mut self, start_offset: i64) -> bool {
         let below = self
             .entries
@@ -89,9 +90,9 @@ impl LeaderEpochs {
 
     /// Where `epoch` ends: the largest known epoch at or below it and the offset after its last record.
     ///
-    /// As a running Kafka answers OffsetForLeaderEpoch: the newest epoch ends at the log end; one older than all known
-    /// gives itself and the start of the oldest; `(-1, -1)` for a negative epoch, one newer than all known, or when
-    /// nothing is known.
+    /// As a running Kafka answers OffsetForLeaderEpoch: the newest epoch ends at the log end; one older than
+    /// all known gives itself and the start of the oldest; `(-1, -1)` for a negative epoch, one newer than
+    /// all known, or when nothing is known.
     pub fn end_offset_for(&self, epoch: i32, log_end: i64) -> (i32, i64) {
         const UNDEFINED: (i32, i64) = (-1, -1);
         let (Some(latest), true) = (self.latest(), epoch >= 0) else {
@@ -110,7 +111,8 @@ impl LeaderEpochs {
 
     /// Reads the checkpoint's text; see [`checkpoints::parse_lines`] for what is tolerated.
     ///
-    /// Entries that contradict earlier ones (an epoch or offset that does not grow) drop those, as an assignment would.
+    /// Entries that contradict earlier ones (an epoch or offset that does not grow) drop those, as an
+    /// assignment would.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut epochs = Self::default();
         for line in checkpoints::parse_lines(text, 2)? {

@@ -1,7 +1,8 @@
 //! Leftovers of a stop in a partition directory, removed or put in place before any file is opened.
 //!
-//! Kafka's `LogLoader`: `.deleted` files are unlinked, uncommitted replacements (`.cleaned`) too, committed ones (`.swap`) are put
-//! in place, indexes without their log go. Files of other names are never changed; links are not followed.
+//! Kafka's `LogLoader`: `.deleted` files are unlinked, uncommitted replacements (`.cleaned`) too, committed
+//! ones (`.swap`) are put in place, indexes without their log go. Files of other names are never changed;
+//! links are not followed.
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -50,8 +51,9 @@ impl LiveFiles {
 /// Finishes what was left half-done in `directory` and lists what is live.
 ///
 /// # Errors
-/// The directory cannot be listed, a `.log` is no regular file, or a committed replacement cannot be put in place. Leftovers that
-/// cannot be removed are no error (the file system may be read-only); they are reported and ignored.
+/// The directory cannot be listed, a `.log` is no regular file, or a committed replacement cannot be put in
+/// place. Leftovers that cannot be removed are no error (the file system may be read-only); they are reported
+/// and ignored.
 pub(crate) fn tidy(files: &dyn Files, directory: &Path) -> Result<LiveFiles, LogError> {
     let mut live = LiveFiles::default();
     let mut swaps = Vec::new();
@@ -88,7 +90,8 @@ pub(crate) fn tidy(files: &dyn Files, directory: &Path) -> Result<LiveFiles, Log
             FileState::Swap => swaps.push(name),
         }
     }
-    // A replacement that was still being written when its neighbours were swapped makes the whole operation void.
+    // A replacement that was still being written when its neighbours were swapped makes the whole operation
+    // void.
     let void_from = cleaned.iter().map(|name| name.offset).min();
     let (void, committed): (Vec<_>, Vec<_>) = swaps
         .into_iter()
@@ -119,8 +122,8 @@ fn remove(files: &dyn Files, path: &Path) -> usize {
     }
 }
 
-/// Removes replacements that are damaged or empty while what they would replace still exists. Segments are taken away oldest first, so where the
-/// one of the same base is there, all are, and hold at least as much.
+/// Removes replacements that are damaged or empty while what they would replace still exists. Segments are
+/// taken away oldest first, so where the one of the same base is there, all are, and hold at least as much.
 fn without_bogus(
     files: &dyn Files,
     directory: &Path,

@@ -1,7 +1,7 @@
 //! Messages of magic 0 and 1, as brokers before 0.11 wrote them and old directories still hold them.
 //!
-//! A compressed message wraps a set of inner ones. In magic 1 the inner offsets count from 0 and the wrapper has the offset of
-//! the last; in magic 0 they are absolute. Read only: nothing here writes them.
+//! A compressed message wraps a set of inner ones. In magic 1 the inner offsets count from 0 and the wrapper
+//! has the offset of the last; in magic 0 they are absolute. Read only: nothing here writes them.
 use std::borrow::Cow;
 
 use crate::log::batch::{BatchError, BatchHeader, PREFIX_LEN};

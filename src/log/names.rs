@@ -1,7 +1,7 @@
 //! Names of files and directories in a log directory, as Kafka writes them.
 //!
-//! Reading is strict where Kafka is (twenty ASCII digits make a base offset) and does not guess: any other name is
-//! `None`, and its file is never changed.
+//! Reading is strict where Kafka is (twenty ASCII digits make a base offset) and does not guess: any other
+//! name is `None`, and its file is never changed.
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -180,7 +180,8 @@ pub struct PartitionDirectoryName {
 }
 
 impl PartitionDirectoryName {
-    /// Takes a directory name apart; `None` for anything else (`lost+found`, `topic1999`, `topic-1999a`, `topic--1`).
+    /// Takes a directory name apart; `None` for anything else (`lost+found`, `topic1999`, `topic-1999a`,
+    /// `topic--1`).
     pub fn parse(name: &str) -> Option<Self> {
         let suffixed = [
             DirectoryState::Deleted,
@@ -218,8 +219,8 @@ pub fn partition_directory(topic: &str, partition: i32) -> String {
     format!("{topic}-{partition}")
 }
 
-/// Name of a partition directory whose deletion is pending: `topic-partition.<32 hex>-delete`, the topic cut so
-/// that the name has at most 255 bytes. `unique` is 32 hexadecimal digits.
+/// Name of a partition directory whose deletion is pending: `topic-partition.<32 hex>-delete`, the topic cut
+/// so that the name has at most 255 bytes. `unique` is 32 hexadecimal digits.
 pub fn deleted_directory(topic: &str, partition: i32, unique: &str) -> String {
     let tail = format!("-{partition}.{unique}{}", DirectoryState::Deleted.suffix());
     let mut end = NAME_MAX.saturating_sub(tail.len()).min(topic.len());

@@ -1,7 +1,7 @@
 //! How many producers all partitions of this process remember, and the limit.
 //!
-//! Kafka remembers every producer id for a day. Any client can send batches with new ids, so the number is bounded
-//! here. The process has one memory, so it has one count.
+//! Kafka remembers every producer id for a day. Any client can send batches with new ids, so the number is
+//! bounded here. The process has one memory, so it has one count.
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// About what a producer takes in memory.

@@ -1,10 +1,13 @@
 //! What the log remembers of each producer: sequences, epochs, open transactions.
 //!
-//! Kafka's `ProducerStateManager`, `ProducerStateEntry` and `ProducerAppendInfo`. It makes a producer's retry harmless (the last five
-//! batches of each are remembered) and knows where the first open transaction begins. Invariants:
+//! Kafka's `ProducerStateManager`, `ProducerStateEntry` and `ProducerAppendInfo`. It makes a producer's retry
+//! harmless (the last five batches of each are remembered) and knows where the first open transaction begins.
+//! Invariants:
 //!
-//! * [`check`](ProducerStates::check) changes nothing; only what was really written is [applied](ProducerStates::apply), in offset order.
-//! * Deleting records never forgets a producer (KAFKA-7190); only time does, and never while its transaction is open.
+//! * [`check`](ProducerStates::check) changes nothing; only what was really written is
+//!   [applied](ProducerStates::apply), in offset order.
+//! * Deleting records never forgets a producer (KAFKA-7190); only time does, and never while its transaction
+//!   is open.
 use std::collections::{BTreeMap, HashMap};
 
 use crate::log::batch::{BatchHeader, sequence_after};
@@ -187,8 +190,8 @@ impl ProducerStates {
         Ok(SequenceCheck::Fresh)
     }
 
-    /// Applies a batch that has been written, offsets assigned; for a control batch `marker` is what it holds. Returns the
-    /// transaction that it completes, if any.
+    /// Applies a batch that has been written, offsets assigned; for a control batch `marker` is what it
+    /// holds. Returns the transaction that it completes, if any.
     ///
     /// This is also how state is rebuilt from a log: what is in the log is taken as it is, never refused.
     pub fn apply(&mut self, header: &BatchHeader, marker: Option<EndTxnMarker>) -> Option<CompletedTxn> {
@@ -242,8 +245,9 @@ impl ProducerStates {
         }
     }
 
-    /// Forgets the eighth that has been idle for longest, by offset: timestamps are set by clients. Like after an expiry, such a producer
-    /// goes on with any sequence; only a retry from before would be written twice.
+    /// Forgets the eighth that has been idle for longest, by offset: timestamps are set by clients. Like
+    /// after an expiry, such a producer goes on with any sequence; only a retry from before would be written
+    /// twice.
     fn forget_oldest(&mut self) {
         let idle = self
             .producers
@@ -268,8 +272,8 @@ impl ProducerStates {
             .or_insert_with(|| ProducerEntry::restored(-1, -1, -1, None, None))
     }
 
-    /// The first offset that a committed read must not reach yet: that of the oldest transaction which is open, or completed with its
-    /// marker not below the high watermark. `None` if everything is decided.
+    /// The first offset that a committed read must not reach yet: that of the oldest transaction which is
+    /// open, or completed with its marker not below the high watermark. `None` if everything is decided.
     pub fn first_unstable_offset(&self) -> Option<i64> {
         let open = self.open.keys().next();
         let unreplicated = self.unreplicated.keys().next();
@@ -291,7 +295,8 @@ impl ProducerStates {
         self.unreplicated.retain(|_, marker| *marker >= log_start);
     }
 
-    /// Forgets producers that have been idle since `idle_since_ms` and have no open transaction; returns how many.
+    /// Forgets producers that have been idle since `idle_since_ms` and have no open transaction; returns how
+    /// many.
     pub fn expire(&mut self, idle_since_ms: i64) -> usize {
         let before = self.producers.len();
         self.producers

@@ -21,7 +21,8 @@ pub struct Record<'a> {
 /// A record header: key, and value if it has one.
 pub type RecordHeader<'a> = (&'a [u8], Option<&'a [u8]>);
 
-/// The headers of a magic 2 record; an item is `None` where the encoding breaks, which ends the walk. Duplicate keys are kept.
+/// The headers of a magic 2 record; an item is `None` where the encoding breaks, which ends the walk.
+/// Duplicate keys are kept.
 pub fn record_headers<'a>(record: &Record<'a>) -> RecordHeaders<'a> {
     RecordHeaders {
         reader: FieldReader(record.raw_headers),

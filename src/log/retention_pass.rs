@@ -1,5 +1,5 @@
-//! One retention pass over one partition. What is deleted is decided by [`PassView::plan`](crate::retention::PassView::plan); here it
-//! happens.
+//! One retention pass over one partition. What is deleted is decided by
+//! [`PassView::plan`](crate::retention::PassView::plan); here it happens.
 //!
 //! The new log start is published before the files are renamed, so a reader finds either the old start and
 //! intact files, or the new start. A crash in between leaves old segments, which the next pass deletes, or

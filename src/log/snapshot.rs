@@ -54,7 +54,7 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<(i64, ProducerEntry)>, String> {
     let [v0, v1, c0, c1, c2, c3, n0, n1, n2, n3] = *header;
     let version = i16::from_be_bytes([v0, v1]);
     if version != VERSION {
-        return Err(format!("version {version} is unknown, only {VERSION} is"));
+        return Err(format!("version {version} is not supported; expected {VERSION}"));
     }
     let stored = u32::from_be_bytes([c0, c1, c2, c3]);
     let computed = crc32c::crc32c(bytes.get(CRC_FROM..).unwrap_or(&[]));

@@ -1,7 +1,7 @@
 //! Aborted transactions of a segment (`.txnindex`).
 //!
-//! Kafka's `TransactionIndex`: 34-byte entries in the segment that holds the abort marker, the markers' offsets strictly
-//! growing. The file is made when the first transaction aborts; no file means none did.
+//! Kafka's `TransactionIndex`: 34-byte entries in the segment that holds the abort marker, the markers'
+//! offsets strictly growing. The file is made when the first transaction aborts; no file means none did.
 use std::path::Path;
 
 use crate::log::error::{LogError, PathContext};
@@ -41,7 +41,9 @@ impl AbortedTxn {
     pub fn decode(bytes: &[u8; ENTRY_LEN]) -> Result<Self, String> {
         let version = i16::from_be_bytes([bytes[0], bytes[1]]);
         if version != 0 {
-            return Err(format!("version {version} of an entry is unknown, only 0 is"));
+            return Err(format!(
+                "version {version} of an entry is not supported; expected 0"
+            ));
         }
         let mut fields = [0; 4];
         for (field, bytes) in fields.iter_mut().zip(bytes[2..].as_chunks::<8>().0) {
@@ -60,8 +62,8 @@ impl AbortedTxn {
 /// Reads all entries of a `.txnindex`, in order.
 ///
 /// # Errors
-/// A partial entry, an unknown version, a marker below `base_offset` or not after the one before: the segment must then be
-/// recovered.
+/// A partial entry, an unknown version, a marker below `base_offset` or not after the one before: the segment
+/// must then be recovered.
 pub fn parse(bytes: &[u8], base_offset: i64) -> Result<Vec<AbortedTxn>, String> {
     let (entries, rest) = bytes.as_chunks::<ENTRY_LEN>();
     if !rest.is_empty() {
@@ -101,8 +103,8 @@ pub fn append(
         .at("append to", path)
 }
 
-/// The transactions among one segment's `entries` that a read of `fetch_offset..upper_bound` must know as aborted, and whether the
-/// search is complete (true) or must go on in the next segment's index.
+/// The transactions among one segment's `entries` that a read of `fetch_offset..upper_bound` must know as
+/// aborted, and whether the search is complete (true) or must go on in the next segment's index.
 pub fn overlapping(
     entries: &[AbortedTxn],
     fetch_offset: i64,

@@ -1,11 +1,12 @@
 //! What a client's batch must satisfy before it is appended.
 //!
-//! Kafka's `UnifiedLog.analyzeAndValidateRecords` and `LogValidator`, as a pure function over the bytes as they came. An accepted
-//! batch is stamped when it is written; only where topic and batch disagree on the codec, or inner offsets are not
-//! 0, 1, 2…, is it rebuilt.
+//! Kafka's `UnifiedLog.analyzeAndValidateRecords` and `LogValidator`, as a pure function over the bytes as
+//! they came. An accepted batch is stamped when it is written; only where topic and batch disagree on the
+//! codec, or inner offsets are not 0, 1, 2…, is it rebuilt.
 //!
-//! Every record is checked, in compressed batches too: what a consumer cannot read would stop all of them. Nothing is allocated per
-//! record, and of the plain form of a compressed batch only a window is in memory ([`record_stream`]).
+//! Every record is checked, in compressed batches too: what a consumer cannot read would stop all of them.
+//! Nothing is allocated per record, and of the plain form of a compressed batch only a window is in memory
+//! ([`record_stream`]).
 use std::io::Write;
 use std::ops::ControlFlow;
 
@@ -67,8 +68,8 @@ pub(crate) fn decompressed_cap(settings: &TopicSettings) -> usize {
 }
 
 impl AppendRules {
-    /// Whether a record that a producer stamped so is accepted at `now_ms`; -1 is no timestamp. A distance that does not fit 64 bits is
-    /// beyond every bound.
+    /// Whether a record that a producer stamped so is accepted at `now_ms`; -1 is no timestamp. A distance
+    /// that does not fit 64 bits is beyond every bound.
     fn takes_timestamp(&self, timestamp: i64, now_ms: i64) -> bool {
         let within = |age: i64| age <= self.before_max_ms && age.saturating_neg() <= self.after_max_ms;
         timestamp == -1 || now_ms.checked_sub(timestamp).is_some_and(within)
@@ -87,7 +88,8 @@ pub struct Accepted {
 /// The one batch in what a client sent for a partition; a torn batch behind it is left out, as Kafka does.
 ///
 /// # Errors
-/// INVALID_RECORD if there is no batch, more than one, or one of magic 0 or 1; CORRUPT_MESSAGE if it cannot be one.
+/// INVALID_RECORD if there is no batch, more than one, or one of magic 0 or 1; CORRUPT_MESSAGE if it cannot
+/// be one.
 pub fn single_batch(bytes: &[u8]) -> Result<BatchSlice<'_>, AppendError> {
     let mut walk = batch::batches(bytes);
     let first = match walk.next() {
@@ -109,12 +111,13 @@ pub fn single_batch(bytes: &[u8]) -> Result<BatchSlice<'_>, AppendError> {
     }
 }
 
-/// Checks one batch that a client sent. `now_ms` is wall time. `most` bounds the work: that many bytes may come out of a compressed batch,
-/// and a sixteenth of them if it has to be compressed again.
+/// Checks one batch that a client sent. `now_ms` is wall time. `most` bounds the work: that many bytes may
+/// come out of a compressed batch, and a sixteenth of them if it has to be compressed again.
 ///
 /// # Errors
-/// [`AppendError::Costly`] if that is not enough. Else in Kafka's order: INVALID_RECORD (base offset), MESSAGE_TOO_LARGE, CORRUPT_MESSAGE (checksum), INVALID_RECORD (counts, control
-/// records, sequence, single records), INVALID_TIMESTAMP, UNSUPPORTED_COMPRESSION_TYPE.
+/// [`AppendError::Costly`] if that is not enough. Else in Kafka's order: INVALID_RECORD (base offset),
+/// MESSAGE_TOO_LARGE, CORRUPT_MESSAGE (checksum), INVALID_RECORD (counts, control records, sequence, single
+/// records), INVALID_TIMESTAMP, UNSUPPORTED_COMPRESSION_TYPE.
 pub fn validate(
     sent: &BatchSlice<'_>,
     rules: &AppendRules,
@@ -288,7 +291,8 @@ fn rebuild(
     })
 }
 
-/// Most plain bytes of a batch whose inner offsets have to be put right, which only some old clients send: it is held as a whole.
+/// Most plain bytes of a batch whose inner offsets have to be put right, which only some old clients send: it
+/// is held as a whole.
 const REORDERED_CAP: usize = 16 << 20;
 
 /// The plain records with offsets 0, 1, 2… in the order they came.
@@ -386,7 +390,8 @@ impl Findings {
         }
     }
 
-    /// One offending record refuses the whole batch, and one timestamp among the reasons makes it a matter of timestamps.
+    /// One offending record refuses the whole batch, and one timestamp among the reasons makes it a matter of
+    /// timestamps.
     fn result(&mut self) -> Result<(), AppendError> {
         let Some(first) = self.errors.first() else {
             return Ok(());

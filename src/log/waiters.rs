@@ -1,8 +1,8 @@
 //! Notifications about changes of a partition.
 //!
-//! A fetch that has to wait covers many partitions, so it registers one [`Notify`] with each of them; the first
-//! change wakes it. `Notify` keeps one permit, so a change between reading the partitions and waiting is never
-//! lost: register first, read second, wait third.
+//! A fetch that has to wait covers many partitions, so it registers one [`Notify`] with each of them; the
+//! first change wakes it. `Notify` keeps one permit, so a change between reading the partitions and waiting
+//! is never lost: register first, read second, wait third.
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 

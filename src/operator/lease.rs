@@ -64,7 +64,7 @@ pub struct Elector {
 }
 
 impl Elector {
-    /// `identity` must be another one for each process: the pod's name. The clock is for the times that people read; nothing
+    /// `identity` must be unique to each process: the pod's name. The clock is for the times that people read; nothing
     /// is decided by it.
     pub fn new(
         api: Api<Lease>,

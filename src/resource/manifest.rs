@@ -123,7 +123,7 @@ impl Manifests {
             self.hidden = true;
             self.error(ValidationError {
                 line: node.line,
-                ..ValidationError::of_file("is no Kubernetes manifest: it has no apiVersion and no kind")
+                ..ValidationError::of_file("is not a Kubernetes manifest: it has no apiVersion and no kind")
             });
             return;
         }
@@ -161,7 +161,7 @@ impl Manifests {
             message: if written.is_empty() {
                 format!("is required; it is {known}")
             } else {
-                format!("is not known; known is {known}")
+                format!("is not known; expected {known}")
             },
             topic: None,
         });
@@ -223,7 +223,7 @@ fn topic(node: &Node, namespace: &str, violations: &mut Violations) -> (Option<K
         violations.add(|| Violation {
             path: Path::of(&["apiVersion"]),
             value: super::keys::shortened(api_version),
-            message: format!("is not known; known is {API_VERSION}"),
+            message: format!("is not known; expected {API_VERSION}"),
         });
     }
     let metadata = node.field("metadata").map(|field| &field.node);

@@ -61,7 +61,7 @@ fn every_fault_has_its_line_and_the_other_documents_go_on() {
 #[test]
 fn errors_of_form_name_line_field_and_what_is_allowed() {
     assert!(errors("apiVersion: [\n")[0].contains("is not valid YAML"));
-    assert!(errors("just text\n")[0].starts_with("line 1: is no Kubernetes manifest"));
+    assert!(errors("just text\n")[0].starts_with("line 1: is not a Kubernetes manifest"));
     let head = "---\napiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: t}\nspec:\n";
     for (spec, told) in [
         (
@@ -132,7 +132,7 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
         assert_eq!(found, told);
     }
     let old = head.replace("v1alpha1", "v1");
-    assert!(errors(&format!("{old}  partitions: 3\n"))[0].contains("known is tidemark.dev/v1alpha1"));
+    assert!(errors(&format!("{old}  partitions: 3\n"))[0].contains("expected tidemark.dev/v1alpha1"));
 }
 
 /// An annotation that is not read as one would be a pause that does not hold.
@@ -208,7 +208,7 @@ fn a_hundred_thousand_errors_are_counted_and_the_first_are_named() {
 fn what_is_nearly_a_topic_is_a_fault_and_other_kinds_pass_by() {
     assert_eq!(
         errors("apiVersion: tidemark.dev/v1alpha1\nkind: topic\nmetadata: {name: t}\n"),
-        ["line 2: kind: topic: is not known; known is Topic"]
+        ["line 2: kind: topic: is not known; expected Topic"]
     );
     assert_eq!(
         errors("---\nkind: Topic\nmetadata: {name: t}\n"),

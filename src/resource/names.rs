@@ -30,7 +30,7 @@ pub enum InvalidName {
     #[error("topic name {0:?} is refused: {1}; allowed are ASCII letters, digits, '.', '_' and '-'")]
     Character(String, String),
     /// A name that Kafka keeps for itself.
-    #[error("topic name {0:?} is kept for Kafka's own use")]
+    #[error("topic name {0:?} is reserved by Kafka")]
     Internal(String),
 }
 

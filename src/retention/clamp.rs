@@ -8,19 +8,23 @@ use super::rules::Rules;
 /// The safe part of a change on one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Clamped {
-    /// The settings to apply. No limit in them is below what was asked for, nor looser than both that and the one in force.
+    /// The settings to apply. No limit in them is below what was asked for, nor looser than both that and the
+    /// one in force.
     pub rules: Rules,
     /// The position that every reader must reach before a lower step is possible.
     pub steps_at: i64,
 }
 
-/// Finds them for one partition of [`GuardVerdict::blocked`](super::GuardVerdict::blocked). `slowest` is the first offset that the slowest
-/// reader has not read. `None` where what is asked for is not a matter of settings.
+/// Finds them for one partition of [`GuardVerdict::blocked`](super::GuardVerdict::blocked). `slowest` is the
+/// first offset that the slowest reader has not read. `None` where what is asked for is not a matter of
+/// settings.
 ///
-/// Each of `retention.ms` and `retention.bytes` is the least that is safe given the other, to the millisecond and the
-/// byte: the size limit is found first, with the loosest age limit allowed, then the age limit beside it.
+/// Each of `retention.ms` and `retention.bytes` is the least that is safe given the other, to the millisecond
+/// and the byte: the size limit is found first, with the loosest age limit allowed, then the age limit beside
+/// it.
 ///
-/// Once they are in force, the change has to be checked again against these settings: the rest may be safe at once.
+/// Once they are in force, the change has to be checked again against these settings: the rest may be safe at
+/// once.
 pub fn clamp(
     view: &PartitionView<'_>,
     slowest: i64,
@@ -97,12 +101,12 @@ pub fn clamp(
     Some(Clamped { rules, steps_at })
 }
 
-/// What comes after `now`, settings that an earlier clamp towards the same change put in force. `found` is what a clamp finds for
-/// this moment.
+/// What comes after `now`, settings that an earlier clamp towards the same change put in force. `found` is
+/// what a clamp finds for this moment.
 ///
-/// They stay as long as they are safe and a lower step would free nothing. Where time or appends have made them unsafe they are
-/// raised, by `longer_ms` more than the headroom at once, so that a reader that does not move does not have them raised at
-/// every check.
+/// They stay as long as they are safe and a lower step would free nothing. Where time or appends have made
+/// them unsafe they are raised, by `longer_ms` more than the headroom at once, so that a reader that does not
+/// move does not have them raised at every check.
 pub fn step(
     view: &PartitionView<'_>,
     now: &Rules,
@@ -172,7 +176,8 @@ fn looser(asked: i64, in_force: Option<i64>) -> i64 {
     }
 }
 
-/// The least limit from `low` to `high` that is `safe`, given that every looser one is. `high` is taken to be safe.
+/// The least limit from `low` to `high` that is `safe`, given that every looser one is. `high` is taken to be
+/// safe.
 fn least(low: i64, high: i64, mut safe: impl FnMut(i64) -> bool) -> i64 {
     if low < 0 || low == high {
         return low;

@@ -1,11 +1,12 @@
 //! The check of a change: is it safe, and if not, which readers would lose which records.
 //!
-//! A change is checked on all partitions at once. It is blocked where a reader has not read a data record that the change deletes
-//! earlier than the settings in force (see [`ProjectedPartition`]). Transaction markers are not data. Records below the log start are lost
-//! already: they are reported, and never block a change.
+//! A change is checked on all partitions at once. It is blocked where a reader has not read a data record
+//! that the change deletes earlier than the settings in force (see [`ProjectedPartition`]). Transaction
+//! markers are not data. Records below the log start are lost already: they are reported, and never block a
+//! change.
 //!
-//! The cost is one comparison for each pair of partition and reader. The log is searched for its last data record only on
-//! partitions where the slowest reader blocks the change.
+//! The cost is one comparison for each pair of partition and reader. The log is searched for its last data
+//! record only on partitions where the slowest reader blocks the change.
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -19,8 +20,8 @@ use crate::resource::contract::{
 };
 use crate::resource::reason::Reason;
 
-/// Answers, for a partition, the offset of the last data record within a range of offsets that is not empty; `None`
-/// where it holds transaction markers and gaps only.
+/// Answers, for a partition, the offset of the last data record within a range of offsets that is not empty;
+/// `None` where it holds transaction markers and gaps only.
 pub type LastData<'a> = dyn FnMut(i32, Range<i64>) -> Option<i64> + 'a;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,7 +29,8 @@ pub enum Decision {
     Apply,
     /// It is blocked; nothing changes.
     Refuse,
-    /// The result of [`clamp`](super::clamp()) is applied on each partition in [`GuardVerdict::blocked`], the change elsewhere.
+    /// The result of [`clamp`](super::clamp()) is applied on each partition in [`GuardVerdict::blocked`], the
+    /// change elsewhere.
     Clamp,
 }
 
@@ -75,7 +77,8 @@ pub struct GuardVerdict {
     pub ignored: Vec<IgnoredReader>,
     /// Partitions whose log start moves, or that a reader at risk is on.
     pub partitions: Vec<PartitionVerdict>,
-    /// Partitions on which readers block the change; where no reader is known and `whenNone` refuses, all that lose data.
+    /// Partitions on which readers block the change; where no reader is known and `whenNone` refuses, all
+    /// that lose data.
     pub blocked: Vec<BlockedPartition>,
     /// The readers at risk with most to lose, most first: as many as are listed.
     pub at_risk: Vec<AtRisk>,
@@ -87,7 +90,8 @@ pub struct GuardVerdict {
     pub looks_like_seconds: bool,
     /// The partition on which most bytes were taken to arrive within the headroom, and how many.
     pub arrivals: Option<(i32, i64)>,
-    /// The partition on which a reader at the log end may stop for the shortest time, where that is less than the headroom.
+    /// The partition on which a reader at the log end may stop for the shortest time, where that is less than
+    /// the headroom.
     pub short_stop: Option<(i32, ShortStop)>,
 }
 
@@ -140,8 +144,9 @@ pub fn check_readers(
         let Some(first_taken) = projection.taken.first() else {
             continue;
         };
-        // Without any reader, whether records go still decides between `Applied` and `NoReadersKnown`; and where that
-        // refuses, the change waits for the same things as with a reader at the start of what would go.
+        // Without any reader, whether records go still decides between `Applied` and `NoReadersKnown`; and
+        // where that refuses, the change waits for the same things as with a reader at the start of what
+        // would go.
         let asks_anyway = no_readers && (refuses_none || !takes_data);
         let Some(slowest) = slowest.or(asks_anyway.then_some(first_taken.start)) else {
             continue;
@@ -295,7 +300,8 @@ fn decide(
     }
 }
 
-/// An unknown position needs a user, a slow reader may catch up by itself: so the former is the reason reported.
+/// An unknown position needs a user, a slow reader may catch up by itself: so the former is the reason
+/// reported.
 fn refusal(any_unknown: bool) -> Reason {
     if any_unknown {
         Reason::ReaderUnknown
@@ -319,8 +325,9 @@ impl GuardVerdict {
         self
     }
 
-    /// The verdict in the form of the control API. The caller fills in what only it knows: whether the change was
-    /// none ([`Outcome::Unchanged`]), what is in force, whether it is pending, the topic's id and partitions, and how old records are.
+    /// The verdict in the form of the control API. The caller fills in what only it knows: whether the change
+    /// was none ([`Outcome::Unchanged`]), what is in force, whether it is pending, the topic's id and
+    /// partitions, and how old records are.
     pub fn verdict(&self) -> Verdict {
         let more = self.losses.len().saturating_sub(self.at_risk.len());
         let outcome = match self.decision {

@@ -1,5 +1,5 @@
-//! The readers that would lose records by a change, in little memory: there can be a million pairs of reader and partition, of which
-//! messages name a few.
+//! The readers that would lose records by a change, in little memory: there can be a million pairs of reader
+//! and partition, of which messages name a few.
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -29,7 +29,8 @@ pub struct AtRisk {
 }
 
 impl AtRisk {
-    /// Records at risk, as a span of offsets: an upper bound where there are gaps and markers, exact where zero.
+    /// Records at risk, as a span of offsets: an upper bound where there are gaps and markers, exact where
+    /// zero.
     pub fn records(&self) -> i64 {
         self.unread
     }

@@ -121,8 +121,9 @@ impl GuardVerdict {
         }
     }
 
-    /// The verdict in words, with at most [`MOST_READERS_LISTED`](crate::resource::contract::MOST_READERS_LISTED) readers
-    /// and a count of the rest.
+    /// The verdict in words, with at most
+    /// [`MOST_READERS_LISTED`](crate::resource::contract::MOST_READERS_LISTED) readers and a count of the
+    /// rest.
     pub fn message(&self) -> String {
         let mut text = self.subject();
         _ = match (self.decision, self.reason) {

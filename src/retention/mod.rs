@@ -1,11 +1,12 @@
 //! Retention rules and the guard: pure functions without I/O and without a clock.
 //!
-//! [`PassView::plan`] implements Kafka's deletion rules. Retention passes execute its result, and the guard calls the same function, so
-//! its verdict on a change matches what a pass does afterwards.
+//! [`PassView::plan`] implements Kafka's deletion rules. Retention passes execute its result, and the guard
+//! calls the same function, so its verdict on a change matches what a pass does afterwards.
 //!
-//! The guard has three steps: a [`ProjectedPartition`] for each partition, taken under that partition's lock; [`check_readers`], the check of all
-//! partitions against all readers; and [`clamp`](clamp()) for the partitions where only part of the change is safe. A pending change
-//! is checked again when its [`Watch`] reports it.
+//! The guard has three steps: a [`ProjectedPartition`] for each partition, taken under that partition's lock;
+//! [`check_readers`], the check of all partitions against all readers; and [`clamp`](clamp()) for the
+//! partitions where only part of the change is safe. A pending change is checked again when its [`Watch`]
+//! reports it.
 mod clamp;
 mod guard;
 mod headroom;

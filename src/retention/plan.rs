@@ -1,9 +1,9 @@
 //! Kafka's retention routine as a function: which segments go, why, and where the log starts then.
 //!
-//! The rules are those of `UnifiedLog.deleteOldSegments` in Apache Kafka 4.4: three passes (start offset, size, time),
-//! each taking whole segments from the front and stopping at the first that it may not take, none going past the
-//! high watermark. Invariants: the new start is never below the old one and never above the high watermark; applying
-//! a plan and planning again at the same time deletes nothing.
+//! The rules are those of `UnifiedLog.deleteOldSegments` in Apache Kafka 4.4: three passes (start offset,
+//! size, time), each taking whole segments from the front and stopping at the first that it may not take,
+//! none going past the high watermark. Invariants: the new start is never below the old one and never above
+//! the high watermark; applying a plan and planning again at the same time deletes nothing.
 use std::ops::Range;
 
 use super::profile::{SegmentFacts, SegmentProfile};
@@ -216,7 +216,8 @@ impl<'a> PassView<'a> {
 /// How far each rule that does not depend on time reaches, as numbers of segments from the oldest.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reach {
-    /// Segments that any rule may take: the high watermark covers them, and an empty active one is none of them.
+    /// Segments that any rule may take: the high watermark covers them, and an empty active one is none of
+    /// them.
     pub limit: usize,
     /// Segments wholly below the log start offset.
     pub by_start: usize,

@@ -1,8 +1,9 @@
 //! What retention knows of one partition's segments, kept so that a plan never walks them.
 //!
-//! The log keeps a profile up to date as it appends, rolls, deletes and truncates. Sizes are kept as running sums and
-//! times as a tree of maxima, so that both "how many of the oldest make up this many bytes" and "which is the first
-//! that is not old enough" take time logarithmic in the number of segments, also after deletions from the front.
+//! The log keeps a profile up to date as it appends, rolls, deletes and truncates. Sizes are kept as running
+//! sums and times as a tree of maxima, so that both "how many of the oldest make up this many bytes" and
+//! "which is the first that is not old enough" take time logarithmic in the number of segments, also after
+//! deletions from the front.
 use super::rules::Rules;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -11,17 +12,19 @@ pub struct SegmentFacts {
     pub base_offset: i64,
     /// Bytes in the `.log` file. Indexes do not count towards `retention.bytes`.
     pub size_bytes: i64,
-    /// Largest record timestamp in milliseconds, transaction markers included; negative where no record has one.
-    /// 0 is a timestamp like any other.
+    /// Largest record timestamp in milliseconds, transaction markers included; negative where no record has
+    /// one. 0 is a timestamp like any other.
     pub largest_timestamp: i64,
     /// When the `.log` file was last modified, in milliseconds; used where there is no timestamp.
     pub modified_ms: i64,
-    /// What the segment's age counts from where timestamps of the future are ignored; `None` where it holds none.
+    /// What the segment's age counts from where timestamps of the future are ignored; `None` where it holds
+    /// none.
     pub without_future: Option<WithoutFuture>,
 }
 
-/// How far ahead of the clock a timestamp may lie, when its record is written, and still be no timestamp of the future: Kafka's default of
-/// `message.timestamp.after.max.ms`. Clocks that differ by minutes are no reason to ignore what they say.
+/// How far ahead of the clock a timestamp may lie, when its record is written, and still be no timestamp of
+/// the future: Kafka's default of `message.timestamp.after.max.ms`. Clocks that differ by minutes are no
+/// reason to ignore what they say.
 pub const CLOCK_TOLERANCE_MS: i64 = 3_600_000;
 
 /// A segment's time without its timestamps of the future.
@@ -34,8 +37,9 @@ pub struct WithoutFuture {
 }
 
 impl WithoutFuture {
-    /// From two neighbours in the time index: the last entry that is not of the future (negative where there is none), and the first that is.
-    /// The index says nothing of the records behind the latter, so the segment counts as no older than its file.
+    /// From two neighbours in the time index: the last entry that is not of the future (negative where there
+    /// is none), and the first that is. The index says nothing of the records behind the latter, so the
+    /// segment counts as no older than its file.
     pub fn from_index(past_ms: i64, future_ms: i64, modified_ms: i64) -> Self {
         Self {
             time_ms: past_ms.max(modified_ms),
@@ -45,8 +49,8 @@ impl WithoutFuture {
 }
 
 impl SegmentFacts {
-    /// The time from which the segment's age counts: the largest timestamp, or else when the file was modified
-    /// (Kafka's `LogSegment.largestTimestamp`).
+    /// The time from which the segment's age counts: the largest timestamp, or else when the file was
+    /// modified (Kafka's `LogSegment.largestTimestamp`).
     pub fn time_ms(&self) -> i64 {
         if self.has_timestamp() {
             self.largest_timestamp
@@ -55,8 +59,8 @@ impl SegmentFacts {
         }
     }
 
-    /// The time from which the segment's age counts at `now_ms` under `rules`: as [`SegmentFacts::time_ms`], but for timestamps that the rules
-    /// ignore.
+    /// The time from which the segment's age counts at `now_ms` under `rules`: as [`SegmentFacts::time_ms`],
+    /// but for timestamps that the rules ignore.
     pub fn time_at_ms(&self, now_ms: i64, rules: &Rules) -> i64 {
         match self.without_future {
             Some(without) if rules.ignores(without.future_ms, now_ms) => without.time_ms,
@@ -156,7 +160,8 @@ impl SegmentProfile {
         (index < self.len()).then_some(index)
     }
 
-    /// The first of the segments with the largest record timestamp, and the first of all where no record has one.
+    /// The first of the segments with the largest record timestamp, and the first of all where no record has
+    /// one.
     pub fn first_with_largest(&self) -> Option<usize> {
         let latest = self.latest_time_ms(0, self.len().checked_sub(1)?)?;
         let index = self.first_reaching(latest)?;
@@ -173,15 +178,16 @@ impl SegmentProfile {
         Some(largest.0)
     }
 
-    /// How many of the oldest segments end at or below `offset`, the active one left out: its end is not a base.
+    /// How many of the oldest segments end at or below `offset`, the active one left out: its end is not a
+    /// base.
     pub(super) fn closed_ending_by(&self, offset: i64) -> usize {
         self.live().get(1..).map_or(0, |successors| {
             successors.partition_point(|slot| slot.facts.base_offset <= offset)
         })
     }
 
-    /// The end of the longest run of segments from `from`, not going past `limit`, whose sizes sum up to at most
-    /// `bytes`.
+    /// The end of the longest run of segments from `from`, not going past `limit`, whose sizes sum up to at
+    /// most `bytes`.
     pub(super) fn run_within_bytes(&self, from: usize, limit: usize, bytes: i64) -> usize {
         let origin = self.slot(from).map_or(0, |slot| slot.bytes_before);
         let run = self.live().get(from..limit).unwrap_or_default();
@@ -200,8 +206,8 @@ impl SegmentProfile {
         }
     }
 
-    /// Adds a segment after a roll; it becomes the active one. A segment with the base offset of the active one
-    /// replaces it, as a roll of an empty segment does.
+    /// Adds a segment after a roll; it becomes the active one. A segment with the base offset of the active
+    /// one replaces it, as a roll of an empty segment does.
     pub fn push(&mut self, facts: SegmentFacts) {
         if self
             .active()
@@ -229,7 +235,8 @@ impl SegmentProfile {
         }
     }
 
-    /// Replaces what is known of the active segment, after an append or a truncation. Nothing to do where there is none.
+    /// Replaces what is known of the active segment, after an append or a truncation. Nothing to do where
+    /// there is none.
     pub fn set_active(&mut self, facts: SegmentFacts) {
         if self.is_empty() {
             return;
@@ -348,7 +355,8 @@ impl MaxTree {
         max
     }
 
-    /// The first position from `from` on for whose value `holds`, given that it holds for every larger value too.
+    /// The first position from `from` on for whose value `holds`, given that it holds for every larger value
+    /// too.
     fn first(&self, from: usize, holds: impl Fn(i64) -> bool) -> Option<usize> {
         let capacity = self.capacity();
         if from >= capacity {

@@ -1,13 +1,14 @@
 //! The effect of a change on one partition, without its readers.
 //!
-//! A record is lost to a change if the new settings take it at some moment between now and the end of the headroom at
-//! which the settings in force would still keep it. Those records are one contiguous span of offsets. Comparing whole
-//! moments, not only the last one, is what keeps a reader from losing a record some minutes early that it would
-//! have read in time; and it makes a raise safe by definition, since it takes nothing any sooner.
+//! A record is lost to a change if the new settings take it at some moment between now and the end of the
+//! headroom at which the settings in force would still keep it. Those records are one contiguous span of
+//! offsets. Comparing whole moments, not only the last one, is what keeps a reader from losing a record some
+//! minutes early that it would have read in time; and it makes a raise safe by definition, since it takes
+//! nothing any sooner.
 //!
-//! One thing besides the rules can differ between the two futures: smaller segments. Under the settings in force a
-//! record that comes in may keep the active segment alive; where the new `segment.ms` or `segment.bytes` would
-//! close it first, the records in it age without that help.
+//! One thing besides the rules can differ between the two futures: smaller segments. Under the settings in
+//! force a record that comes in may keep the active segment alive; where the new `segment.ms` or
+//! `segment.bytes` would close it first, the records in it age without that help.
 use std::ops::Range;
 
 use super::plan::{PassView, Reach};
@@ -74,8 +75,8 @@ pub struct ProjectedPartition {
     pub certain_to: Option<i64>,
     /// Bytes that such a pass would free; 0 where the start is a bound.
     pub bytes_freed: i64,
-    /// The offsets that are taken sooner than under the settings in force, in order: none where the change is no
-    /// lowering here, nearly always one range, at most two.
+    /// The offsets that are taken sooner than under the settings in force, in order: none where the change is
+    /// no lowering here, nearly always one range, at most two.
     pub taken: Vec<Range<i64>>,
     /// What can release the change besides a reader.
     pub release: ReleaseConditions,
@@ -85,7 +86,8 @@ pub struct ProjectedPartition {
     pub looks_like_seconds: bool,
     /// Bytes expected to arrive within the headroom, where the new size limit was checked with any.
     pub arrivals_bytes: i64,
-    /// How long a reader at the log end may stop under the proposed settings, where that is less than the headroom.
+    /// How long a reader at the log end may stop under the proposed settings, where that is less than the
+    /// headroom.
     pub short_stop: Option<ShortStop>,
 }
 
@@ -120,7 +122,8 @@ impl ShortStop {
 /// What can release a blocked change besides a reader: the settings in force delete the same records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ReleaseConditions {
-    /// The next moment, in milliseconds, at which time alone does: the settings in force take the oldest part of it too.
+    /// The next moment, in milliseconds, at which time alone does: the settings in force take the oldest part
+    /// of it too.
     pub at_ms: Option<i64>,
     /// The size of the log at which the settings in force take the oldest part of it.
     pub at_bytes: Option<i64>,
@@ -273,8 +276,9 @@ fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Rang
         first = first.min(active);
     }
     if in_force.ignored_ahead_ms().is_some() || proposed.ignored_ahead_ms().is_some() {
-        // A timestamp that is ignored now and counts later breaks the order that is made use of below: a segment may go in a while and not
-        // any more at the end of it. What is taken sooner lies between the first and the last such segment.
+        // A timestamp that is ignored now and counts later breaks the order that is made use of below: a
+        // segment may go in a while and not any more at the end of it. What is taken sooner lies between the
+        // first and the last such segment.
         let (goes, stays) = (new.timeline(), old.timeline());
         let sooner: Vec<usize> = (first..new.reach.limit)
             .filter(|index| {
@@ -294,9 +298,9 @@ fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Rang
         let kept_until = saved_ms.filter(|_| index == active).unwrap_or(i64::MIN);
         new.expires_at(index) < old.expires_at(index).max(kept_until)
     };
-    // Both sides' times rise with the segments, so what is taken sooner is a suffix of the candidates; or a prefix,
-    // where the size rule takes a young segment out of the way under the new settings only. Beside such a prefix, the
-    // active segment may be taken sooner on its own account.
+    // Both sides' times rise with the segments, so what is taken sooner is a suffix of the candidates; or a
+    // prefix, where the size rule takes a young segment out of the way under the new settings only. Beside
+    // such a prefix, the active segment may be taken sooner on its own account.
     let candidates_end = end;
     let mut apart = end;
     if new.reach.by_size <= old.reach.by_size {
@@ -314,8 +318,8 @@ fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Rang
     all(first, ranges, last_append_ms)
 }
 
-/// Where the new settings close the active segment before a record that those in force would still add to it: the last
-/// moment within `period` at which such a record may come.
+/// Where the new settings close the active segment before a record that those in force would still add to it:
+/// the last moment within `period` at which such a record may come.
 pub(super) fn last_append_kept_apart(
     view: &PartitionView<'_>,
     proposed: &Rules,
@@ -343,7 +347,8 @@ fn plus(time_ms: i64, limit_ms: i64) -> i64 {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ExpiryTimes<'a> {
     profile: &'a SegmentProfile,
-    /// From when on there are passes: a timestamp may be ignored now and not any more when its segment would have expired.
+    /// From when on there are passes: a timestamp may be ignored now and not any more when its segment would
+    /// have expired.
     now_ms: i64,
     reach: Reach,
     rules: Rules,
@@ -359,8 +364,8 @@ impl<'a> ExpiryTimes<'a> {
         }
     }
 
-    /// The first moment, in milliseconds, at which a pass takes the segment: `i64::MIN` where size or the log start
-    /// already do, `i64::MAX` for never.
+    /// The first moment, in milliseconds, at which a pass takes the segment: `i64::MIN` where size or the log
+    /// start already do, `i64::MAX` for never.
     pub fn expires_at(&self, index: usize) -> i64 {
         if index < self.reach.by_size {
             return i64::MIN;

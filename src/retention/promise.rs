@@ -1,8 +1,9 @@
 //! Protection of records that were unread when a lower limit was checked.
 //!
-//! The check sees the log of one moment; retention passes run later, on a log that has grown. So a pass under lowered limits deletes a
-//! segment only if the settings from before the change delete it too, or if every counted reader has read the records that the
-//! promise covers. The guarantee then does not depend on how fast records arrive.
+//! The check sees the log of one moment; retention passes run later, on a log that has grown. So a pass under
+//! lowered limits deletes a segment only if the settings from before the change delete it too, or if every
+//! counted reader has read the records that the promise covers. The guarantee then does not depend on how
+//! fast records arrive.
 use super::plan::{PassView, Plan};
 use super::rules::Rules;
 

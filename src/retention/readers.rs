@@ -1,8 +1,8 @@
 //! The readers of a topic and their positions.
 //!
-//! A position is the next offset a reader will read. Nothing here trusts it: a commit is an unchecked number that may be
-//! negative, lie beyond the log end or have been made on an earlier topic of the same name. What cannot be a position
-//! on this log is unknown, and an unknown position is taken to be the worst one.
+//! A position is the next offset a reader will read. Nothing here trusts it: a commit is an unchecked number
+//! that may be negative, lie beyond the log end or have been made on an earlier topic of the same name. What
+//! cannot be a position on this log is unknown, and an unknown position is taken to be the worst one.
 use std::sync::Arc;
 
 use crate::resource::contract::{ReaderKind, ReadersPolicy};
@@ -17,8 +17,8 @@ pub enum Known {
     Assigned,
     /// The next offset it will read, as committed or fetched. Any number.
     At(i64),
-    /// It committed this offset when it was beyond the log end, or the log has been shorter since. Where the log has grown past
-    /// it, it holds other records there.
+    /// It committed this offset when it was beyond the log end, or the log has been shorter since. Where the
+    /// log has grown past it, it holds other records there.
     BeyondEnd(i64),
     /// It committed this offset on an earlier topic of the same name.
     EarlierTopic(i64),
@@ -124,7 +124,8 @@ pub enum Unknown {
 }
 
 impl CountedPosition {
-    /// The checked position of a reader on a log that ends at `log_end`; `None` where it does not read the partition.
+    /// The checked position of a reader on a log that ends at `log_end`; `None` where it does not read the
+    /// partition.
     pub fn of(known: Known, required: bool, log_end: i64) -> Option<Self> {
         match known {
             Known::Absent if required => Some(Self::Unknown(Unknown::NeverCommitted)),
@@ -163,7 +164,8 @@ impl CountedPosition {
     }
 }
 
-/// Whether a policy counts a reader. Every place that asks who counts (the guard, passes, status, metrics, events) asks here.
+/// Whether a policy counts a reader. Every place that asks who counts (the guard, passes, status, metrics,
+/// events) asks here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// It counts, and must have a known position on every partition.

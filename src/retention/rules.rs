@@ -16,7 +16,8 @@ pub struct Rules {
     pub segment_ms: i64,
     /// `segment.bytes`: the size at which the active segment is closed.
     pub segment_bytes: i64,
-    /// `tidemark.ignore.timestamps.ahead.ms`: timestamps further ahead of now than this do not count for a segment's age; negative is off.
+    /// `tidemark.ignore.timestamps.ahead.ms`: timestamps further ahead of now than this do not count for a
+    /// segment's age; negative is off.
     pub ignore_ahead_ms: i64,
 }
 
@@ -67,8 +68,9 @@ impl Rules {
         (self.delete && self.retention_bytes >= 0).then_some(self.retention_bytes)
     }
 
-    /// These rules for the present records once `bytes` more have arrived: the size limit is that much lower for them.
-    /// At most half of it, so that a limit that the partition fills within the headroom can be met by readers that keep up.
+    /// These rules for the present records once `bytes` more have arrived: the size limit is that much lower
+    /// for them. At most half of it, so that a limit that the partition fills within the headroom can be met
+    /// by readers that keep up.
     pub fn after_arrivals(self, bytes: i64) -> Self {
         match self.size_limit_bytes() {
             Some(limit) => Self {

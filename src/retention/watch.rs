@@ -9,8 +9,8 @@ use crate::resource::contract::ReaderKind;
 
 /// The readers that block a change, and the positions that they have to reach.
 ///
-/// It only reports when to check the change again. That is also necessary when a segment of the topic is rolled or deleted, at
-/// [`Watch::wake_at_ms`], and when the readers policy changes.
+/// It only reports when to check the change again. That is also necessary when a segment of the topic is
+/// rolled or deleted, at [`Watch::wake_at_ms`], and when the readers policy changes.
 #[derive(Debug, Clone, Default)]
 pub struct Watch {
     /// Readers that are waited for, by name, with their row in the tables below.
@@ -129,14 +129,15 @@ impl Watch {
         watch
     }
 
-    /// The earliest time, in milliseconds, at which time alone can change the verdict: the settings in force take what
-    /// the change would have taken. `None` where they never do. A wall clock that is set back is a reason of its own.
+    /// The earliest time, in milliseconds, at which time alone can change the verdict: the settings in force
+    /// take what the change would have taken. `None` where they never do. A wall clock that is set back is a
+    /// reason of its own.
     pub fn wake_at_ms(&self) -> Option<i64> {
         self.release.values().filter_map(|release| release.at_ms).min()
     }
 
-    /// Notes an append after which the partition's log is `size_bytes` long and ends at `log_end`. True when the change
-    /// should be checked again.
+    /// Notes an append after which the partition's log is `size_bytes` long and ends at `log_end`. True when
+    /// the change should be checked again.
     pub fn appended(&self, partition: i32, size_bytes: i64, log_end: i64) -> bool {
         let release = self.release.get(&partition).is_some_and(|release| {
             release.on_append || release.at_bytes.is_some_and(|at_bytes| size_bytes >= at_bytes)
@@ -148,8 +149,8 @@ impl Watch {
                 .is_some_and(|position| log_end >= *position)
     }
 
-    /// Notes a commit or fetch: `position` is the next offset the reader will read. True when the change should be
-    /// checked again.
+    /// Notes a commit or fetch: `position` is the next offset the reader will read. True when the change
+    /// should be checked again.
     pub fn moved(&mut self, kind: ReaderKind, name: &str, partition: i32, position: i64) -> bool {
         let Some((at, column)) = self.place(kind, name, partition) else {
             return self.anyone;

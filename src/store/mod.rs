@@ -1,12 +1,13 @@
 //! The state store: what the engine must remember and Kafka's own files do not.
 //!
-//! One embedded transactional file (redb) and one thread that writes it. A [`Batch`] is applied entirely or not at all;
-//! batches that arrive while a transaction is being made durable share the next one, so that the cost of a flush is
-//! paid once for many commits. [`Store::write`] returns only when the batch is on stable storage.
+//! One embedded transactional file (redb) and one thread that writes it. A [`Batch`] is applied entirely or
+//! not at all; batches that arrive while a transaction is being made durable share the next one, so that the
+//! cost of a flush is paid once for many commits. [`Store::write`] returns only when the batch is on stable
+//! storage.
 //!
-//! Retention and start-up never wait for this file to grow. Opening needs no new bytes, a write on a full disk fails
-//! with [`StoreError::Full`] and leaves the old state, and a small reserve file beside the store is given up once so that the
-//! very change that frees the disk can still be recorded.
+//! Retention and start-up never wait for this file to grow. Opening needs no new bytes, a write on a full
+//! disk fails with [`StoreError::Full`] and leaves the old state, and a small reserve file beside the store
+//! is given up once so that the very change that frees the disk can still be recorded.
 mod tables;
 mod writer;
 
@@ -68,7 +69,8 @@ impl Batch {
         self
     }
 
-    /// Adds an insertion or replacement of a value as JSON. Where it cannot be encoded, writing the batch fails.
+    /// Adds an insertion or replacement of a value as JSON. Where it cannot be encoded, writing the batch
+    /// fails.
     pub fn put_json(&mut self, table: Table, key: impl Into<Vec<u8>>, value: &impl Serialize) -> &mut Self {
         match serde_json::to_vec(value) {
             Ok(value) => self.put(table, key, value),
@@ -108,7 +110,8 @@ impl Batch {
     }
 }
 
-/// An error of the store. The old state stands, except that a write which failed late may be durable: read it back with [`Store::get`].
+/// An error of the store. The old state stands, except that a write which failed late may be durable: read it
+/// back with [`Store::get`].
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
     /// No space left, not even the reserve.
@@ -137,7 +140,8 @@ impl StoreError {
         }
     }
 
-    /// The same as an I/O error, for callers that tell a full disk from a read-only one by the operating system's code.
+    /// The same as an I/O error, for callers that tell a full disk from a read-only one by the operating
+    /// system's code.
     pub fn to_io_error(&self) -> std::io::Error {
         match self {
             Self::Full { .. } => rustix::io::Errno::NOSPC.into(),
@@ -172,8 +176,8 @@ struct StoreState {
 impl Store {
     /// Opens the store, creating it if it is not there.
     ///
-    /// On a disk too full to create it the store is empty and answers every write with [`StoreError::Full`] until there is
-    /// space: an engine whose disk is full must come up so that retention can free it.
+    /// On a disk too full to create it the store is empty and answers every write with [`StoreError::Full`]
+    /// until there is space: an engine whose disk is full must come up so that retention can free it.
     pub fn open(path: &Path) -> Result<Self, StoreError> {
         let database = match sound(path, || writer::open(path)) {
             Ok(database) => Some(database),
@@ -243,7 +247,8 @@ impl Store {
         &self.shared.path
     }
 
-    /// How many transactions were made durable since the store was opened; each costs one flush of the disk, whatever it holds.
+    /// How many transactions were made durable since the store was opened; each costs one flush of the disk,
+    /// whatever it holds.
     pub fn transactions(&self) -> u64 {
         self.shared.transactions.load(Ordering::Relaxed)
     }
@@ -314,7 +319,8 @@ impl Store {
     }
 }
 
-/// Runs what touches the file. redb panics where a page holds what it never wrote; damage is a refusal here, in words.
+/// Runs what touches the file. redb panics where a page holds what it never wrote; damage is a refusal here,
+/// in words.
 fn sound<T>(path: &Path, work: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let reason = panic

@@ -40,7 +40,8 @@ tables! {
     Groups = "groups",
     /// Group, topic and partition -> committed offset.
     CommittedOffsets = "committed-offsets",
-    /// Group, topic and partition -> last position of a reader whose commit expired or whose topic was deleted.
+    /// Group, topic and partition -> last position of a reader whose commit expired or whose topic was
+    /// deleted.
     FormerPositions = "former-positions",
     /// Group and topic -> the group's relation to the topic besides its commits (JSON).
     Interests = "interests",

@@ -97,8 +97,8 @@ fn commit_or_recover(shared: &StoreState, batches: &[Batch]) -> Result<(), Store
     let Err(error) = first else {
         return Ok(());
     };
-    // A failed write leaves the open file poisoned: it is opened again. What it holds then is the old state, or the new one where the
-    // write failed late; written a second time it is the new one, and known to be.
+    // A failed write leaves the open file poisoned: it is opened again. What it holds then is the old state,
+    // or the new one where the write failed late; written a second time it is the new one, and known to be.
     reopen(shared);
     let again = match error {
         StoreError::Full { .. } => give_up_reserve(&shared.path),

@@ -208,7 +208,7 @@ fn a_slip_is_answered_with_what_to_do() {
             "engine --advertise broker:99999",
             &["--advertise", "broker:99999", "HOST:PORT", "1 to 65535"],
         ),
-        ("engine --identity ''", &["--identity", "not empty"]),
+        ("engine --identity ''", &["--identity", "must not be empty"]),
         ("engine --log loud", &["loud", "info"]),
         ("status", &["tidemark run", "--data"]),
         ("plan", &["--file <FILE>"]),
@@ -236,7 +236,7 @@ fn a_slip_is_answered_with_what_to_do() {
         ),
         (
             "plan -f kind.yaml",
-            &["kind.yaml: line 2: kind: topic", "known is Topic"],
+            &["kind.yaml: line 2: kind: topic", "expected Topic"],
         ),
         (
             "plan -f good.yaml --control 127.0.0.1:1",
@@ -246,7 +246,10 @@ fn a_slip_is_answered_with_what_to_do() {
             "plan -f good.yaml --control https://127.0.0.1:1",
             &["--control", "https://127.0.0.1:1", "http://HOST:PORT"],
         ),
-        ("plan -f good.yaml --data empty", &["empty is no data directory"]),
+        (
+            "plan -f good.yaml --data empty",
+            &["empty is not a data directory"],
+        ),
         ("inspect nowhere", &["nowhere: No such file"]),
         ("inspect empty", &["empty", "TOPIC-NUMBER"]),
         ("inspect empty --set retention.ms=1d", &["--plan"]),

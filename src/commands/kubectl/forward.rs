@@ -17,7 +17,7 @@ const ENGINES: &str = "app.kubernetes.io/name=tidemark,app.kubernetes.io/compone
 /// # Errors
 /// There is not exactly one engine of this name in reach.
 pub(super) async fn to_engine(config: &Config, name: Option<&str>) -> anyhow::Result<SocketAddr> {
-    let client = Client::try_from(config.clone()).context("make a client of the Kubernetes API")?;
+    let client = Client::try_from(config.clone()).context("create a Kubernetes client")?;
     let pod = find(&client, &config.default_namespace, name).await?;
     let (namespace, name) = (pod.namespace().unwrap_or_default(), pod.name_any());
     let pods: Api<Pod> = Api::namespaced(client, &namespace);

@@ -203,7 +203,7 @@ impl ClusterFlags {
     /// # Errors
     /// There is no cluster in the kubeconfig, or it does not answer.
     pub async fn topics(&self) -> anyhow::Result<Vec<Topic>> {
-        let client = Client::try_from(self.config().await?).context("make a client of the Kubernetes API")?;
+        let client = Client::try_from(self.config().await?).context("create a Kubernetes client")?;
         let topics: Api<Topic> = match self.all_namespaces {
             true => Api::all(client),
             false => Api::default_namespaced(client),

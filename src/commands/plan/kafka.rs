@@ -26,7 +26,7 @@ use crate::wire::error_code::ErrorCode;
 /// Asks a cluster in the place of an engine.
 #[derive(Debug, Args)]
 pub(super) struct KafkaFlags {
-    /// Ask an Apache Kafka cluster instead of an engine: a broker of it, several with commas
+    /// Ask an Apache Kafka cluster instead of an engine: its bootstrap servers, separated by commas
     #[arg(
         long,
         env = "TIDEMARK_KAFKA",

@@ -50,10 +50,10 @@ Exit code: 0 everything applies safely, 2 something would be refused, 1 error.";
 /// How verdicts are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum PlanFormat {
-    /// For people
+    /// Human-readable text
     #[value(alias = "text")]
     Table,
-    /// One JSON list, an element a Topic
+    /// One JSON list, one element per Topic
     Json,
     /// A comment on a pull request
     Markdown,
@@ -61,7 +61,7 @@ pub enum PlanFormat {
     Github,
     /// SARIF 2.1.0, for code scanning
     Sarif,
-    /// A test report, a test case a Topic
+    /// A test report, one test case per Topic
     Junit,
 }
 

@@ -39,9 +39,9 @@ const POLL: Duration = Duration::from_secs(10);
 /// How readers are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum ReadersFormat {
-    /// For people
+    /// Human-readable text
     Table,
-    /// One JSON list, an element a reader and partition
+    /// One JSON list, one element per reader and partition
     Json,
 }
 
@@ -54,7 +54,7 @@ pub struct ReadersView {
     /// End with exit code 2 if a reader has less headroom than this
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     below: Option<Duration>,
-    /// How to show them
+    /// Output format
     #[arg(short, long, value_enum, default_value = "table", value_name = "FORMAT")]
     output: ReadersFormat,
     /// Poll every 10 s until interrupted, or until a reader is below the headroom
@@ -70,7 +70,7 @@ pub struct ReadersCommand {
     view: ReadersView,
     #[command(flatten)]
     engine: EngineAddress,
-    /// Ask an Apache Kafka cluster instead of an engine: a broker of it, several with commas
+    /// Ask an Apache Kafka cluster instead of an engine: its bootstrap servers, separated by commas
     #[arg(long, env = "TIDEMARK_KAFKA", value_name = "HOST:PORT")]
     kafka: Option<String>,
     #[command(flatten)]

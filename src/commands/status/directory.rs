@@ -56,7 +56,7 @@ impl<'a> StatusDirectory<'a> {
         if let (Some(name), true) = (&view.name, shown.is_empty()) {
             let errors = self.errors()?;
             bail!(
-                "there is no Topic {name} in {}; `tidemark status` lists those there are{}{}",
+                "there is no Topic {name} in {}; `tidemark status` lists all of them{}{}",
                 directory.display(),
                 if errors.is_empty() { "" } else { "\n" },
                 errors.trim_end()

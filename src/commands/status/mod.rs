@@ -51,7 +51,7 @@ pub struct StatusView {
     /// Show this Topic only: NAME, or NAMESPACE/NAME
     #[arg(add = resource_names())]
     name: Option<String>,
-    /// How to show them
+    /// Output format
     #[arg(short, long, value_enum, default_value = "table", value_name = "FORMAT")]
     output: StatusFormat,
     /// Show changes until interrupted

@@ -22,7 +22,7 @@ use crate::wire::partition::OpenedLog;
 
 /// Why a partition stays offline whose directory is something else.
 const NO_DIRECTORY: &str =
-    "it is no directory but a link or a file; links inside a data directory are not followed";
+    "it is a link or a file, not a directory; links inside a data directory are not followed";
 
 /// The topics that a start found, before anything is opened.
 #[derive(Debug)]

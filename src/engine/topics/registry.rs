@@ -108,7 +108,7 @@ impl TopicRegistry {
         let added = usize::try_from(wanted.saturating_sub(now)).unwrap_or(0);
         if in_all.saturating_add(added) > self.config.max_partitions {
             return Err(Refusal::InvalidPartitions(format!(
-                "partitions is {wanted}; with the {in_all} there are this engine would hold more than its limit of {}",
+                "partitions is {wanted}; with the existing {in_all} this engine would hold more than its limit of {}",
                 self.config.max_partitions
             )));
         }

@@ -1,7 +1,7 @@
 //! Holding a segment's indexes against its batches.
 //!
-//! An index is only a hint to where a search starts; one that lies makes reads fail or retention misjudge. Each entry is
-//! checked against the batch that it names, in one merged walk.
+//! An index is only a hint to where a search starts; one that lies makes reads fail or retention misjudge.
+//! Each entry is checked against the batch that it names, in one merged walk.
 use std::path::Path;
 
 use serde::Serialize;
@@ -70,7 +70,8 @@ pub(super) fn load<E: IndexEntry<N>, const N: usize>(
     let missing = content.is_none();
     let bytes = content.unwrap_or_default();
     let (entries, rest) = bytes.as_chunks::<N>();
-    // A lone zero entry is a real one in a time index whose records are of 1970; more of them are preallocated space.
+    // A lone zero entry is a real one in a time index whose records are of 1970; more of them are
+    // preallocated space.
     let used = entries
         .iter()
         .rposition(|entry| *entry != [0; N])

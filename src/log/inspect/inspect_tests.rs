@@ -215,7 +215,7 @@ fn log_and_data_directories() {
     }
     let empty = tempfile::tempdir().unwrap();
     let error = inspect(&DiskFiles, empty.path(), Depth::default()).unwrap_err();
-    assert!(error.to_string().contains("no partition directory"), "{error}");
+    assert!(error.to_string().contains("not a partition directory"), "{error}");
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Reports about partition directories, which are not changed.
 //!
-//! For any directory in Kafka's format, whichever program wrote it: what it contains, whether it is sound, and what a retention pass with
-//! given settings would delete and why. Nothing is opened for writing, no index is trusted: offsets and timestamps come from
-//! the batch headers themselves, and the indexes are compared with them. The directory may be in use meanwhile.
+//! For any directory in Kafka's format, whichever program wrote it: what it contains, whether it is sound,
+//! and what a retention pass with given settings would delete and why. Nothing is opened for writing, no
+//! index is trusted: offsets and timestamps come from the batch headers themselves, and the indexes are
+//! compared with them. The directory may be in use meanwhile.
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
@@ -37,7 +38,8 @@ pub struct Report {
     pub directory: String,
     /// Its partitions, by topic and number.
     pub partitions: Vec<PartitionReport>,
-    /// Partition directories that are marked as deleted, stray or being moved; they are listed, not inspected.
+    /// Partition directories that are marked as deleted, stray or being moved; they are listed, not
+    /// inspected.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub marked: Vec<String>,
 }
@@ -49,10 +51,12 @@ impl Report {
     }
 }
 
-/// Inspects one partition directory, a log directory of many, or a data directory with a `logs` directory in it.
+/// Inspects one partition directory, a log directory of many, or a data directory with a `logs` directory in
+/// it.
 ///
 /// # Errors
-/// If the directory cannot be read, or holds nothing of the kind. What is wrong with a partition is in its report instead.
+/// If the directory cannot be read, or holds nothing of the kind. What is wrong with a partition is in its
+/// report instead.
 pub fn inspect(files: &dyn Files, directory: &Path, depth: Depth) -> Result<Report, LogError> {
     let (paths, marked) = find_partitions(files, directory)?;
     let mut partitions = Vec::with_capacity(paths.len());
@@ -94,7 +98,7 @@ fn find_partitions(files: &dyn Files, directory: &Path) -> Result<(Vec<PathBuf>,
         Some(logs) => find_partitions(files, &logs),
         None => Err(LogError::malformed(
             directory,
-            "it is no partition directory (no .log file) and holds none (no TOPIC-NUMBER directory)",
+            "it is not a partition directory (no .log file) and holds none (no TOPIC-NUMBER directory)",
         )),
     }
 }

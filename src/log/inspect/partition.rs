@@ -43,7 +43,8 @@ pub struct PartitionReport {
     pub leader_epochs: Vec<EpochStart>,
     /// Its segments, oldest first.
     pub segments: Vec<SegmentReport>,
-    /// Files that are on their way out or in: `.deleted`, `.cleaned`, `.swap`, `.tmp`, and side files without a segment.
+    /// Files that are on their way out or in: `.deleted`, `.cleaned`, `.swap`, `.tmp`, and side files without
+    /// a segment.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub leftovers: Vec<String>,
     /// Entries that are none of a partition's; they are never touched.

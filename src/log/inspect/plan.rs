@@ -1,7 +1,7 @@
 //! What a retention pass over an inspected partition would do, segment by segment.
 //!
-//! The decision is that of [`PassView::plan`], the same function that a running pass executes; here it is put into words.
-//! The high watermark is taken to be the log end, as it is on a partition without other replicas.
+//! The decision is that of [`PassView::plan`], the same function that a running pass executes; here it is put
+//! into words. The high watermark is taken to be the log end, as it is on a partition without other replicas.
 use std::ops::Range;
 
 use serde::Serialize;
@@ -37,16 +37,19 @@ pub struct PlanReport {
 pub struct SegmentPlan {
     pub base_offset: i64,
     pub deleted: bool,
-    /// The rule that takes it, or that keeps it: `Start`, `Size`, `Time`, `NotExpired`, `Unlimited`, `Behind`, `FutureTimestamp`, `Empty`.
+    /// The rule that takes it, or that keeps it: `Start`, `Size`, `Time`, `NotExpired`, `Unlimited`,
+    /// `Behind`, `FutureTimestamp`, `Empty`.
     pub reason: &'static str,
     /// The same in words, with the figures.
     pub why: String,
-    /// When the time rule alone would take it at the earliest, ms since the epoch; absent without a time rule.
+    /// When the time rule alone would take it at the earliest, ms since the epoch; absent without a time
+    /// rule.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_at_ms: Option<i64>,
 }
 
-/// Plans a pass at `now_ms` over a partition with these segments and these offsets, from the log start to the log end.
+/// Plans a pass at `now_ms` over a partition with these segments and these offsets, from the log start to the
+/// log end.
 pub fn plan_report(
     segments: &[SegmentReport],
     offsets: Range<i64>,
@@ -199,7 +202,8 @@ impl<'a> Explained<'a> {
     }
 }
 
-/// A duration rounded down for people, at most two units: `3d 1h`, `23h`, `1.500s`. Negative ones get a minus.
+/// A duration rounded down for people, at most two units: `3d 1h`, `23h`, `1.500s`. Negative ones get a
+/// minus.
 pub fn about_duration(ms: i64) -> String {
     const UNITS: [(i64, &str); 4] = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s")];
     let sign = if ms < 0 { "-" } else { "" };

@@ -27,7 +27,8 @@ pub struct SegmentReport {
     /// Length of the `.log` file.
     pub size_bytes: u64,
     pub batch_count: u64,
-    /// Records in it, transaction markers included; messages of old formats count one each, compressed or not.
+    /// Records in it, transaction markers included; messages of old formats count one each, compressed or
+    /// not.
     pub record_count: i64,
     /// Largest timestamp of its first batch, from which `segment.ms` counts; -1 if it has none.
     pub first_timestamp: i64,
@@ -245,7 +246,8 @@ impl Walk {
                 None => break,
                 Some(error) => {
                     self.note(error.to_string());
-                    // A batch whose header can be read but whose checksum fails is stepped over: what follows may be intact.
+                    // A batch whose header can be read but whose checksum fails is stepped over: what follows
+                    // may be intact.
                     let Some(after) = self.step_over(file, position)? else {
                         break;
                     };

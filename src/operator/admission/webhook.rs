@@ -109,7 +109,7 @@ impl<S: Storage> Webhook<S> {
         match tokio::time::timeout(PLANNED_WITHIN, preview::verdict(&*self.storage, change)).await {
             Ok(verdict) => Answer::from(verdict),
             Err(_) => Answer::unchecked(&format!(
-                "no answer of the engine within {} s",
+                "the engine did not answer within {} s",
                 PLANNED_WITHIN.as_secs()
             )),
         }

@@ -284,17 +284,21 @@ async fn removal_follows_the_deletion_policy() {
 /// A checkout of nothing, a volume that is not mounted, a branch without Topics.
 #[tokio::test]
 async fn an_emptied_directory_deletes_nothing() {
-    deletes_nothing("a.yaml", "no other Topic of before is declared", |topics| {
-        for name in ["a.yaml", "b.yaml"] {
-            fs::remove_file(topics.join(name)).expect("removes");
-        }
-    })
+    deletes_nothing(
+        "a.yaml",
+        "none of the other Topics is declared any more",
+        |topics| {
+            for name in ["a.yaml", "b.yaml"] {
+                fs::remove_file(topics.join(name)).expect("removes");
+            }
+        },
+    )
     .await;
 }
 
 #[tokio::test]
 async fn another_directory_under_the_same_path_deletes_nothing() {
-    deletes_nothing("a.yaml", "the directory is another one", |topics| {
+    deletes_nothing("a.yaml", "the directory was replaced", |topics| {
         let other = topics.with_file_name("other");
         fs::create_dir(&other).expect("creates");
         fs::copy(topics.join("b.yaml"), other.join("b.yaml")).expect("copies");
@@ -353,7 +357,7 @@ async fn a_copy_does_not_take_the_topic_over() {
     let told = scene.error("a.yaml").await;
     assert_eq!(
         told,
-        "line 1: metadata.name: orders: is declared in b.yaml already, which counts"
+        "line 1: metadata.name: orders: is declared in b.yaml already, which takes precedence"
     );
     let (folder, storage) = scene.stop().await;
     let mut scene = Scene::resume(folder, storage);

@@ -114,9 +114,9 @@ impl Presence {
         let reason = if let Some(file) = scan.unreadable.first() {
             Some(format!("but what {file} declares is unknown: nothing is changed"))
         } else if moved {
-            Some("but the directory is another one than it was in: nothing is changed".to_owned())
+            Some("but the directory was replaced: nothing is changed".to_owned())
         } else if oldest.0.is_none_or(|since| since >= missing.since) {
-            let all = "and no other Topic of before is declared: nothing is deleted for an emptied directory. \
+            let all = "and none of the other Topics is declared any more: nothing is deleted for an emptied directory. \
                        Restart `tidemark run` to release the topic and keep its data";
             Some(all.to_owned())
         } else {
@@ -179,7 +179,7 @@ pub fn effective<'a>(
         let error = declared(
             key,
             other.line,
-            format!("is declared in {counts} already, which counts"),
+            format!("is declared in {counts} already, which takes precedence"),
         );
         effective.errors.push((file.clone(), error));
     }

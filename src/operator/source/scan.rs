@@ -232,7 +232,7 @@ impl Scan {
                 let error = declared(
                     &key,
                     line,
-                    format!("is declared in line {first} already, which counts"),
+                    format!("is declared in line {first} already, which takes precedence"),
                 );
                 self.error(file, error);
                 continue;

@@ -134,7 +134,7 @@ fn is_folder(path: &Path) -> io::Result<bool> {
         Ok(_) => Err(io::Error::new(
             io::ErrorKind::NotADirectory,
             format!(
-                "{} is no directory; links inside a data directory are not followed",
+                "{} is not a directory; links inside a data directory are not followed",
                 path.display()
             ),
         )),
