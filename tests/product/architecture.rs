@@ -166,6 +166,7 @@ const FILES: [(&str, &[&str]); 4] = [
             "partition",
             "api_error",
             "creator",
+            "principal",
             "connection_limit",
             "limits",
             "web",
