@@ -1045,8 +1045,8 @@ spec:
                 type: object
               conditions:
                 description: |-
-                  Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling, Stalled and
-                  Paused.
+                  Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling, Stalled,
+                  Paused and Exposed.
                 items:
                   properties:
                     lastTransitionTime:

@@ -79,6 +79,7 @@ pub async fn observed(
         partitions: partitions.collect(),
         readers: readers_summary(state, topic, managed),
         health: Health::healthy(),
+        exposed_listeners: Vec::new(),
         volume: Volume::default(),
         last_applied_ms: managed.last_applied_ms.unwrap_or(-1),
         next_pass_ms: 0,

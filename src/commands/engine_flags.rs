@@ -8,14 +8,17 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use clap::Args;
 
+use super::authentication_flags::AuthenticationFlags;
 use super::output::Tip;
 use super::shared::DataFlag;
 use crate::engine::EngineError;
-use crate::engine::config::{Advertised, EngineConfig};
+use crate::engine::config::EngineConfig;
 use crate::engine::data_directory::DataDirectoryError;
+use crate::engine::listener_config::{Advertised, ListenerConfig};
 use crate::log::open_log::Durability;
 use crate::resource::schema::MOST_PARTITIONS;
 use crate::resource::{keys, units};
+use crate::wire::secret::Secret;
 
 /// The only default that is none of a topic's settings.
 const PARTITIONS: &str = "num.partitions";
@@ -25,18 +28,19 @@ const PARTITIONS: &str = "num.partitions";
 pub struct EngineFlags {
     #[command(flatten)]
     data: DataFlag,
-    /// Address to listen on for Kafka clients
-    #[arg(
-        long,
-        env = "TIDEMARK_LISTEN",
-        default_value = "127.0.0.1:9092",
-        value_name = "ADDR",
-        value_parser = address
-    )]
-    listen: SocketAddr,
-    /// Address that clients are given to connect to; default: the listen address
+    /// Address of a PLAINTEXT listener for Kafka clients; default: 127.0.0.1:9092 unless --listener is given
+    #[arg(long, env = "TIDEMARK_LISTEN", value_name = "ADDR", value_parser = address)]
+    listen: Option<SocketAddr>,
+    /// Address that its clients are given to connect to; default: the listen address
     #[arg(long, env = "TIDEMARK_ADVERTISE", value_name = "HOST:PORT", value_parser = advertised)]
     advertise: Option<Advertised>,
+    /// A listener for Kafka clients: `NAME=PROTOCOL://IP:PORT[,advertise=HOST:PORT]` with PLAINTEXT, SSL,
+    /// SASL_PLAINTEXT or SASL_SSL; may be repeated, or separated by semicolons
+    #[arg(long = "listener", env = "TIDEMARK_LISTENER", value_name = "LISTENER")]
+    #[arg(value_delimiter = ';', value_parser = ListenerConfig::parse)]
+    listeners: Vec<ListenerConfig>,
+    #[command(flatten)]
+    authentication: Box<AuthenticationFlags>,
     /// Address to listen on for the control API
     #[arg(
         long,
@@ -49,6 +53,9 @@ pub struct EngineFlags {
     /// A file with the bearer token of the control API; required for an address that is not loopback
     #[arg(long, env = "TIDEMARK_CONTROL_TOKEN_FILE", value_name = "FILE")]
     control_token_file: Option<PathBuf>,
+    /// Serve the control API to other machines without TLS; its token can then be read on the network
+    #[arg(long, env = "TIDEMARK_CONTROL_PLAINTEXT")]
+    control_plaintext: bool,
     /// Time between two retention passes, such as 30s or 5m; a plain number is in milliseconds
     #[arg(long, env = "TIDEMARK_CHECK_INTERVAL", default_value = "5m", value_name = "DURATION", value_parser = duration)]
     check_interval: Duration,
@@ -104,10 +111,12 @@ impl EngineFlags {
             );
         }
         let mut config = EngineConfig::new(&self.data.data);
-        config.listen = self.listen;
+        config.listeners = self.listeners()?;
+        config.authentication = self.authentication.clone().config();
         config.advertise.clone_from(&self.advertise);
         config.control = Some(self.control);
-        config.control_token = control_token;
+        config.control_token = control_token.map(Secret::new);
+        config.control_plaintext = self.control_plaintext;
         config.check_interval = self.check_interval;
         config.defaults = self.defaults.iter().cloned().collect::<BTreeMap<_, _>>();
         if let Some(count) = config.defaults.remove(PARTITIONS) {
@@ -125,12 +134,25 @@ impl EngineFlags {
         Ok(config)
     }
 
+    /// That of `--listen`, then those of `--listener`.
+    fn listeners(&self) -> anyhow::Result<Vec<ListenerConfig>> {
+        if self.advertise.is_some() && self.listen.is_none() && !self.listeners.is_empty() {
+            bail!("--advertise belongs to --listen; append ,advertise=HOST:PORT to a --listener instead");
+        }
+        let short = self
+            .listen
+            .map(|address| ListenerConfig::plaintext(address, self.advertise.clone()));
+        Ok(short.into_iter().chain(self.listeners.iter().cloned()).collect())
+    }
+
     /// Adds what to do to an error at start.
     pub fn helped(&self, error: EngineError) -> anyhow::Error {
         let tip = match &error {
             EngineError::Listen { address, cause } => {
                 let flag = if *address == self.control {
                     "--control"
+                } else if self.listeners.iter().any(|listener| listener.address == *address) {
+                    "--listener"
                 } else {
                     "--listen"
                 };

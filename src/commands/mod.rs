@@ -9,6 +9,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 
 pub mod admission_flags;
+mod authentication_flags;
 pub mod complete;
 pub mod console;
 pub mod crd;

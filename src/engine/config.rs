@@ -1,73 +1,34 @@
 //! How an engine is set up. Every value is decided before start; what can change while it runs is a topic setting.
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::engine::authentication_config::AuthenticationConfig;
+use crate::engine::listener_config::{Advertised, ListenerConfig};
 use crate::log::open_log::Durability;
 use crate::telemetry::clock::{Clock, SystemClock};
-
-/// What clients are told to connect to.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Advertised {
-    /// A name or an IP address, IPv6 without brackets.
-    pub host: String,
-    /// `None` is the port that is listened on.
-    pub port: Option<u16>,
-}
-
-/// Nothing that a client could connect to.
-#[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[error(
-    "what clients connect to is written HOST or HOST:PORT, the port from 1 to 65535, such as broker.example.com:9092; an IPv6 address \
-     stands in brackets, and 0.0.0.0 is no address to connect to"
-)]
-pub struct InvalidAdvertised;
-
-impl Advertised {
-    /// Reads `HOST` or `HOST:PORT`. Port 0 stands for the one that is listened on, which need not be known beforehand.
-    ///
-    /// # Errors
-    /// Another form, a port beyond 65535, or an address that stands for all of a machine.
-    pub fn parse(text: &str) -> Result<Self, InvalidAdvertised> {
-        let (host, port) = match text.strip_prefix('[') {
-            Some(rest) => {
-                let (host, port) = rest.split_once(']').ok_or(InvalidAdvertised)?;
-                host.parse::<Ipv6Addr>().map_err(|_| InvalidAdvertised)?;
-                (host, port.strip_prefix(':').or(port.is_empty().then_some("0")))
-            }
-            None => match text.split_once(':') {
-                Some((host, port)) => (host, Some(port)),
-                None => (text, Some("0")),
-            },
-        };
-        let port: u16 = port.and_then(|port| port.parse().ok()).ok_or(InvalidAdvertised)?;
-        let unspecified = host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified());
-        let name = |c: char| c.is_ascii_alphanumeric() || "-._:".contains(c);
-        if host.is_empty() || unspecified || !host.chars().all(name) {
-            return Err(InvalidAdvertised);
-        }
-        Ok(Self {
-            host: host.to_owned(),
-            port: (port != 0).then_some(port),
-        })
-    }
-}
+use crate::wire::secret::Secret;
 
 /// What an engine is started with.
 #[derive(Debug, Clone)]
 pub struct EngineConfig {
     /// The data directory; created if it is not there.
     pub data: PathBuf,
-    /// Where Kafka clients connect. Port 0 takes any free port.
+    /// Where Kafka clients connect in plaintext if `listeners` is empty. Port 0 takes any free port.
     pub listen: SocketAddr,
     /// What clients are told to connect to; `None` means as listened.
     pub advertise: Option<Advertised>,
+    /// Take the place of `listen` and `advertise`.
+    pub listeners: Vec<ListenerConfig>,
+    pub authentication: AuthenticationConfig,
     /// Where the control API is served; `None` serves none.
     pub control: Option<SocketAddr>,
     /// The bearer token of the control API; required where `control` is not a loopback address.
-    pub control_token: Option<String>,
+    pub control_token: Option<Secret>,
+    /// Whether other machines may use the control API without TLS.
+    pub control_plaintext: bool,
     /// Time between two retention passes (`log.retention.check.interval.ms`).
     pub check_interval: Duration,
     /// Engine-wide defaults of topic keys, canonical text.
@@ -114,8 +75,11 @@ impl EngineConfig {
             data: data.into(),
             listen: SocketAddr::from(([127, 0, 0, 1], 9092)),
             advertise: None,
+            listeners: Vec::new(),
+            authentication: AuthenticationConfig::default(),
             control: Some(SocketAddr::from(([127, 0, 0, 1], 9097))),
             control_token: None,
+            control_plaintext: false,
             check_interval: Duration::from_secs(300),
             defaults: BTreeMap::new(),
             kafka_exact: false,
@@ -137,43 +101,26 @@ impl EngineConfig {
             clock: Arc::new(SystemClock::new()),
         }
     }
+
+    /// The listeners for Kafka clients; at least one.
+    pub fn effective_listeners(&self) -> Vec<ListenerConfig> {
+        match self.listeners.is_empty() {
+            true => vec![ListenerConfig::plaintext(self.listen, self.advertise.clone())],
+            false => self.listeners.clone(),
+        }
+    }
+
+    /// The names of those that other machines can use without authentication.
+    pub fn exposed_listeners(&self) -> Vec<String> {
+        let listeners = self.effective_listeners().into_iter();
+        let exposed = listeners.filter(|listener| self.authentication.is_exposed(listener));
+        exposed.map(|listener| listener.name).collect()
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn what_is_advertised_is_a_host_and_perhaps_a_port() {
-        let read = |text: &str| Advertised::parse(text).map(|read| (read.host, read.port));
-        let host = |host: &str, port| Ok((host.to_owned(), port));
-        assert_eq!(
-            read("broker.example.com:9092"),
-            host("broker.example.com", Some(9092))
-        );
-        assert_eq!(read("broker_1"), host("broker_1", None));
-        assert_eq!(read("10.0.0.1:0"), host("10.0.0.1", None));
-        assert_eq!(read("[fd00::1]:19092"), host("fd00::1", Some(19092)));
-        assert_eq!(read("[fd00::1]"), host("fd00::1", None));
-        for wrong in [
-            "",
-            ":9092",
-            "host:",
-            "host:99999",
-            "host:-1",
-            "host:9092:9093",
-            "http://host:9092",
-            "two hosts:9092",
-            "0.0.0.0:9092",
-            "[::]:9092",
-            "::1",
-            "[fd00::1",
-            "[fd00::1]9092",
-            "[host]:9092",
-        ] {
-            assert_eq!(read(wrong), Err(InvalidAdvertised), "{wrong}");
-        }
-    }
 
     #[test]
     fn durability_has_three_forms() {

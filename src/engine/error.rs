@@ -31,6 +31,14 @@ pub enum EngineError {
     /// A control address that everybody can reach, without a token.
     #[error("the control address {address} is not loopback; it needs a bearer token (--control-token-file)")]
     TokenRequired { address: std::net::SocketAddr },
+    #[error(
+        "the control address {address} is not loopback; it needs TLS (--tls-cert and --tls-key), or \
+         --control-plaintext where the network is encrypted by other means"
+    )]
+    TlsRequired { address: std::net::SocketAddr },
+    /// The settings or files for TLS and SASL are invalid.
+    #[error("{0}")]
+    Authentication(String),
     #[error("cannot start {what}: {cause}")]
     Thread {
         what: &'static str,
@@ -48,9 +56,12 @@ impl EngineError {
             Self::Store(error) => Some(error.reason()),
             Self::State { .. } => Some(Reason::Corrupt),
             Self::Log(error) => Some(error.reason()),
-            Self::Defaults(_) | Self::Listen { .. } | Self::TokenRequired { .. } | Self::Thread { .. } => {
-                None
-            }
+            Self::Defaults(_)
+            | Self::Listen { .. }
+            | Self::TokenRequired { .. }
+            | Self::TlsRequired { .. }
+            | Self::Authentication(_)
+            | Self::Thread { .. } => None,
         }
     }
 

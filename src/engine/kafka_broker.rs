@@ -1,7 +1,6 @@
 //! The engine as the Kafka protocol sees it.
 //!
 //! Look-ups read a snapshot. Whatever writes state may wait for the disk, so it runs on a thread that may block.
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -12,6 +11,7 @@ use crate::engine::config::EngineConfig;
 use crate::engine::data_directory::Identity;
 use crate::engine::guard::Guard;
 use crate::engine::health::StorageHealth;
+use crate::engine::listener_config::ListenerConfig;
 use crate::engine::producer_ids::ProducerIds;
 use crate::engine::refusal::Refusal;
 use crate::engine::topics::record::Layers;
@@ -43,7 +43,8 @@ pub struct KafkaBroker {
     pub(crate) config: Arc<EngineConfig>,
     pub(crate) identity: Arc<Identity>,
     pub(crate) logs: PathBuf,
-    pub(crate) listening: SocketAddr,
+    pub(crate) listeners: Arc<[ListenerConfig]>,
+    /// The address of the listener that this clone serves.
     pub(crate) advertised: Endpoint,
     pub(crate) topics: Arc<TopicRegistry>,
     pub(crate) guard: Arc<Guard>,
@@ -164,7 +165,7 @@ impl Broker for KafkaBroker {
                 let topic = self.topics.catalog.known(name)?;
                 Ok(describe::topic(&topic.record.layers))
             }
-            ConfigResource::Broker => Ok(describe::broker(&self.config, self.listening, &self.advertised)),
+            ConfigResource::Broker => Ok(describe::broker(&self.config, &self.listeners)),
             ConfigResource::BrokerDefaults => Ok(Vec::new()),
         }
     }

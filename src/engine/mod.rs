@@ -5,6 +5,7 @@
 //! | component | what it does |
 //! |---|---|
 //! | `control`, `kafka_broker` | serve the control API and Kafka clients |
+//! | `bound_listeners`, `credential_store` | the sockets for Kafka clients; certificate, users and token keys |
 //! | `housekeeping` | the loop for periodic work |
 //! | `observer`, `scrape`, `reader_summaries` | what the engine shows of itself |
 //! | `retention_passes` | delete what the rules let go |
@@ -14,9 +15,12 @@
 //! | `log_starts`, `removals`, `health`, `clock_guard`, `state_check`, `producer_ids`, `events` | state of one thing each |
 //!
 //! Invariant: what decides about deletion is durable before the first byte is deleted, and a full disk can always be freed.
+pub mod authentication_config;
+mod bound_listeners;
 pub mod clock_guard;
 pub mod config;
 mod control;
+mod credential_store;
 pub mod data_directory;
 mod error;
 pub mod events;
@@ -25,6 +29,7 @@ pub mod guard;
 pub mod health;
 mod housekeeping;
 pub mod kafka_broker;
+pub mod listener_config;
 pub mod log_starts;
 mod observer;
 pub mod offline;
@@ -50,6 +55,7 @@ pub use start::{Platform, Starting};
 
 use clock_guard::ClockGuard;
 use config::EngineConfig;
+use credential_store::CredentialStore;
 use data_directory::DataDirectory;
 use events::Events;
 use guard::Guard;
@@ -57,6 +63,7 @@ use guard::pending_runner::PendingRunner;
 use health::StorageHealth;
 use housekeeping::Housekeeping;
 use kafka_broker::KafkaBroker;
+use listener_config::ListenerConfig;
 use observer::Observer;
 use producer_ids::ProducerIds;
 use readers::watch::ReaderWatch;
@@ -91,14 +98,21 @@ pub struct Engine {
     housekeeping: Arc<Housekeeping>,
     /// What Kafka clients may use of memory and connections.
     client_limits: Limits,
+    credentials: CredentialStore,
     broker: OnceLock<Arc<KafkaBroker>>,
     control: OnceLock<SocketAddr>,
     running: stop::Running,
 }
 
 impl Engine {
+    /// The address of the first listener for Kafka clients, once it serves.
     pub fn listening(&self) -> Option<SocketAddr> {
-        self.broker().map(|broker| broker.listening)
+        self.listeners().first().map(|listener| listener.address)
+    }
+
+    /// The listeners with the ports that they got; none until the engine serves.
+    pub fn listeners(&self) -> &[ListenerConfig] {
+        self.broker().map_or(&[], |broker| &broker.listeners)
     }
 
     /// What serves Kafka clients, once it does.

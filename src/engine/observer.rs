@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use crate::engine::clock_guard::ClockGuard;
 use crate::engine::config::EngineConfig;
+use crate::engine::credential_store::CredentialStore;
 use crate::engine::findings;
 use crate::engine::guard::pending::{Pending, PendingChanges, Target};
 use crate::engine::health::StorageHealth;
@@ -37,6 +38,7 @@ pub(crate) struct Observer {
     pub clock_guard: Arc<ClockGuard>,
     pub state_check: Arc<StateCheck>,
     pub health: Arc<StorageHealth>,
+    pub credentials: CredentialStore,
 }
 
 impl Observer {
@@ -118,7 +120,8 @@ impl Observer {
                 .map(|pending| self.pending_change(pending)),
             readers: self.reports.summary(topic),
             partitions,
-            health,
+            health: self.credentials.annotate(&health),
+            exposed_listeners: self.config.exposed_listeners(),
             volume: self.health.volume(),
             last_applied_ms: record.last_applied_ms,
             next_pass_ms: self.passes.state.next_ms(),

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::engine::config::EngineConfig;
+use crate::engine::listener_config::SecurityProtocol;
 use crate::groups::config::GroupConfig;
 use crate::log::producer_count;
 use crate::wire::limits::Limits;
@@ -30,7 +31,15 @@ impl Resources {
     pub fn share_out(config: &EngineConfig) -> Self {
         let memory = config.memory.unwrap_or_else(memory_limit);
         let files = raise_open_files();
-        let shared = Self::of(memory, files, config.max_open_files);
+        let mut shared = Self::of(memory, files, config.max_open_files);
+        shared.clients.authentication = config.authentication.deadline;
+        if config
+            .listeners
+            .iter()
+            .any(|listener| listener.protocol != SecurityProtocol::Plaintext)
+        {
+            shared.clients = shared.clients.secured_within(client_bytes(memory));
+        }
         producer_count::set_limit(share(memory, 14) / producer_count::PRODUCER_BYTES);
         tracing::info!(
             memory_mib = memory >> 20,
@@ -46,7 +55,7 @@ impl Resources {
     fn of(memory: u64, files: usize, most_open: usize) -> Self {
         let group_bytes = share(memory, 8).min(GroupConfig::default().max_bytes);
         // A quarter is for what is not budgeted: partitions, indexes, the state store's cache, the allocator.
-        let mut clients = Limits::default().within(share(memory, 2) + share(memory, 32));
+        let mut clients = Limits::default().within(client_bytes(memory));
         let open_files = most_open.min(files / 3).max(16);
         let left = files.saturating_sub(open_files + FILES_RESERVE);
         clients.max_connections = clients.max_connections.min(left).max(16);
@@ -56,6 +65,10 @@ impl Resources {
             group_bytes,
         }
     }
+}
+
+fn client_bytes(memory: u64) -> usize {
+    share(memory, 2) + share(memory, 32)
 }
 
 fn share(memory: u64, parts: u64) -> usize {

@@ -6,12 +6,13 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
-use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+use crate::engine::bound_listeners::BoundListeners;
 use crate::engine::clock_guard::{ClockGuard, Earlier};
 use crate::engine::config::EngineConfig;
 use crate::engine::control::Control;
+use crate::engine::credential_store::CredentialStore;
 use crate::engine::data_directory::{Claim, DataDirectory};
 use crate::engine::events::Events;
 use crate::engine::guard::checker::Checker;
@@ -53,7 +54,6 @@ use crate::retention::DeletionReason;
 use crate::store::{Store, Table};
 use crate::telemetry::clock::millis;
 use crate::telemetry::metrics::Metrics;
-use crate::wire::broker::Endpoint;
 use crate::wire::listener;
 
 /// The file system that an engine works on.
@@ -165,14 +165,16 @@ impl Engine {
     /// # Errors
     /// The data directory cannot be had, or the control address not be listened on.
     pub async fn begin(config: EngineConfig, platform: Platform) -> Result<Starting, EngineError> {
+        let credentials = CredentialStore::load(&config)?;
         // Whose the directory is comes first: nothing is listened on for a directory that is not ours.
         let directory = DataDirectory::open(&config.data, &claim(&config))?;
         let stop = CancellationToken::new();
-        let control = Control::new(&config, stop.clone());
+        let control = Control::new(&config, credentials.clone(), stop.clone());
         let serving = match config.control {
             Some(address) => Some(control.clone().serve(address).await?),
             None => None,
         };
+        credentials.watch(&stop);
         Ok(Starting {
             config,
             directory,
@@ -191,7 +193,9 @@ impl Engine {
     /// The control address cannot be listened on.
     pub async fn explain(config: &EngineConfig, error: &EngineError) -> Result<(), EngineError> {
         let stop = CancellationToken::new();
-        let control = Control::new(config, stop.clone());
+        let credentials = CredentialStore::load(config)?;
+        credentials.watch(&stop);
+        let control = Control::new(config, credentials, stop.clone());
         let reason = error.reason().unwrap_or(Reason::Corrupt);
         control.blocked(reason, error.advice(&config.data));
         let serving = match config.control {
@@ -258,16 +262,13 @@ impl Engine {
             what: refusal.to_string(),
         })?;
         self.housekeeping.reports.refresh();
-        let address = self.config.listen;
-        let failed = |cause| EngineError::Listen { address, cause };
-        let listener = TcpListener::bind(address).await.map_err(failed)?;
-        let listening = listener.local_addr().map_err(failed)?;
+        let bound = BoundListeners::bind(&self.config).await?;
         let broker = Arc::new(KafkaBroker {
             config: Arc::clone(&self.config),
             identity: Arc::new(self.directory.identity().clone()),
             logs: self.directory.logs(),
-            listening,
-            advertised: advertised(&self.config, listening),
+            listeners: Arc::clone(&bound.configs),
+            advertised: bound.configs[0].advertised(),
             topics: Arc::clone(&self.topics),
             guard: Arc::clone(&self.guard),
             groups: Arc::clone(&self.groups),
@@ -281,10 +282,9 @@ impl Engine {
         let runner = Arc::clone(&self.runner);
         self.spawn("pending-changes", move || runner.run())?;
         let stop = self.running.stop.clone();
-        let served = listener::serve(listener, broker, self.client_limits.clone(), stop);
+        let listeners = bound.attach(&broker, &self.credentials);
+        let served = listener::serve(listeners, self.client_limits.clone(), stop);
         self.running.servers.lock().push(tokio::spawn(served));
-        tracing::info!(address = %listening, cluster = self.directory.identity().cluster_id,
-            topics = self.topics.catalog.snapshot().iter().count(), "serving Kafka clients");
         Ok(())
     }
 
@@ -420,6 +420,7 @@ impl Engine {
         });
         let engine = Arc::new(Self {
             observer: Observer {
+                credentials: control.credentials().clone(),
                 config: Arc::clone(&config),
                 catalog,
                 pending,
@@ -457,6 +458,7 @@ impl Engine {
             watch,
             passes,
             client_limits: resources.clients,
+            credentials: control.credentials().clone(),
             broker: OnceLock::new(),
             control: OnceLock::new(),
             running: Running {
@@ -528,28 +530,4 @@ fn groups(
             what: error.to_string(),
         }
     })
-}
-
-fn advertised(config: &EngineConfig, listening: std::net::SocketAddr) -> Endpoint {
-    let from_listening = || {
-        let ip = listening.ip();
-        let host = if ip.is_unspecified() {
-            std::fs::read_to_string("/proc/sys/kernel/hostname")
-                .map(|name| name.trim().to_owned())
-                .unwrap_or_else(|_| "localhost".to_owned())
-        } else {
-            ip.to_string()
-        };
-        Endpoint {
-            host,
-            port: listening.port(),
-        }
-    };
-    match &config.advertise {
-        Some(advertised) => Endpoint {
-            host: advertised.host.clone(),
-            port: advertised.port.unwrap_or(listening.port()),
-        },
-        None => from_listening(),
-    }
 }

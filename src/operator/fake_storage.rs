@@ -285,6 +285,7 @@ fn observed(name: &str, id: &str, desired: &DesiredTopic) -> ObservedTopic {
             slowest: None,
         },
         health: Health::healthy(),
+        exposed_listeners: Vec::new(),
         volume: Volume {
             total_bytes: 100 << 30,
             free_bytes: 50 << 30,

@@ -9,8 +9,8 @@ use super::notes;
 use super::plan::{DRIFT_REQUEST, Observation, PAUSED_MESSAGE, ReconcilePlan, blocked_by_error, differences};
 use super::storage::StorageError;
 use crate::resource::conditions::{
-    self, CAPACITY_OK, ConditionStatus, Finding, PAUSED, READY, RECONCILING, RETENTION_APPLIED, STALLED,
-    STORAGE_HEALTHY,
+    self, CAPACITY_OK, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RECONCILING, RETENTION_APPLIED,
+    STALLED, STORAGE_HEALTHY,
 };
 use crate::resource::contract::{
     DesiredTopic, InForce, NotApplied, ObservedTopic, Outcome, PendingChange, ProblemCode, ValueSource,
@@ -295,7 +295,15 @@ fn findings(facts: &Facts<'_>) -> Vec<Finding> {
             PAUSED_MESSAGE,
         ));
     }
+    all.extend(facts.own_topic().and_then(exposed));
     all
+}
+
+fn exposed(topic: &ObservedTopic) -> Option<Finding> {
+    let names = topic.exposed_listeners.join(", ");
+    let message = format!("other machines can connect without authentication on listener {names}");
+    (!names.is_empty())
+        .then(|| Finding::new(EXPOSED, ConditionStatus::True, Reason::Unauthenticated, message))
 }
 
 /// Adds where to read what to do about a Topic that is not ready.

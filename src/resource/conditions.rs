@@ -20,6 +20,8 @@ pub const STORAGE_HEALTHY: &str = "StorageHealthy";
 pub const CAPACITY_OK: &str = "CapacityOk";
 /// The pause annotation is set.
 pub const PAUSED: &str = "Paused";
+/// Informational: other machines can reach the topic without authentication.
+pub const EXPOSED: &str = "Exposed";
 
 /// The order in which conditions are listed.
 const ORDER: &[&str] = &[
@@ -30,6 +32,7 @@ const ORDER: &[&str] = &[
     STORAGE_HEALTHY,
     CAPACITY_OK,
     PAUSED,
+    EXPOSED,
 ];
 
 /// `status` of a condition.

@@ -123,6 +123,8 @@ reasons! {
     StateMissing => Stalled,
     /// The topic vanished from the engine.
     TopicMissing => Reconciling,
+    /// A listener accepts clients from other machines without authentication.
+    Unauthenticated => Settled,
     /// A Kafka cluster cannot do it, or a policy of it forbids it.
     Unsupported => Stalled,
     /// The most a topic can hold exceeds the volume.

@@ -85,8 +85,8 @@ pub struct TopicStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::date_time")]
     pub last_applied_time: Option<String>,
-    /// Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling, Stalled and
-    /// Paused.
+    /// Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling, Stalled,
+    /// Paused and Exposed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Option<Vec<Condition>>,

@@ -59,6 +59,19 @@ pub struct OutcomeLabel {
     pub outcome: Fixed,
 }
 
+/// Label `mechanism`: how a client authenticates.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct MechanismLabel {
+    mechanism: Fixed,
+}
+
+/// Labels `listener` and `protocol`.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ListenerLabels {
+    listener: String,
+    protocol: Fixed,
+}
+
 /// Labels `topic`, `reader` and `kind`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, EncodeLabelSet)]
 pub struct TopicReader {
@@ -184,6 +197,14 @@ metrics! {
         "tidemark_request_duration_seconds", "Time from a whole request to its answer";
     pub request_errors: Family<ApiLabel, Counter>, "tidemark_request_errors", "Requests answered with an error";
     pub connections: Gauge, "tidemark_connections", "Connections open now";
+    exposed_listeners: Family<ListenerLabels, Gauge>,
+        "tidemark_listener_exposed", "1 if other machines can connect without authentication, else 0";
+    authentications: Family<MechanismLabel, Counter>,
+        "tidemark_authentications", "Authentications and reauthentications that succeeded";
+    authentication_failures: Family<MechanismLabel, Counter>,
+        "tidemark_authentication_failures", "Authentications and TLS handshakes that failed";
+    pub expired_sessions: Counter,
+        "tidemark_expired_sessions", "Connections closed because they did not authenticate again in time";
     pub connections_refused: Counter,
         "tidemark_connections_refused", "Connections refused because there were too many";
     pub malformed_requests: Counter, "tidemark_malformed_requests", "Requests that could not be read";
@@ -214,6 +235,26 @@ impl Metrics {
     /// Adds metrics that are computed at each scrape.
     pub fn register(&self, collector: Box<dyn Collector>) {
         self.registry.lock().register_collector(collector);
+    }
+
+    /// Reports a listener for Kafka clients.
+    pub fn listener(&self, name: &str, protocol: &'static str, is_exposed: bool) {
+        let labels = ListenerLabels {
+            listener: name.to_owned(),
+            protocol: Fixed(protocol),
+        };
+        self.exposed_listeners
+            .get_or_create(&labels)
+            .set(is_exposed.into());
+    }
+
+    /// Counts authentications; with none, the series begin at 0.
+    pub fn authentications(&self, mechanism: &'static str, succeeded: u64, failed: u64) {
+        let label = MechanismLabel {
+            mechanism: Fixed(mechanism),
+        };
+        self.authentications.get_or_create(&label).inc_by(succeeded);
+        self.authentication_failures.get_or_create(&label).inc_by(failed);
     }
 
     /// Counts one answered request.

@@ -1,6 +1,7 @@
 //! The accept loop that all listeners share.
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
@@ -25,7 +26,24 @@ pub async fn accept<F>(
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    let limit = ConnectionLimit::new(max_connections);
+    accept_within(
+        listener,
+        ConnectionLimit::new(max_connections),
+        stop,
+        serve,
+        rejected,
+    )
+    .await
+}
+
+/// [`accept`] with a limit that several listeners may share.
+pub async fn accept_within<F: Future<Output = ()> + Send + 'static>(
+    listener: TcpListener,
+    limit: Arc<ConnectionLimit>,
+    stop: CancellationToken,
+    serve: impl Fn(TcpStream, SocketAddr) -> F,
+    rejected: impl Fn(SocketAddr),
+) -> TaskTracker {
     let connections = TaskTracker::new();
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         match accepted {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
+use crate::wire::authentication_error::AuthenticationError;
 use crate::wire::byte_reader::MalformedRequest;
 use crate::wire::codec::CallError;
 use crate::wire::frame::FrameError;
@@ -21,6 +22,10 @@ pub(crate) enum CloseReason {
     Slow(Duration),
     #[error("the peer does not read its response")]
     Stalled,
+    #[error(transparent)]
+    Authentication(#[from] AuthenticationError),
+    #[error("its authentication has expired")]
+    SessionExpired,
     #[error(transparent)]
     Frame(#[from] FrameError),
     #[error("unreadable request: {0}")]

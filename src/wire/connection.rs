@@ -3,15 +3,22 @@
 //! It handles one request at a time, as in Kafka: clients expect responses in the order of their requests and
 //! open a second connection for requests that may wait. A malformed frame or body and an unsupported version
 //! close the connection, because the client could not read an error response.
+//!
+//! Before that comes what its listener demands: a TLS handshake, then a SASL authentication.
 use std::io;
 use std::net::SocketAddr;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, BytesMut};
+use kafka_protocol::messages::ApiKey;
 use tokio::net::TcpStream;
+use zeroize::Zeroize;
 
 use crate::wire::apis::api_versions;
+use crate::wire::authentication_error::AuthenticationError;
+use crate::wire::authentication_log::{NO_MECHANISM, TLS};
 use crate::wire::broker::Broker;
 use crate::wire::byte_reader::ByteReader;
 use crate::wire::close_reason::CloseReason;
@@ -19,12 +26,17 @@ use crate::wire::codec::CallError;
 use crate::wire::fetch;
 use crate::wire::frame::{self, LENGTH_BYTES, RequestPrefix};
 use crate::wire::group_coordinator::ClientIdentity;
-use crate::wire::limits::{AnswerBudget, Charge, FREE_FRAME_BYTES};
+use crate::wire::limits::{AnswerBudget, Charge, FREE_FRAME_BYTES, UNAUTHENTICATED_BYTES};
 use crate::wire::principal::Principal;
 use crate::wire::produce;
 use crate::wire::registry::{ApiEntry, ApiHandler, Call};
 use crate::wire::response_writer::{EncodedResponse, ResponseWriter};
+use crate::wire::sasl::mechanism::Mechanism;
+use crate::wire::sasl::sasl_session::{Authenticated, SaslOutcome, SaslSession};
 use crate::wire::server::Server;
+use crate::wire::tls::server_tls::ServerTls;
+use crate::wire::tls_session::TlsSession;
+use crate::wire::transport::Transport;
 
 /// Buffer for the first bytes of a request on an idle connection.
 const FIRST_READ: usize = 16 << 10;
@@ -44,6 +56,10 @@ const KEEP_BUFFER: Duration = Duration::from_millis(500);
 /// The most characters of a client id that are logged.
 const MAX_LOGGED_ID: usize = 100;
 
+/// How long the response to a failed authentication waits, ms (`connection.failed.authentication.delay.ms`).
+/// The jitter hides how long the check took.
+const FAILURE_DELAY_MS: RangeInclusive<u64> = 100..=150;
+
 /// A frame without its length, and the memory it is charged for.
 struct Frame {
     body: BytesMut,
@@ -52,7 +68,9 @@ struct Frame {
 
 pub(crate) struct Connection<S> {
     server: Arc<Server<S>>,
-    stream: TcpStream,
+    transport: Transport,
+    /// The last SASL authentication, with its monotonic time.
+    authenticated: Option<(Authenticated, Duration)>,
     peer: SocketAddr,
     client: Arc<ClientIdentity>,
     /// The client's software as `name/version`; empty until ApiVersions names it.
@@ -75,7 +93,11 @@ impl<S: Broker> Connection<S> {
         };
         Self {
             server,
-            stream,
+            transport: Transport {
+                socket: stream,
+                tls: None,
+            },
+            authenticated: None,
             peer,
             client: Arc::new(client),
             software: String::new(),
@@ -94,18 +116,148 @@ impl<S: Broker> Connection<S> {
 
     /// Serves until the connection must be closed; returns why.
     pub(crate) async fn run(&mut self) -> CloseReason {
+        // Boxed, so that an established connection does not keep the memory for it.
+        if let Err(reason) = Box::pin(self.establish()).await {
+            return self.count(reason);
+        }
         loop {
             let frame = match self.next_frame().await {
                 Ok(frame) => frame,
                 Err(reason) => return self.count(reason),
             };
-            if let Err(reason) = self.handle(frame).await {
+            let handled = match &self.authenticated {
+                Some(_) if is_request(&frame.body, ApiKey::SaslHandshake) => {
+                    Box::pin(self.reauthenticate(frame)).await
+                }
+                Some(session) if self.has_expired(session) => Err(CloseReason::SessionExpired),
+                _ => self.handle(frame).await,
+            };
+            if let Err(reason) = handled {
                 return self.count(reason);
             }
             if self.server.stop.is_cancelled() {
                 return CloseReason::Stopping;
             }
         }
+    }
+
+    fn has_expired(&self, (session, since): &(Authenticated, Duration)) -> bool {
+        let age = self.server.service.clock().monotonic().saturating_sub(*since);
+        session.lifetime.is_some_and(|lifetime| age > lifetime)
+    }
+
+    async fn establish(&mut self) -> Result<(), CloseReason> {
+        let (server, began) = (Arc::clone(&self.server), Instant::now());
+        if let Some(tls) = &server.security.tls {
+            let result = in_time(&server, began, self.accept_tls(tls)).await;
+            if let Err(CloseReason::Authentication(error)) = &result {
+                server.authentications.failed(self.peer, TLS, error);
+            }
+            result?;
+        }
+        self.authenticate(began, None).await
+    }
+
+    /// As in Kafka, only a listener without SASL asks for a certificate.
+    async fn accept_tls(&mut self, tls: &ServerTls) -> Result<(), CloseReason> {
+        let config = match self.server.security.sasl {
+            Some(_) => tls.one_way(),
+            None => tls.mutual(),
+        };
+        let session = TlsSession::accept(&self.transport.socket, config).await?;
+        if let Some(certificate) = self.transport.tls.insert(session).peer_certificate() {
+            let principal = tls.principal_field().principal(certificate);
+            self.set_principal(TLS, principal.ok_or(AuthenticationError::UnnamedCertificate)?);
+        }
+        Ok(())
+    }
+
+    fn set_principal(&mut self, mechanism: &'static str, principal: Principal) {
+        self.server
+            .authentications
+            .succeeded(self.peer, mechanism, &principal);
+        Arc::make_mut(&mut self.client).principal = principal;
+    }
+
+    /// KIP-368: a SaslHandshake on an authenticated connection starts the same exchange again.
+    async fn reauthenticate(&mut self, handshake: Frame) -> Result<(), CloseReason> {
+        self.authenticate(Instant::now(), Some(handshake)).await
+    }
+
+    /// Runs a SASL exchange, if the listener has SASL. `first` is its first frame, if that has been read.
+    async fn authenticate(&mut self, began: Instant, first: Option<Frame>) -> Result<(), CloseReason> {
+        let server = Arc::clone(&self.server);
+        let Some(authenticator) = &server.security.sasl else {
+            return Ok(());
+        };
+        let previous = self.authenticated.take().map(|(previous, _)| previous);
+        let mut session = SaslSession::new(authenticator, previous);
+        let (error, response) = match in_time(&server, began, self.exchange(&mut session, first)).await {
+            Ok(None) => return Ok(()),
+            Ok(Some(rejection)) => rejection,
+            Err(CloseReason::Authentication(error)) => (error, BytesMut::new()),
+            Err(reason) => return Err(reason),
+        };
+        let mechanism = session.mechanism().map_or(NO_MECHANISM, Mechanism::name);
+        server.authentications.failed(self.peer, mechanism, &error);
+        // The connection is closed whether or not the client takes its error.
+        let _ = in_time(&server, began, self.reject(&mut session, response)).await;
+        Err(error.into())
+    }
+
+    /// Returns `None` once the client is authenticated; otherwise why it is not, and the response to send.
+    async fn exchange(
+        &mut self,
+        session: &mut SaslSession<'_>,
+        mut first: Option<Frame>,
+    ) -> Result<Option<(AuthenticationError, BytesMut)>, CloseReason> {
+        let mut allowance = UNAUTHENTICATED_BYTES;
+        loop {
+            let mut frame = match first.take() {
+                Some(frame) => frame,
+                None => self.unauthenticated_frame(&mut allowance).await?,
+            };
+            if session.mechanism().is_none() && is_request(&frame.body, ApiKey::ApiVersions) {
+                self.handle(frame).await?;
+                continue;
+            }
+            let (response, outcome) = session.receive(&frame.body).await;
+            frame.body.zeroize();
+            match outcome {
+                SaslOutcome::Continue => self.write(EncodedResponse::whole(response)).await?,
+                SaslOutcome::Failed(error) => return Ok(Some((error, response))),
+                SaslOutcome::Authenticated(done) => {
+                    self.set_principal(done.mechanism.name(), done.principal.clone());
+                    self.authenticated = Some((done, self.server.service.clock().monotonic()));
+                    return self.write(EncodedResponse::whole(response)).await.map(|()| None);
+                }
+            }
+        }
+    }
+
+    async fn reject(&mut self, session: &mut SaslSession<'_>, response: BytesMut) -> Result<(), CloseReason> {
+        tokio::time::sleep(Duration::from_millis(fastrand::u64(FAILURE_DELAY_MS))).await;
+        self.write(EncodedResponse::whole(response)).await?;
+        if session.awaits_acknowledgement() {
+            let mut allowance = SMALL;
+            let acknowledgement = self.unauthenticated_frame(&mut allowance).await?;
+            let (response, _) = session.receive(&acknowledgement.body).await;
+            self.write(EncodedResponse::whole(response)).await?;
+        }
+        Ok(())
+    }
+
+    /// Reads a frame that is charged to `allowance`, in bytes, and not to the budget of authenticated clients.
+    async fn unauthenticated_frame(&mut self, allowance: &mut usize) -> Result<Frame, CloseReason> {
+        self.fill(LENGTH_BYTES).await?;
+        let length = self.input.get_u32() as usize;
+        let left = allowance.checked_sub(length.saturating_add(LENGTH_BYTES));
+        *allowance = left.ok_or(AuthenticationError::TooLarge)?;
+        self.fill(length).await?;
+        Ok(Frame {
+            body: self.input.split_to(length),
+            charge: Charge::none(),
+        })
     }
 
     fn count(&self, reason: CloseReason) -> CloseReason {
@@ -119,6 +271,10 @@ impl<S: Broker> Connection<S> {
             }
             CloseReason::Frame(_) | CloseReason::Malformed(_) | CloseReason::Call(_) => {
                 metrics.malformed_requests.inc();
+            }
+            CloseReason::SessionExpired => {
+                metrics.expired_sessions.inc();
+                return reason;
             }
             _ => return reason,
         }
@@ -202,7 +358,7 @@ impl<S: Broker> Connection<S> {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => return Err(CloseReason::Stopping),
-                ready = tokio::time::timeout(wait, self.stream.readable()) => match ready {
+                ready = tokio::time::timeout(wait, self.transport.socket.readable()) => match ready {
                     Ok(ready) => ready?,
                     Err(_) if !self.is_freed && wait < idle => {
                         self.free_buffer();
@@ -227,7 +383,9 @@ impl<S: Broker> Connection<S> {
             match self.try_fill() {
                 Ok(0) => return Err(CloseReason::Closed),
                 Ok(_) => {}
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.stream.readable().await?,
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    self.transport.socket.readable().await?
+                }
                 Err(error) => return Err(error.into()),
             }
         }
@@ -242,7 +400,7 @@ impl<S: Broker> Connection<S> {
     fn try_fill(&mut self) -> io::Result<usize> {
         if self.is_freed {
             let mut first = [0; SMALL];
-            let read = self.stream.try_read(&mut first)?;
+            let read = self.transport.try_read(&mut &mut first[..])?;
             self.input.extend_from_slice(&first[..read]);
             self.is_freed = false;
             return Ok(read);
@@ -250,7 +408,7 @@ impl<S: Broker> Connection<S> {
         if self.input.capacity() == self.input.len() {
             self.input.reserve(FIRST_READ);
         }
-        self.stream.try_read_buf(&mut self.input)
+        self.transport.try_read(&mut self.input)
     }
 
     async fn handle(&mut self, frame: Frame) -> Result<(), CloseReason> {
@@ -320,14 +478,14 @@ impl<S: Broker> Connection<S> {
             }
             ApiHandler::Fetch => {
                 let fetch = fetch::respond(server, &mut self.fetch, &call, body.freeze(), charge);
-                unless_closed(&self.stream, fetch).await
+                self.transport.unless_closed(fetch).await
             }
             ApiHandler::Decoded(handler) => {
                 let walked = entry.walk(call.version, &body)?;
                 call.charges = vec![charge, server.budget.charge_elements(walked.elements).await];
                 let response = handler(Arc::clone(&server.service), call, body.freeze());
                 let response = async { response.await.map_err(CloseReason::from) };
-                let response = unless_closed(&self.stream, response).await?;
+                let response = self.transport.unless_closed(response).await?;
                 Ok(EncodedResponse::whole(response))
             }
         }
@@ -337,7 +495,9 @@ impl<S: Broker> Connection<S> {
         let limits = &self.server.limits;
         let bytes = response.held_bytes();
         let charge = self.server.budget.answer(bytes);
-        let written = self.writer.write(&self.stream, response, limits.write_stall);
+        let written = self
+            .writer
+            .write(&mut self.transport, response, limits.write_stall);
         if charge.is_some() {
             return written.await;
         }
@@ -370,23 +530,22 @@ fn entry_for<S>(server: &Server<S>, prefix: RequestPrefix) -> Result<Option<&Api
     }
 }
 
-/// Waits for `work`, unless the peer closes the connection first.
-async fn unless_closed<T>(
-    stream: &TcpStream,
-    work: impl Future<Output = Result<T, CloseReason>>,
-) -> Result<T, CloseReason> {
-    tokio::select! {
-        biased;
-        done = work => done,
-        reason = closed_by_peer(stream) => Err(reason),
-    }
+fn is_request(frame: &[u8], api: ApiKey) -> bool {
+    frame.starts_with(&(api as i16).to_be_bytes())
 }
 
-async fn closed_by_peer(stream: &TcpStream) -> CloseReason {
-    match stream.peek(&mut [0]).await {
-        Ok(0) => CloseReason::Closed,
-        // More requests have arrived; whether the peer is connected shows once they are read.
-        Ok(_) => std::future::pending().await,
-        Err(error) => CloseReason::Io(error),
+/// Waits for a part of the authentication that `began` then, unless its time is over or the server stops.
+async fn in_time<S, T>(
+    server: &Server<S>,
+    began: Instant,
+    work: impl Future<Output = Result<T, CloseReason>>,
+) -> Result<T, CloseReason> {
+    let (limit, work) = (
+        server.limits.authentication,
+        server.stop.run_until_cancelled(work),
+    );
+    match tokio::time::timeout(limit.saturating_sub(began.elapsed()), work).await {
+        Ok(done) => done.unwrap_or(Err(CloseReason::Stopping)),
+        Err(_) => Err(AuthenticationError::TimedOut(limit).into()),
     }
 }

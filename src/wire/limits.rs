@@ -21,6 +21,16 @@ pub const FREE_FRAME_BYTES: usize = 8 << 10;
 /// response.
 pub const CONNECTION_BYTES: usize = 40 << 10;
 
+/// The same where a listener has TLS or SASL: besides that, a record before and after decryption, and either
+/// [`UNAUTHENTICATED_BYTES`] or the part of a response that is encrypted and not sent.
+pub const SECURED_CONNECTION_BYTES: usize = 160 << 10;
+
+/// What a peer may send in all for a TLS handshake, and again for a SASL authentication.
+pub const UNAUTHENTICATED_BYTES: usize = 64 << 10;
+
+/// How long both may take together by default.
+pub const AUTHENTICATION_TIME: Duration = Duration::from_secs(30);
+
 /// Frames up to this size have a budget of their own; most frames are.
 pub const SMALL_FRAME_BYTES: usize = 64 << 10;
 
@@ -45,13 +55,17 @@ const CHECK_BYTES: usize = 2 * SEVERAL_CHECK_BYTES;
 /// About how many threads build responses at the same time.
 const BUILDERS: usize = 4;
 
-/// The limits of one listener.
+/// The limits of all listeners together.
 #[derive(Debug, Clone)]
 pub struct Limits {
     /// The largest request frame in bytes (`socket.request.max.bytes`).
     pub max_frame_bytes: usize,
     /// Connections served at the same time; one more is closed immediately.
     pub max_connections: usize,
+    /// What each may hold without a charge, bytes.
+    pub connection_bytes: usize,
+    /// How long a connection may take to authenticate.
+    pub authentication: Duration,
     /// Bytes of frames up to [`SMALL_FRAME_BYTES`] in flight; as many again of those up to
     /// [`LARGE_FRAME_BYTES`].
     pub frame_budget_bytes: usize,
@@ -95,6 +109,8 @@ impl Default for Limits {
         Self {
             max_frame_bytes: 100 << 20,
             max_connections: 16_384,
+            connection_bytes: CONNECTION_BYTES,
+            authentication: AUTHENTICATION_TIME,
             frame_budget_bytes: 64 << 20,
             large_frame_budget_bytes: 128 << 20,
             parked_budget_bytes: 64 << 20,
@@ -136,7 +152,7 @@ impl Limits {
     pub fn total_bytes(&self) -> usize {
         let checks = SEVERAL_CHECKS * CHECK_BYTES;
         [
-            self.max_connections.saturating_mul(CONNECTION_BYTES),
+            self.max_connections.saturating_mul(self.connection_bytes),
             self.frame_budget_bytes.saturating_mul(3),
             self.large_frame_budget_bytes.max(self.max_frame_bytes),
             self.large_frame_budget_bytes,
@@ -169,6 +185,21 @@ impl Limits {
         for budget in self.budgets() {
             *budget = shrink(*budget).max(1 << 20);
         }
+        self
+    }
+
+    /// The same limits for connections with TLS or SASL, of which fewer may fit within `bytes`.
+    #[must_use]
+    pub fn secured_within(mut self, bytes: usize) -> Self {
+        self.connection_bytes = SECURED_CONNECTION_BYTES;
+        let too_many = self
+            .total_bytes()
+            .saturating_sub(bytes)
+            .div_ceil(self.connection_bytes);
+        self.max_connections = self
+            .max_connections
+            .saturating_sub(too_many)
+            .max(self.max_connections.min(64));
         self
     }
 

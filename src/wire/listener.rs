@@ -1,4 +1,4 @@
-//! The Kafka listener.
+//! The Kafka listeners.
 //!
 //! When the server stops, current requests finish and waiting fetches are answered early; connections that
 //! are still busy after the drain time are closed.
@@ -9,16 +9,21 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::wire::accept::accept;
+use crate::wire::accept::accept_within;
 use crate::wire::apis;
+use crate::wire::authentication_log::TLS;
 use crate::wire::broker::Broker;
 use crate::wire::close_reason::CloseReason;
 use crate::wire::connection::Connection;
 use crate::wire::group_coordinator::GroupCoordinator as _;
 use crate::wire::limits::Limits;
 use crate::wire::registry::ApiTable;
+use crate::wire::sasl::authenticator::Authenticator;
+use crate::wire::sasl::mechanism::Mechanism;
+pub use crate::wire::server::ListenerSecurity;
 use crate::wire::server::Server;
 
 /// Numbers the connections of this process.
@@ -27,27 +32,61 @@ static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
 /// How long a connection is idle before the kernel checks whether the peer still exists.
 const KEEP_ALIVE: Duration = Duration::from_secs(60);
 
-/// Serves `listener` until `stop`, then drains. Returns once every connection is closed.
-pub async fn serve<S: Broker>(
-    listener: TcpListener,
-    service: Arc<S>,
-    limits: Limits,
-    stop: CancellationToken,
-) {
-    let (drain, max_connections) = (limits.drain, limits.max_connections);
-    let table = ApiTable::new(apis::all::<S>());
-    let server = Server::new(service, table, limits, stop.clone());
+/// A socket, and how its connections are served.
+#[derive(Debug)]
+pub struct KafkaListener<S> {
+    pub socket: TcpListener,
+    /// Advertises the address of this listener.
+    pub service: Arc<S>,
+    pub security: ListenerSecurity,
+}
+
+/// Serves `listeners` until `stop`, then drains. `limits` hold for all of them together.
+pub async fn serve<S: Broker>(listeners: Vec<KafkaListener<S>>, limits: Limits, stop: CancellationToken) {
+    let Some(first) = listeners.first() else {
+        return;
+    };
+    let shared = Server::new(
+        Arc::clone(&first.service),
+        ApiTable::new(apis::all::<S>()),
+        limits,
+        stop,
+    );
+    let mut tasks = JoinSet::new();
+    for listener in listeners {
+        tasks.spawn(serve_listener(
+            listener.socket,
+            shared.for_listener(listener.service, listener.security),
+        ));
+    }
+    tasks.join_all().await;
+}
+
+async fn serve_listener<S: Broker>(socket: TcpListener, server: Arc<Server<S>>) {
+    let ListenerSecurity { tls, sasl } = &server.security;
+    let mechanisms = sasl
+        .iter()
+        .flat_map(Authenticator::mechanisms)
+        .map(Mechanism::name);
+    for mechanism in mechanisms.chain(tls.is_some().then_some(TLS)) {
+        server.authentications.begin_counting(mechanism);
+    }
     let serve = |stream, peer| serve_connection(Arc::clone(&server), stream, peer);
     let rejected = |peer| {
         server.service.metrics().connections_refused.inc();
         tracing::debug!(%peer, "too many connections, in all or from its address; this one is closed");
     };
-    let connections = accept(listener, max_connections, stop, serve, rejected).await;
-    if tokio::time::timeout(drain, connections.wait()).await.is_err() {
+    let (limit, stop) = (Arc::clone(&server.connections), server.stop.clone());
+    let connections = accept_within(socket, limit, stop, serve, rejected).await;
+    if tokio::time::timeout(server.limits.drain, connections.wait())
+        .await
+        .is_err()
+    {
         tracing::warn!(
             left = connections.len(),
             "connections that are busy after the drain time are closed"
         );
+        server.cut.cancel();
     }
 }
 

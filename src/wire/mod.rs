@@ -6,6 +6,8 @@
 pub mod accept;
 pub mod api_error;
 pub mod apis;
+pub mod authentication_error;
+mod authentication_log;
 pub mod broker;
 pub mod byte_reader;
 pub mod client;
@@ -24,6 +26,7 @@ pub mod group_coordinator;
 #[cfg(test)]
 mod hostile_tests;
 pub mod http;
+pub mod http_client;
 pub mod limits;
 pub mod listener;
 pub mod not_served;
@@ -31,11 +34,17 @@ pub mod partition;
 pub mod principal;
 mod produce;
 pub mod registry;
+pub mod reload_status;
 pub mod response_writer;
+pub mod sasl;
 pub mod schema;
+pub mod secret;
 mod server;
 #[cfg(test)]
 mod test_broker;
 #[cfg(test)]
 mod test_requests;
+pub mod tls;
+mod tls_session;
+mod transport;
 pub mod web;

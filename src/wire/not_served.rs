@@ -18,7 +18,6 @@ pub const NOT_SERVED: &[(i16, &str, &str)] = &[
     (30, "CreateAcls", AUTHORIZATION),
     (31, "DeleteAcls", AUTHORIZATION),
     (34, "AlterReplicaLogDirs", ONE_NODE),
-    (36, "SaslAuthenticate", AUTHORIZATION),
     (38, "CreateDelegationToken", AUTHORIZATION),
     (39, "RenewDelegationToken", AUTHORIZATION),
     (40, "ExpireDelegationToken", AUTHORIZATION),

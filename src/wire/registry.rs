@@ -224,7 +224,7 @@ where
     encode::<R>(&response, version, correlation_id)
 }
 
-fn encode<R: Request>(response: &R::Response, version: i16, correlation_id: i32) -> ResponseFrame {
+pub(crate) fn encode<R: Request>(response: &R::Response, version: i16, correlation_id: i32) -> ResponseFrame {
     let mut out = BytesMut::new();
     let start = frame::start_response(&mut out, correlation_id, R::Response::header_version(version));
     MessageCodec::response::<R>(version).encode(response, &mut out)?;

@@ -4,6 +4,7 @@
 //! socket without a copy in this process (`sendfile`), in slices of [`SENDFILE_SLICE`]; where that is not
 //! possible they are read and written. A range keeps its file open, so a segment that is deleted is still
 //! sent completely. The frame already has the length, so a file that ends early closes the connection.
+//! With TLS every byte passes through this process to be encrypted.
 use std::io;
 use std::os::fd::AsFd;
 use std::sync::Arc;
@@ -17,6 +18,8 @@ use tokio::net::TcpStream;
 
 use crate::log::files::FileHandle;
 use crate::wire::close_reason::CloseReason;
+use crate::wire::tls_session::TlsSession;
+use crate::wire::transport::Transport;
 
 /// Bytes per `sendfile` call. Over loopback larger calls are slower than read and write, 32 KiB are nearly
 /// twice as fast.
@@ -48,6 +51,13 @@ pub struct FileRange {
     pub position: u64,
     /// Its length in bytes.
     pub length: usize,
+}
+
+impl FileRange {
+    fn advance(&mut self, bytes: usize) {
+        self.position = self.position.saturating_add(bytes as u64);
+        self.length = self.length.saturating_sub(bytes);
+    }
 }
 
 #[derive(Debug)]
@@ -96,10 +106,14 @@ impl ResponseWriter {
     /// Writes a whole response. Fails if the peer takes no byte for `stall`.
     pub(crate) async fn write(
         &mut self,
-        stream: &TcpStream,
+        transport: &mut Transport,
         reply: EncodedResponse,
         stall: Duration,
     ) -> Result<(), CloseReason> {
+        let stream = &transport.socket;
+        if let Some(tls) = &mut transport.tls {
+            return write_encrypted(stream, tls, reply, stall).await;
+        }
         let mut parts = reply.parts.into_iter().peekable();
         while let Some(part) = parts.next() {
             let more = parts.peek().is_some();
@@ -127,6 +141,45 @@ impl ResponseWriter {
         }
         copy_range(stream, range, more, stall).await
     }
+}
+
+async fn write_encrypted(
+    stream: &TcpStream,
+    tls: &mut TlsSession,
+    reply: EncodedResponse,
+    stall: Duration,
+) -> Result<(), CloseReason> {
+    for mut part in reply.parts {
+        while encrypt_some(tls, &mut part)? {
+            if tls.is_full() {
+                flush(stream, tls, stall).await?;
+                tokio::task::consume_budget().await;
+            }
+        }
+    }
+    flush(stream, tls, stall).await
+}
+
+/// Encrypts the first bytes of `part` and takes them off it; `false` if it has none left.
+fn encrypt_some(tls: &mut TlsSession, part: &mut Part) -> Result<bool, CloseReason> {
+    match part {
+        Part::Bytes(bytes) if !bytes.is_empty() => bytes.advance(tls.encrypt(bytes)?),
+        Part::File(range) if range.length > 0 => {
+            match tls.encrypt_file(&*range.file, range.position, range.length)? {
+                0 => return Err(CloseReason::ShortSegment),
+                read => range.advance(read),
+            }
+        }
+        _ => return Ok(false),
+    }
+    Ok(true)
+}
+
+async fn flush(stream: &TcpStream, tls: &mut TlsSession, stall: Duration) -> Result<(), CloseReason> {
+    while !tls.try_flush(stream)? {
+        writable(stream, stall).await?;
+    }
+    Ok(())
 }
 
 /// Whether `sendfile` is not supported for this file or socket.
@@ -177,8 +230,7 @@ async fn send_range(stream: &TcpStream, range: &mut FileRange, stall: Duration) 
         match sent {
             Ok(0) => return Err(CloseReason::ShortSegment),
             Ok(sent) => {
-                range.position = range.position.saturating_add(sent as u64);
-                range.length = range.length.saturating_sub(sent);
+                range.advance(sent);
                 slices += 1;
                 if slices % SLICES_PER_TURN == 0 {
                     tokio::task::consume_budget().await;
@@ -204,8 +256,7 @@ async fn copy_range(
         if read < buffer.len() {
             return Err(CloseReason::ShortSegment);
         }
-        range.position = range.position.saturating_add(read as u64);
-        range.length = range.length.saturating_sub(read);
+        range.advance(read);
         let more = more || range.length > 0;
         write_bytes(stream, Bytes::from(buffer), more, stall).await?;
     }

@@ -135,7 +135,12 @@ impl TestBroker {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let stop = CancellationToken::new();
-        tokio::spawn(listener::serve(listener, Arc::clone(self), limits, stop.clone()));
+        let listener = listener::KafkaListener {
+            socket: listener,
+            service: Arc::clone(self),
+            security: listener::ListenerSecurity::default(),
+        };
+        tokio::spawn(listener::serve(vec![listener], limits, stop.clone()));
         (address, stop)
     }
 }

@@ -3,6 +3,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use axum::http::header::{AUTHORIZATION, HOST, HeaderName, ORIGIN};
 use axum::http::{HeaderMap, Method};
+use subtle::ConstantTimeEq;
 
 fn text(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
     headers.get(name)?.to_str().ok()
@@ -16,8 +17,7 @@ pub fn has_token(headers: &HeaderMap, token: &str) -> bool {
 
 /// Compares without telling by its duration how much of it was right.
 pub fn is_same(one: &str, other: &str) -> bool {
-    let bytes = one.bytes().zip(other.bytes());
-    one.len() == other.len() && bytes.fold(0, |bits, (one, other)| bits | (one ^ other)) == 0
+    one.as_bytes().ct_eq(other.as_bytes()).into()
 }
 
 /// Whether `authority` names this machine, or one of `hosts`.

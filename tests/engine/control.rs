@@ -4,6 +4,7 @@ use tidemark::engine::{Engine, EngineError};
 use tidemark::operator::control_client::ControlClient;
 use tidemark::operator::storage::Storage;
 use tidemark::resource::contract::{EventKind, Problem};
+use tidemark::wire::secret::Secret;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::scene::{DAY, Desired, Scene, T};
@@ -105,7 +106,7 @@ async fn every_error_is_a_problem_with_a_stable_code() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_is_asked_for_where_one_is_configured_and_required_where_others_can_reach() {
-    let scene = Scene::with(|config| config.control_token = Some("secret".to_owned())).await;
+    let scene = Scene::with(|config| config.control_token = Some(Secret::new("secret"))).await;
     for (path, headers, status) in [
         ("/healthz", "", "200"),
         ("/readyz", "", "200"),

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::options::{ConnectOptions, read_small};
+use super::options::ConnectOptions;
 use super::properties::{Property, properties};
-use super::sasl::{Credentials, PasswordMechanism, Secret};
-use super::tls::{ClientCertificate, tls_connector};
+use super::sasl::{Credentials, PasswordMechanism};
+use crate::wire::secret::{Secret, read_small};
+use crate::wire::tls::client::{ClientCertificate, tls_connector};
 
 /// What a properties file says about the connection.
 #[derive(Debug, Clone)]

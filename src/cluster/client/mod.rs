@@ -19,7 +19,6 @@ mod routing;
 mod sasl;
 mod settings;
 mod streams_groups;
-mod tls;
 mod topics;
 mod traffic;
 
@@ -29,6 +28,8 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+pub use crate::wire::secret::Secret;
+pub use crate::wire::tls::client::{ClientCertificate, tls_connector};
 pub use command_config::{CommandConfig, CommandConfigError};
 pub use error::ClusterError;
 pub use groups::{GroupDescription, GroupListing, GroupMember, GroupType, Positions};
@@ -37,9 +38,8 @@ pub use loaded::Coordinators;
 pub use offsets::{FetchedBatches, ListedOffset, OffsetAt, TopicPartition};
 pub use options::ConnectOptions;
 pub use requests::read_as_any_answer;
-pub use sasl::{Credentials, PasswordMechanism, Secret};
+pub use sasl::{Credentials, PasswordMechanism};
 pub use settings::Setting;
-pub use tls::{ClientCertificate, tls_connector};
 pub use topics::{BrokerEndpoint, ClusterDescription, PartitionMetadata, ReplicaOnDisk, TopicMetadata};
 pub use traffic::Traffic;
 

@@ -1,7 +1,4 @@
 //! Where a cluster is and how to connect to it.
-use std::fs::File;
-use std::io::Read;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,15 +10,12 @@ use super::traffic::Traffic;
 /// How long a call may take unless the options say otherwise.
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// Bytes that a file with certificates, a token or settings may have.
-const LARGEST_FILE: u64 = 1 << 20;
-
 /// Where a cluster is and how to connect to it.
 #[derive(Clone)]
 pub struct ConnectOptions {
     /// Brokers to begin with, as `host:port`; they name the others.
     pub bootstrap: Vec<String>,
-    /// TLS, made by [`tls_connector`](super::tls::tls_connector); `None` is plaintext.
+    /// TLS, made by [`tls_connector`](super::tls_connector); `None` is plaintext.
     pub tls: Option<TlsConnector>,
     /// Who this client is; `None` where the listener asks nobody, or takes a TLS certificate for it.
     pub credentials: Option<Credentials>,
@@ -53,18 +47,5 @@ impl std::fmt::Debug for ConnectOptions {
             .field("credentials", &self.credentials)
             .field("deadline", &self.deadline)
             .finish()
-    }
-}
-
-/// Reads a small file; the error names it.
-pub(super) fn read_small(file: &Path) -> Result<Vec<u8>, String> {
-    let mut content = Vec::new();
-    let read = File::open(file).and_then(|open| open.take(LARGEST_FILE + 1).read_to_end(&mut content));
-    match read {
-        Err(error) => Err(format!("cannot read {}: {error}", file.display())),
-        Ok(size) if size as u64 > LARGEST_FILE => {
-            Err(format!("{} is larger than {LARGEST_FILE} bytes", file.display()))
-        }
-        Ok(_) => Ok(content),
     }
 }

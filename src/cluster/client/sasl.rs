@@ -1,5 +1,4 @@
 //! Showing a broker who this client is (SASL, KIP-43, KIP-84, KIP-255).
-use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,31 +12,14 @@ use rsasl::prelude::{SASLClient, Session};
 
 use super::ClusterError;
 use super::connection::Connection;
-use super::options::read_small;
 use crate::wire::error_code::ErrorCode;
+use crate::wire::secret::{Secret, read_small};
 
 /// Rounds of SCRAM's key derivation that a broker may ask for; Kafka's own bound is 16,384, its default 4,096.
 const MOST_ITERATIONS: u32 = 100_000;
 
 /// Messages that one exchange may take; SCRAM needs two.
 const MOST_MESSAGES: usize = 4;
-
-/// A text that no log, error or debug output shows.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Secret(String);
-
-impl Secret {
-    /// Hides `text`.
-    pub fn new(text: impl Into<String>) -> Self {
-        Self(text.into())
-    }
-}
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("[hidden]")
-    }
-}
 
 /// How a password is shown to a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -148,13 +130,16 @@ impl Credentials {
             Credentials::Password {
                 mechanism: PasswordMechanism::Plain,
                 username,
-                password: Secret(password),
-            } => Ok((Exchange::Plain, format!("\0{username}\0{password}").into())),
+                password,
+            } => Ok((
+                Exchange::Plain,
+                format!("\0{username}\0{}", password.expose()).into(),
+            )),
             Credentials::Password {
                 mechanism,
                 username,
-                password: Secret(password),
-            } => scram(mechanism.name(), username, password),
+                password,
+            } => scram(mechanism.name(), username, password.expose()),
             Credentials::TokenFile(file) => {
                 let token = read_small(file)?;
                 let message = [b"n,,\x01auth=Bearer ", token.trim_ascii(), b"\x01\x01"].concat();
@@ -185,7 +170,7 @@ impl Exchange {
             // A challenge is the reason of a refusal; the broker sends the error itself after this (RFC 7628, 3.2.3).
             Exchange::Bearer => Ok((!challenge.is_empty()).then(|| Bytes::from_static(b"\x01"))),
             Exchange::Scram(session) => {
-                bound_iterations(challenge)?;
+                check_challenge(challenge)?;
                 let mut next = Vec::new();
                 let state = session.step(Some(challenge), &mut next);
                 let state = state.map_err(|error| format!("its part of SCRAM is invalid: {error}"))?;
@@ -195,9 +180,15 @@ impl Exchange {
     }
 }
 
-/// The derivation takes as long as the broker asks for.
-fn bound_iterations(challenge: &[u8]) -> Result<(), String> {
+/// The derivation takes as long as the broker asks for, and `rsasl` panics on an attribute that is too short.
+fn check_challenge(challenge: &[u8]) -> Result<(), String> {
     let text = String::from_utf8_lossy(challenge);
+    if text
+        .split(',')
+        .any(|attribute| attribute.chars().nth(1) != Some('='))
+    {
+        return Err("its part of SCRAM is malformed".to_owned());
+    }
     match text.split(',').find_map(|attribute| attribute.strip_prefix("i=")) {
         Some(count) if !count.parse().is_ok_and(|count: u32| count <= MOST_ITERATIONS) => Err(format!(
             "it asks for more than {MOST_ITERATIONS} iterations of SCRAM"

@@ -7,12 +7,13 @@ use super::Control;
 use super::problem::Failure;
 use crate::wire::web;
 
-/// Lets a request through that carries the token. Where none is configured, whoever is on this machine may ask, but no page of a web site.
+/// Lets a request through that carries the token, if one is configured. On loopback no page of a web site may ask.
 pub(super) async fn require_token(State(control): State<Control>, request: Request, next: Next) -> Response {
     let headers = request.headers();
+    let foreign = web::foreign(request.method(), headers, &[]).filter(|_| control.shared.is_loopback);
     let refused = match &control.shared.token {
-        Some(token) => (!web::has_token(headers, token)).then(Failure::unauthorized),
-        None => web::foreign(request.method(), headers, &[]).map(Failure::forbidden),
+        Some(token) if !web::has_token(headers, token.expose()) => Some(Failure::unauthorized()),
+        _ => foreign.map(Failure::forbidden),
     };
     match refused {
         Some(failure) => failure.into_response(),

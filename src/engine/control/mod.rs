@@ -3,7 +3,7 @@
 //! It is up before the engine is, so that `/readyz` can say what the engine waits for, and stays up where the data directory may
 //! not be touched, so that the reason can be read from a running process instead of from one that starts over and over.
 //! Probes are open; everything else needs the bearer token where one is configured, and an address that is not
-//! loopback must have one.
+//! loopback must have one, and TLS.
 mod auth;
 mod events;
 #[cfg(feature = "failpoints")]
@@ -25,11 +25,13 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::engine::config::EngineConfig;
+use crate::engine::credential_store::CredentialStore;
 use crate::engine::{Engine, EngineError};
 use crate::log::recovery_progress::RecoveryProgress;
 use crate::resource::contract::Health;
 use crate::resource::reason::Reason;
 use crate::telemetry::metrics::Metrics;
+use crate::wire::secret::Secret;
 
 /// The largest request body.
 const MOST_BODY_BYTES: usize = 4 << 20;
@@ -47,7 +49,11 @@ struct Shared {
     recovery: Arc<RecoveryProgress>,
     metrics: Metrics,
     old_metric_names: bool,
-    token: Option<String>,
+    token: Option<Secret>,
+    credentials: CredentialStore,
+    /// Whether only this machine can connect.
+    is_loopback: bool,
+    allows_plaintext: bool,
     stop: CancellationToken,
 }
 
@@ -63,7 +69,7 @@ impl Shared {
 
 impl Control {
     /// Nothing to show yet.
-    pub(crate) fn new(config: &EngineConfig, stop: CancellationToken) -> Self {
+    pub(crate) fn new(config: &EngineConfig, credentials: CredentialStore, stop: CancellationToken) -> Self {
         let shared = Arc::new(Shared {
             engine: OnceLock::new(),
             waiting: Mutex::new(Health {
@@ -74,10 +80,14 @@ impl Control {
             metrics: Metrics::new(),
             old_metric_names: config.old_metric_names,
             token: config.control_token.clone(),
+            credentials: credentials.clone(),
+            is_loopback: config.control.is_none_or(|address| address.ip().is_loopback()),
+            allows_plaintext: config.control_plaintext,
             stop,
         });
         let early = metrics::Early(Arc::downgrade(&shared));
         shared.metrics.register(Box::new(early));
+        shared.metrics.register(Box::new(credentials));
         Self { shared }
     }
 
@@ -98,6 +108,10 @@ impl Control {
     /// Counts what is read again, to be shown until there is an engine.
     pub(crate) fn recovery(&self) -> Arc<RecoveryProgress> {
         Arc::clone(&self.shared.recovery)
+    }
+
+    pub(crate) fn credentials(&self) -> &CredentialStore {
+        &self.shared.credentials
     }
 
     /// The metrics of this process, which there are from the start.
@@ -158,14 +172,24 @@ impl Control {
         self,
         address: SocketAddr,
     ) -> Result<(SocketAddr, tokio::task::JoinHandle<()>), EngineError> {
-        if !address.ip().is_loopback() && self.shared.token.is_none() {
+        if !self.shared.is_loopback && self.shared.token.is_none() {
             return Err(EngineError::TokenRequired { address });
+        }
+        let encryption = serve::Encryption {
+            tls: self.shared.credentials.tls.clone(),
+            is_required: !self.shared.is_loopback && !self.shared.allows_plaintext,
+        };
+        if encryption.is_required && encryption.tls.is_none() {
+            return Err(EngineError::TlsRequired { address });
         }
         let failed = |cause| EngineError::Listen { address, cause };
         let listener = TcpListener::bind(address).await.map_err(failed)?;
         let bound = listener.local_addr().map_err(failed)?;
         let stop = self.shared.stop.clone();
         let routes = self.routes();
-        Ok((bound, tokio::spawn(serve::serve(listener, routes, stop))))
+        Ok((
+            bound,
+            tokio::spawn(serve::serve(listener, routes, encryption, stop)),
+        ))
     }
 }

@@ -1,23 +1,46 @@
-//! The connections of the control API: how many there may be, and how long one may take to ask.
+//! The connections of the control API: how many there may be, and which of them must be encrypted.
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
 use axum::Router;
 use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
+use super::problem::Failure;
 use crate::wire::accept::accept;
 use crate::wire::http;
+use crate::wire::tls::server_tls::ServerTls;
 
 const MAX_CONNECTIONS: usize = 128;
 
+/// How long a connection may take for its first byte, and again for its TLS handshake.
+const HANDSHAKE_TIME: Duration = Duration::from_secs(10);
+
+/// The first byte of TLS (RFC 8446, 5.1); no HTTP request begins with it.
+const HANDSHAKE_RECORD: u8 = 22;
+
+/// How the control API is encrypted. Its own machine may always use plain HTTP: probes and an operator in
+/// the same pod connect to an address that the certificate does not name.
+#[derive(Debug, Clone)]
+pub(super) struct Encryption {
+    pub tls: Option<Arc<ServerTls>>,
+    /// Whether other addresses must use it.
+    pub is_required: bool,
+}
+
 /// Serves until `stop`, then lets the requests under way finish.
-pub(super) async fn serve(listener: TcpListener, routes: Router, stop: CancellationToken) {
+pub(super) async fn serve(
+    listener: TcpListener,
+    routes: Router,
+    encryption: Encryption,
+    stop: CancellationToken,
+) {
     let serve = |stream: TcpStream, peer| {
-        let (routes, stop) = (routes.clone(), stop.clone());
+        let served = serve_connection(stream, routes.clone(), encryption.clone(), stop.clone());
         async move {
-            let served = match stream.set_nodelay(true) {
-                Ok(()) => http::serve_connection(stream, routes, stop).await,
-                Err(error) => Err(error),
-            };
-            if let Err(error) = served {
+            if let Err(error) = served.await {
                 tracing::debug!(%peer, %error, "connection to the control API ended");
             }
         }
@@ -26,4 +49,31 @@ pub(super) async fn serve(listener: TcpListener, routes: Router, stop: Cancellat
         |peer| tracing::debug!(%peer, "too many connections to the control API; this one is closed");
     let connections = accept(listener, MAX_CONNECTIONS, stop.clone(), serve, rejected).await;
     connections.wait().await;
+}
+
+async fn serve_connection(
+    stream: TcpStream,
+    mut routes: Router,
+    encryption: Encryption,
+    stop: CancellationToken,
+) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    if let Some(tls) = encryption.tls {
+        let mut first = [0];
+        in_time(&stop, stream.peek(&mut first)).await?;
+        if first == [HANDSHAKE_RECORD] {
+            let stream = in_time(&stop, TlsAcceptor::from(tls.one_way()).accept(stream)).await?;
+            return http::serve_connection(stream, routes, stop).await;
+        }
+    }
+    if encryption.is_required && stream.peer_addr()?.ip() != stream.local_addr()?.ip() {
+        routes = Router::new()
+            .fallback(async || Failure::forbidden("this control API requires TLS: use https://"));
+    }
+    http::serve_connection(stream, routes, stop).await
+}
+
+async fn in_time<T>(stop: &CancellationToken, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let done = tokio::time::timeout(HANDSHAKE_TIME, stop.run_until_cancelled(work)).await?;
+    done.ok_or(io::ErrorKind::Interrupted)?
 }

@@ -1,10 +1,9 @@
 //! What `DescribeConfigs` returns for a topic and for this broker: value, source and synonyms as a real broker gives them.
-use std::net::SocketAddr;
-
 use crate::engine::config::EngineConfig;
+use crate::engine::listener_config::ListenerConfig;
 use crate::engine::topics::record::Layers;
 use crate::resource::keys::{ConfigType, TOPIC_KEYS, TopicKey};
-use crate::wire::broker::{ConfigEntry, ConfigSource, ConfigSynonym, Endpoint};
+use crate::wire::broker::{ConfigEntry, ConfigSource, ConfigSynonym};
 
 /// Every key of a topic. Keys without a default are shown only where they are set.
 pub fn topic(layers: &Layers) -> Vec<ConfigEntry> {
@@ -46,7 +45,7 @@ macro_rules! settings {
 }
 
 /// The settings of this broker that a client can make use of. They are given at start and cannot be changed over the wire.
-pub fn broker(config: &EngineConfig, listening: SocketAddr, advertised: &Endpoint) -> Vec<ConfigEntry> {
+pub fn broker(config: &EngineConfig, listeners: &[ListenerConfig]) -> Vec<ConfigEntry> {
     let of_topics = TOPIC_KEYS.iter().filter_map(|key| {
         let name = key.broker_names.first()?.name;
         let (value, source) = match config.defaults.get(key.name) {
@@ -55,13 +54,14 @@ pub fn broker(config: &EngineConfig, listening: SocketAddr, advertised: &Endpoin
         };
         Some(entry(name, value.to_owned(), source, key.kind, key.doc))
     });
-    let host = match advertised.host.contains(':') {
-        true => format!("[{}]", advertised.host),
-        false => advertised.host.clone(),
-    };
+    let each =
+        |shown: fn(&ListenerConfig) -> String| listeners.iter().map(shown).collect::<Vec<_>>().join(",");
     let own = settings! {
-        "listeners": List = format!("PLAINTEXT://{listening}"), "Where this broker listens for clients.";
-        "advertised.listeners": List = format!("PLAINTEXT://{host}:{}", advertised.port),
+        "listeners": List = each(|one| format!("{}://{}", one.name, one.address)),
+            "Where this broker listens for clients.";
+        "listener.security.protocol.map": String = each(|one| format!("{}:{}", one.name, one.protocol.name())),
+            "The security protocol of each listener.";
+        "advertised.listeners": List = each(|one| format!("{}://{}", one.name, one.advertised())),
             "Address that clients connect to.";
         "node.id": Int = config.node_id, "The id of this broker.";
         "broker.id": Int = config.node_id, "The id of this broker, under its old name.";
@@ -203,11 +203,9 @@ mod tests {
     fn a_broker_shows_its_defaults_once_each() {
         let mut config = EngineConfig::new("data");
         config.defaults.insert("retention.ms".to_owned(), "5".to_owned());
-        let advertised = Endpoint {
-            host: "fd00::1".to_owned(),
-            port: 19_092,
-        };
-        let entries = broker(&config, config.listen, &advertised);
+        let listener =
+            ListenerConfig::parse("PLAINTEXT=PLAINTEXT://127.0.0.1:9092,advertise=[fd00::1]:19092");
+        let entries = broker(&config, &[listener.unwrap()]);
         let value = |name| of(&entries, name).value.as_deref().unwrap();
         assert_eq!(value("listeners"), "PLAINTEXT://127.0.0.1:9092");
         assert_eq!(value("advertised.listeners"), "PLAINTEXT://[fd00::1]:19092");

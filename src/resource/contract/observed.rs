@@ -118,6 +118,9 @@ pub struct ObservedTopic {
     pub partitions: Vec<ObservedPartition>,
     pub readers: ReadersSummary,
     pub health: Health,
+    /// The engine's listeners that other machines can use without authentication, by name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exposed_listeners: Vec<String>,
     #[serde(default)]
     pub volume: Volume,
     /// When settings last came into force, ms; -1 if never since it was created.
@@ -133,9 +136,9 @@ impl ObservedTopic {
         i32::try_from(self.partitions.len()).unwrap_or(i32::MAX)
     }
 
-    /// The warnings of all partitions, cut to a readable length.
+    /// The warnings of a healthy engine and of all partitions, cut to a readable length.
     pub fn warnings(&self) -> String {
-        let all: Vec<String> = self
+        let mut all: Vec<String> = self
             .partitions
             .iter()
             .flat_map(|entry| {
@@ -143,6 +146,9 @@ impl ObservedTopic {
                 own.map(|warning| format!("partition {}: {warning}", entry.partition))
             })
             .collect();
+        if self.health.is_healthy() && !self.health.message.is_empty() {
+            all.insert(0, self.health.message.clone());
+        }
         let shown = all.len().min(MOST_WARNINGS);
         let mut text = all.get(..shown).unwrap_or_default().join("; ");
         if all.len() > shown {

@@ -7,24 +7,12 @@ use kafka_protocol::messages::{
     DescribeAclsRequest, DescribeAclsResponse, DescribeClientQuotasRequest, DescribeClientQuotasResponse,
     DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse, ElectLeadersRequest,
     ElectLeadersResponse, ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
-    SaslHandshakeRequest, SaslHandshakeResponse,
 };
 
 use crate::wire::apis::text;
 use crate::wire::broker::Broker;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::registry::Call;
-
-/// SaslHandshake (17): an error, as on a Kafka listener without SASL.
-pub(super) async fn sasl_handshake<S: Broker>(
-    _broker: Arc<S>,
-    call: Call,
-    request: SaslHandshakeRequest,
-) -> SaslHandshakeResponse {
-    tracing::warn!(client = %call.client.id, host = %call.client.host, mechanism = %*request.mechanism,
-        "client requests SASL authentication, which is not supported: set security.protocol=PLAINTEXT on the client");
-    SaslHandshakeResponse::default().with_error_code(ErrorCode::IllegalSaslState.code())
-}
 
 /// DescribeAcls (29): there is no authorizer.
 pub(super) async fn acls<S: Broker>(

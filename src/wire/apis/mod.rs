@@ -25,6 +25,7 @@ mod list_offsets;
 mod metadata;
 mod offset_fetch;
 mod offset_for_leader_epoch;
+mod sasl;
 mod sync_group;
 
 use std::collections::HashSet;
@@ -115,7 +116,8 @@ pub fn broker_apis<S: Broker>() -> Vec<ApiEntry<S>> {
         "ListOffsets" 1..=11 LIST_OFFSETS list_offsets::handle;
         "Metadata" 0..=13 METADATA metadata::handle, counted;
         "FindCoordinator" 0..=6 FIND_COORDINATOR find_coordinator::handle;
-        "SaslHandshake" 0..=1 SASL_HANDSHAKE fixed::sasl_handshake;
+        "SaslHandshake" 0..=1 SASL_HANDSHAKE sasl::handshake;
+        "SaslAuthenticate" 0..=2 SASL_AUTHENTICATE sasl::authenticate;
         "CreateTopics" 2..=7 CREATE_TOPICS create_topics::handle;
         "DeleteTopics" 1..=6 DELETE_TOPICS delete_topics::handle;
         "DeleteRecords" 0..=2 DELETE_RECORDS delete_records::handle;

@@ -88,6 +88,7 @@ schemas! {
             partitions: [{ partition: INT32, current_leader_epoch: INT32, leader_epoch: INT32 }],
         }],
     }
+    SASL_AUTHENTICATE { auth_bytes: BYTES }
     SASL_HANDSHAKE { mechanism: STRING }
     DESCRIBE_ACLS {
         resource_type_filter: INT8, resource_name_filter: STRING, pattern_type_filter: INT8,

@@ -59,6 +59,7 @@ fn shapes_are_those_the_decoder_reads() {
         DeleteRecordsRequest DELETE_RECORDS,
         InitProducerIdRequest INIT_PRODUCER_ID,
         OffsetForLeaderEpochRequest OFFSET_FOR_LEADER_EPOCH,
+        SaslAuthenticateRequest SASL_AUTHENTICATE,
         SaslHandshakeRequest SASL_HANDSHAKE,
         DescribeAclsRequest DESCRIBE_ACLS,
         DescribeConfigsRequest DESCRIBE_CONFIGS,

@@ -5,11 +5,10 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::client::WebPkiServerVerifier;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use tokio_rustls::rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-};
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
+
+use super::pem::{certificates, private_key, trusted, trusted_by_system};
 
 /// The certificate that this client shows (mutual TLS).
 #[derive(Clone, Copy)]
@@ -63,43 +62,6 @@ pub fn tls_connector(
         }
     };
     Ok(TlsConnector::from(Arc::new(config)))
-}
-
-fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let certificates = certificates.map_err(|error| format!("a certificate is no PEM: {error}"))?;
-    if certificates.is_empty() {
-        return Err("there is no certificate in it (-----BEGIN CERTIFICATE-----)".to_owned());
-    }
-    Ok(certificates)
-}
-
-fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
-    if String::from_utf8_lossy(pem).contains("BEGIN ENCRYPTED PRIVATE KEY") {
-        return Err(
-            "the private key is encrypted; decrypt it with: openssl pkey -in FILE -out KEY.pem".to_owned(),
-        );
-    }
-    PrivateKeyDer::from_pem_slice(pem).map_err(|error| format!("there is no private key in it: {error}"))
-}
-
-fn trusted(pem: &[u8]) -> Result<RootCertStore, String> {
-    let mut roots = RootCertStore::empty();
-    for certificate in certificates(pem)? {
-        roots
-            .add(certificate)
-            .map_err(|error| format!("a certificate cannot be trusted: {error}"))?;
-    }
-    Ok(roots)
-}
-
-fn trusted_by_system() -> Result<RootCertStore, String> {
-    let mut roots = RootCertStore::empty();
-    let found = rustls_native_certs::load_native_certs();
-    if roots.add_parsable_certificates(found.certs).0 == 0 {
-        return Err("this system has no trusted certificates; name those of the cluster".to_owned());
-    }
-    Ok(roots)
 }
 
 /// Checks a certificate in all but the name of the host.

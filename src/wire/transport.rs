@@ -1,0 +1,56 @@
+//! The socket of a Kafka connection, with or without TLS.
+use std::io;
+
+use bytes::BufMut;
+use tokio::net::TcpStream;
+
+use crate::wire::close_reason::CloseReason;
+use crate::wire::tls_session::TlsSession;
+
+pub(crate) struct Transport {
+    pub(crate) socket: TcpStream,
+    pub(crate) tls: Option<Box<TlsSession>>,
+}
+
+impl Transport {
+    /// Reads without waiting. After [`io::ErrorKind::WouldBlock`] the caller waits for the socket.
+    pub(crate) fn try_read(&mut self, out: &mut impl BufMut) -> io::Result<usize> {
+        match &mut self.tls {
+            None => self.socket.try_read_buf(out),
+            Some(tls) => tls.try_read(&self.socket, out),
+        }
+    }
+
+    /// Waits for `work`, unless the peer closes the connection first.
+    pub(crate) async fn unless_closed<T>(
+        &mut self,
+        work: impl Future<Output = Result<T, CloseReason>>,
+    ) -> Result<T, CloseReason> {
+        tokio::select! {
+            biased;
+            done = work => done,
+            reason = self.closed_by_peer() => Err(reason),
+        }
+    }
+
+    async fn closed_by_peer(&mut self) -> CloseReason {
+        let has_more = match &mut self.tls {
+            None => self.socket.peek(&mut [0]).await.map(|size| size > 0),
+            Some(tls) => tls.has_more(&self.socket).await,
+        };
+        match has_more {
+            Ok(false) => CloseReason::Closed,
+            // More requests have arrived; whether the peer is connected shows once they are read.
+            Ok(true) => std::future::pending().await,
+            Err(error) => CloseReason::Io(error),
+        }
+    }
+}
+
+impl Drop for Transport {
+    fn drop(&mut self) {
+        if let Some(tls) = &mut self.tls {
+            tls.close(&self.socket);
+        }
+    }
+}
