@@ -16,6 +16,7 @@ mod faulty_files;
 mod support;
 
 mod agreement;
+mod authentication;
 mod away;
 mod changes;
 mod clock;

@@ -16,7 +16,7 @@ use crate::scraped::{Scraped, each_gives_series, is_openmetrics, promtool};
 use crate::support::documentation::pages;
 use crate::support::kube::KubeApi;
 use crate::support::peers;
-use crate::support::temp::TempDir;
+use crate::support::secured::Secured;
 use crate::support::tidemark::Tidemark;
 use crate::support::wait::until;
 
@@ -44,8 +44,7 @@ fn monitoring_is_taken_and_names_what_there_is() {
     assert!(output.status.success() && told.is_empty(), "{told}");
     the_service_is_found(&kube);
 
-    let home = TempDir::new("monitoring");
-    let engine = Tidemark::engine(home.path(), &[]);
+    let Secured { home, engine, .. } = Secured::start(&[]);
     let operator = Operator::start(&kube, engine.control());
     everything_happens_once(&kube, &engine);
     until("Topics to be counted", PATIENCE, || {

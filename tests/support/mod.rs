@@ -5,7 +5,9 @@
 //! a process that does not come up fails the test that wanted it, with the end of that process's log in the message.
 #![allow(dead_code, reason = "each tier uses its own part")]
 
+pub mod authority;
 pub mod documentation;
+pub mod issuer;
 pub mod kafka;
 pub mod kcat;
 pub mod kube;
@@ -14,6 +16,7 @@ pub mod node;
 pub mod peers;
 pub mod ports;
 pub mod process;
+pub mod secured;
 pub mod temp;
 pub mod tidemark;
 pub mod volume;

@@ -1,0 +1,7 @@
+//! Listeners, TLS and SASL with clients that do what no library would. Real clients are in `tests/clients`.
+mod limits;
+mod listeners;
+mod passwords;
+mod peer;
+mod tls;
+mod tokens;
