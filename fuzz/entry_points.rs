@@ -11,6 +11,7 @@ pub mod groups;
 )]
 mod manual_clock;
 pub mod served;
+pub mod unauthenticated;
 
 use std::path::Path;
 use std::sync::Arc;

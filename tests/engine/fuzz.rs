@@ -356,6 +356,19 @@ fn files_beside_the_segments() {
 }
 
 #[test]
+fn peers_that_are_not_authenticated() {
+    use entry_points::unauthenticated::{before_authentication, sasl_exchange};
+    let recorded = |name| seeds(name, Vec::new());
+    run("sasl_exchange", &recorded("sasl_exchange"), 2_000, sasl_exchange);
+    run(
+        "before_authentication",
+        &recorded("before_authentication"),
+        20,
+        before_authentication,
+    );
+}
+
+#[test]
 fn manifests() {
     let topic = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: t, labels: {a: b}}\nspec:\n  partitions: 3\n  \
                  config: {retention.ms: 7d, segment.bytes: 1Mi, preallocate: true}\n  partitionConfig:\n  - partition: 1\n    \
