@@ -43,7 +43,7 @@ func main() {
 
 // base is what every client of this program begins with. A request is not sent again while its answer may still come.
 func (a *adapter) base() []kgo.Opt {
-	return []kgo.Opt{kgo.SeedBrokers(a.bootstrap), kgo.RequestTimeoutOverhead(protocol.Patience)}
+	return append(security(), kgo.SeedBrokers(a.bootstrap), kgo.RequestTimeoutOverhead(protocol.Patience))
 }
 
 func (a *adapter) answer(c *protocol.Command) (protocol.Reply, error) {
