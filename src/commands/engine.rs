@@ -11,7 +11,7 @@ const EXAMPLES: &str = "\
 Examples:
   tidemark engine --data /var/lib/tidemark
   tidemark engine --listen 0.0.0.0:9092 --advertise broker.example.com:9092
-  tidemark engine --listener clients=SASL_SSL://:9093 --tls-cert tls.crt --tls-key tls.key --users users
+  tidemark engine --listener a=SASL_SSL://:9093 --tls-cert tls.crt --tls-key tls.key --users users
   tidemark engine --default retention.ms=3d --default segment.ms=1h --durability ack
   TIDEMARK_DATA=/srv/tidemark tidemark engine --log-format json";
 
