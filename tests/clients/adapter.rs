@@ -21,6 +21,16 @@
 //! | `alter` | `topic`, `key`, `value` | |
 //! | `delete-records` | `topic`, `partition`, `before` | |
 //! | `digest` | `topic`, `partitions`, `count` | `count`, `sum`: of the CRC-32 of `partition:offset:value` over all records |
+//!
+//! All but aiokafka and sarama take TLS and SASL from the environment:
+//!
+//! | variable | value |
+//! |---|---|
+//! | `KAFKA_TLS_CA` | a PEM file with the broker's authority; turns TLS on |
+//! | `KAFKA_TLS_CLIENT` | a PEM file with the client's key and certificate |
+//! | `KAFKA_SASL_MECHANISM` | its name; turns SASL on |
+//! | `KAFKA_SASL_USERNAME`, `KAFKA_SASL_PASSWORD` | for PLAIN and SCRAM |
+//! | `KAFKA_SASL_TOKEN_FILE` | for OAUTHBEARER |
 use crate::support::process::Start;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
@@ -78,6 +88,11 @@ impl Adapter {
             stdin,
             replies,
         }
+    }
+
+    /// A command whose reply is not waited for; the last one of this adapter.
+    pub fn begin(&mut self, command: &Value) {
+        writeln!(self.stdin, "{command}").expect("the client's program runs");
     }
 
     /// One command and its reply.

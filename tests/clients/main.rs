@@ -13,6 +13,7 @@
 mod support;
 
 mod adapter;
+mod authentication;
 mod broker;
 mod cells;
 mod guard;

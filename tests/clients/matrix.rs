@@ -26,11 +26,11 @@ pub fn java(jars: &str) -> Start {
     jvm(jars).args(["-cp", path.as_str(), "Adapter"])
 }
 
-fn go(name: &str) -> Start {
+pub fn go(name: &str) -> Start {
     Start::new(name, folder("go-clients").join(name))
 }
 
-fn node() -> Start {
+pub fn node() -> Start {
     Start::new("kafkajs", "node")
         .env("NODE_PATH", folder("npm").join("node_modules"))
         .env("KAFKAJS_NO_PARTITIONER_WARNING", "1")

@@ -1,4 +1,4 @@
-//! There is no authentication. A client that is set up for it hears so at once, instead of a connection that closes without a word.
+//! A client that asks for SASL on a listener without it gets an error at once, not a closed connection.
 use crate::broker::Broker;
 use crate::support::kafka::{TOPICS, tool_on};
 use crate::support::peers::folder;

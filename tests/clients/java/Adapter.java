@@ -143,6 +143,7 @@ public final class Adapter {
         // A request is not sent again while its answer may still come.
         settings.put("request.timeout.ms", (int) PATIENCE.toMillis());
         settings.put("default.api.timeout.ms", (int) PATIENCE.toMillis());
+        Security.configure(settings);
         settings.putAll(more);
         return settings;
     }

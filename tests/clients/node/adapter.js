@@ -3,6 +3,7 @@
 //     node adapter.js BOOTSTRAP
 'use strict'
 
+const fs = require('fs')
 const readline = require('readline')
 const zlib = require('zlib')
 const { CompressionTypes, CompressionCodecs, ConfigResourceTypes, Kafka, logLevel } = require('kafkajs')
@@ -25,7 +26,19 @@ const PATIENCE = 240_000
 
 class Cannot extends Error {}
 
+const env = process.env
+const read = (file) => file && fs.readFileSync(file, 'utf8').trim()
 const kafka = new Kafka({
+  ssl: env.KAFKA_TLS_CA && { ca: read(env.KAFKA_TLS_CA), cert: read(env.KAFKA_TLS_CLIENT), key: read(env.KAFKA_TLS_CLIENT) },
+  sasl: env.KAFKA_SASL_MECHANISM && {
+    mechanism: env.KAFKA_SASL_MECHANISM,
+    username: env.KAFKA_SASL_USERNAME,
+    password: env.KAFKA_SASL_PASSWORD,
+    oauthBearerProvider: async () => ({ value: read(env.KAFKA_SASL_TOKEN_FILE) }),
+  },
+  authenticationTimeout: PATIENCE,
+  // With the default of 10 s it authenticates before every request of a shorter session.
+  reauthenticationThreshold: 500,
   clientId: 'kafkajs',
   brokers: [process.argv[2]],
   logLevel: logLevel.ERROR,

@@ -3,6 +3,7 @@
 import threading
 import time
 
+import security
 from adapter import Digest, Progress
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import (
@@ -15,12 +16,22 @@ from confluent_kafka.admin import (
 )
 
 PATIENCE = 240
+SECURITY = security.given({
+    "security.protocol": security.PROTOCOL,
+    "ssl.ca.location": security.CA,
+    "ssl.certificate.location": security.CLIENT,
+    "ssl.key.location": security.CLIENT,
+    "sasl.mechanism": security.MECHANISM,
+    "sasl.username": security.USERNAME,
+    "sasl.password": security.PASSWORD,
+    "oauth_cb": security.TOKEN_FILE and (lambda _: (security.token(), time.time() + 600)),
+})
 
 
 class Client:
     def __init__(self, bootstrap):
         # A request is not sent again while its answer may still come.
-        self.base = {"bootstrap.servers": bootstrap, "socket.timeout.ms": PATIENCE * 1000}
+        self.base = {"bootstrap.servers": bootstrap, "socket.timeout.ms": PATIENCE * 1000} | SECURITY
         self.admin = AdminClient(self.base)
         self.readers = {}
         self.members = {}

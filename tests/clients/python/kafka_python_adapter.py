@@ -4,19 +4,37 @@ import os
 import threading
 import time
 
+import security
 from adapter import Cannot, Digest, Progress
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource, ConfigResourceType
 from kafka.consumer.subscription_state import ConsumerRebalanceListener
+from kafka.net.sasl.oauth import AbstractTokenProvider
 from kafka.structs import OffsetAndMetadata
 
 PATIENCE = 240
 
 
+class TokenFile(AbstractTokenProvider):
+    def token(self):
+        return security.token()
+
+
+SECURITY = security.given({
+    "security_protocol": security.PROTOCOL,
+    "ssl_cafile": security.CA,
+    "ssl_certfile": security.CLIENT,
+    "sasl_mechanism": security.MECHANISM,
+    "sasl_plain_username": security.USERNAME,
+    "sasl_plain_password": security.PASSWORD,
+    "sasl_oauth_token_provider": security.TOKEN_FILE and TokenFile(),
+})
+
+
 class Client:
     def __init__(self, bootstrap):
         # A request is not sent again while its answer may still come.
-        self.base = {"bootstrap_servers": bootstrap, "request_timeout_ms": PATIENCE * 1000}
+        self.base = {"bootstrap_servers": bootstrap, "request_timeout_ms": PATIENCE * 1000} | SECURITY
         if told := os.environ.get("BROKER_VERSION"):
             # It asks no broker then, and sends the highest versions of that release.
             self.base["api_version"] = tuple(map(int, told.split(".")))
