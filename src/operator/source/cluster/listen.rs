@@ -3,7 +3,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
-use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender};
+use futures::channel::mpsc::UnboundedReceiver;
 use kube::runtime::reflector::{ObjectRef, Store};
 
 use super::Context;
@@ -12,25 +12,16 @@ use crate::operator::source::RESTARTS_WITHIN;
 use crate::operator::source::kafka_clusters::ClusterEvent;
 use crate::operator::source::scan::Key;
 use crate::operator::storage::Storage;
-use crate::resource::conditions::READY;
 use crate::resource::contract::{EngineEvent, EventKind};
-use crate::resource::reason::Reason;
-use crate::resource::status::Condition;
 use crate::resource::topic::Topic;
 
-/// Whether a Topic is blocked by another owner or name, which may have changed.
-fn is_in_conflict(topic: &Topic) -> bool {
-    let ready = topic.condition(READY).map(Condition::known_reason);
-    matches!(ready, Some(Reason::NameCollision | Reason::Conflict))
-}
-
-/// Reconciles the Topics that the deleted one may have blocked.
-pub(super) fn wake_blocked(store: &Store<Topic>, wake: &UnboundedSender<ObjectRef<Topic>>) {
-    for topic in store.state() {
-        if is_in_conflict(&topic) {
-            let _ended = wake.unbounded_send(ObjectRef::from_obj(&*topic));
-        }
-    }
+/// Reconciles the Topics that a deleted one may have blocked.
+pub(super) fn wake_blocked<S>(context: &Context<S>, store: &Store<Topic>) {
+    wake(
+        context,
+        context.index.in_conflict(std::slice::from_ref(store)),
+        |_| true,
+    );
 }
 
 /// Reconciles the Topics that events of the engine name; all of them after a reconnection, and while the engine does not answer.
@@ -40,7 +31,7 @@ pub(super) async fn listen<S: Storage>(context: Arc<Context<S>>, stores: Vec<Sto
     loop {
         match context.reconciler.storage().watch().await {
             Ok(mut events) => {
-                wake(&context, &stores, |topic| topic.spec.cluster_ref.is_none());
+                wake(&context, all(&stores), |topic| topic.spec.cluster_ref.is_none());
                 while let Some(Ok(event)) = events.next().await {
                     context.metrics.engine_events.inc();
                     handle(&context, &stores, (None, &event)).await;
@@ -51,7 +42,7 @@ pub(super) async fn listen<S: Storage>(context: Arc<Context<S>>, stores: Vec<Sto
             // Repeated every 30 s: a Topic reconciled while the engine answered briefly would report `Ready` until the next resync.
             Err(error) if Instant::now() >= wake_at => {
                 tracing::warn!(%error, "engine is unreachable");
-                wake(&context, &stores, |topic| topic.spec.cluster_ref.is_none());
+                wake(&context, all(&stores), |topic| topic.spec.cluster_ref.is_none());
                 wake_at = Instant::now() + Duration::from_secs(30);
             }
             Err(_) => {}
@@ -79,28 +70,35 @@ async fn handle<S: Storage>(
     (cluster, event): (Option<&Key>, &EngineEvent),
 ) {
     let is_there = |topic: &Topic| topic.cluster().as_ref() == cluster;
-    let released = matches!(event.kind, EventKind::TopicDeleted | EventKind::TopicChanged);
-    wake(context, stores, |topic| {
-        let named = event.topic.is_empty() || topic.topic_name() == event.topic;
-        is_there(topic) && (named || (released && is_in_conflict(topic)))
-    });
+    let named = match event.topic.as_str() {
+        "" => all(stores),
+        name => context.index.declaring(name, stores),
+    };
+    wake(context, named, is_there);
+    if matches!(event.kind, EventKind::TopicDeleted | EventKind::TopicChanged) {
+        wake(context, context.index.in_conflict(stores), is_there);
+    }
     let Some(reported) = events::of_engine(event) else {
         return;
     };
-    let owned = stores
-        .iter()
-        .flat_map(Store::state)
-        .find(|topic| match &event.owner {
-            Some(owner) => topic.metadata.uid.as_ref() == Some(&owner.uid),
-            None => is_there(topic) && topic.topic_name() == event.topic,
-        });
+    let owned = match &event.owner {
+        Some(owner) => context.cached(owner),
+        None => {
+            let declaring = context.index.declaring(&event.topic, stores);
+            declaring.into_iter().find(|topic| is_there(topic))
+        }
+    };
     if let Some(topic) = owned {
         context.events.publish(&topic, &reported, &context.metrics).await;
     }
 }
 
-fn wake<S>(context: &Context<S>, stores: &[Store<Topic>], wanted: impl Fn(&Topic) -> bool) {
-    for topic in stores.iter().flat_map(Store::state).filter(|topic| wanted(topic)) {
+fn all(stores: &[Store<Topic>]) -> Vec<Arc<Topic>> {
+    stores.iter().flat_map(Store::state).collect()
+}
+
+fn wake<S>(context: &Context<S>, topics: Vec<Arc<Topic>>, wanted: impl Fn(&Topic) -> bool) {
+    for topic in topics.into_iter().filter(|topic| wanted(topic)) {
         let _ended = context.wake.unbounded_send(ObjectRef::from_obj(&*topic));
     }
 }

@@ -5,6 +5,7 @@
 //! Kafka cluster are reconciled side by side: whatever waits for one of them waits alone.
 mod listen;
 mod owners;
+mod topic_index;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, OnceLock};
@@ -24,6 +25,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use self::listen::{listen, listen_to_clusters, wake_blocked};
+use self::topic_index::TopicIndex;
 use super::kafka_clusters::{KafkaClusters, Place, Shared};
 use super::publisher::EventPublisher;
 use super::watch_backoff::WatchBackoff;
@@ -124,6 +126,7 @@ struct Context<S> {
     clusters: KafkaClusters,
     /// The Topics that are watched.
     topics: OnceLock<Vec<Store<Topic>>>,
+    index: TopicIndex,
     stop: CancellationToken,
     settings: ClusterSettings,
     backoff: Backoff<ObjectRef<Topic>>,
@@ -136,13 +139,13 @@ struct Context<S> {
 impl<S> Context<S> {
     /// Whether a Topic is among those that the watch has.
     fn is_cached(&self, owner: &Owner) -> bool {
+        self.cached(owner).is_some()
+    }
+
+    fn cached(&self, owner: &Owner) -> Option<Arc<Topic>> {
         let reference = ObjectRef::new(&owner.name).within(&owner.namespace);
-        let mut stores = self.topics.get().into_iter().flatten();
-        stores.any(|store| {
-            store
-                .get(&reference)
-                .is_some_and(|topic| topic.metadata.uid.as_ref() == Some(&owner.uid))
-        })
+        let topic = topic_index::find(&reference, self.topics.get()?);
+        topic.filter(|topic| topic.metadata.uid.as_ref() == Some(&owner.uid))
     }
 }
 
@@ -266,6 +269,7 @@ async fn lead<S: Storage>(
         permits: Semaphore::new(settings.concurrency.into()),
         clusters: KafkaClusters::new(shared),
         topics: OnceLock::new(),
+        index: TopicIndex::default(),
         stop: stop.clone(),
         backoff: Backoff::new(Duration::from_millis(300), Duration::from_secs(30)),
         metrics: metrics.clone(),
@@ -361,18 +365,10 @@ fn controller<S: Storage>(
     stop: CancellationToken,
 ) -> (Store<Topic>, impl Future<Output = ()>) {
     let (store, writer) = reflector::store();
-    let seen = Arc::clone(&context);
+    let shared = Arc::clone(&context);
     let known = store.clone();
     let changes = watcher(api, context.settings.watched())
         .backoff(WatchBackoff::default())
-        .inspect_ok(move |event| match event {
-            watcher::Event::Init => {
-                seen.metrics.relists.inc();
-                seen.metrics.request("list", true);
-            }
-            watcher::Event::Delete(_) => wake_blocked(&known, &seen.wake),
-            _ => {}
-        })
         .inspect_err(|error| tracing::warn!(%error, "watch on Topics failed"))
         .modify(|topic| {
             topic.metadata.managed_fields = None;
@@ -381,6 +377,14 @@ fn controller<S: Storage>(
                 .remove("kubectl.kubernetes.io/last-applied-configuration");
         })
         .reflect(writer)
+        .inspect_ok(move |event| match event {
+            watcher::Event::Init => {
+                shared.metrics.relists.inc();
+                shared.metrics.request("list", true);
+            }
+            watcher::Event::Delete(_) => wake_blocked(&shared, &known),
+            _ => shared.index.update(event, &known),
+        })
         .applied_objects()
         // The operator's own status writes change none of these.
         .predicate_filter(
@@ -566,6 +570,7 @@ async fn count<S: Storage>(stores: &[Store<Topic>], context: &Context<S>, stop: 
         let references: std::collections::HashSet<ObjectRef<Topic>> =
             topics.iter().map(|topic| ObjectRef::from_obj(&**topic)).collect();
         context.backoff.keep(|reference| references.contains(reference));
+        context.index.prune(stores);
         context.events.forget_old();
         context.clusters.forget_missing(|owner| context.is_cached(owner));
         tokio::select! {
