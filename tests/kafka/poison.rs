@@ -72,6 +72,11 @@ fn cases(codec: Codec, now: i64) -> Vec<(&'static str, Vec<u8>)> {
             batch(codec, 2, i64::MAX, &pack(&records(&[0, 1]))),
         ),
     ];
+    // A batch that is cut off is none, so it does not matter that transactions are not supported.
+    let mut torn = batch(codec, 2, now, &packed);
+    torn[21..23].copy_from_slice(&attributes(codec, false, true, false).to_be_bytes());
+    torn.pop();
+    cases.push(("a transactional batch cut off", torn));
     if codec != Codec::None {
         cases.push(("garbage", batch(codec, 2, now, &[0x5a; 100])));
         cases.push(("half a stream", batch(codec, 2, now, &packed[..packed.len() / 2])));
