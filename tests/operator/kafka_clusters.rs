@@ -217,6 +217,15 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     ready(&kube, "second", "False/Conflict");
     kubectl(&kube, ["delete", "topic", "second"]).run();
 
+    // A Topic that gets a finalizer first is still none of the engine's.
+    apply(
+        &kube,
+        "final",
+        "{clusterRef: {name: prod}, deletionPolicy: Delete}",
+    );
+    ready(&kube, "final", "True/Applied");
+    assert!(!stub.engine().changes.contains(&"PUT final".to_owned()));
+
     a_changed_password_is_picked_up(&kube);
     killed_before_a_change_is_verified(&kube, &mut operator, &cluster);
 

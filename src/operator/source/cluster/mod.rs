@@ -528,10 +528,7 @@ async fn reconcile_topic<S: Storage, T: Storage>(
         remember(&topic, written);
         if finalizer == Finalizer::Add {
             // The watch may be late: continue with the answer of the API server.
-            reconciliation = context
-                .reconciler
-                .reconcile(&topic, &us, context, figures_after)
-                .await;
+            reconciliation = reconciler.reconcile(&topic, &us, context, figures_after).await;
         }
     }
     if let Some(status) = reconciliation.status.take() {
