@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use tidemark::engine::config::EngineConfig;
 use tidemark::engine::offline::AtRest;
-use tidemark::resource::contract::{Outcome, PassReport};
+use tidemark::resource::contract::{OnLoss, Outcome, PassReport};
 
-use crate::doors::{POLICY_VIOLATION, delete_records};
+use crate::doors::{POLICY_VIOLATION, delete_records, set};
+use crate::kill_load::Random;
 use crate::scene::{DAY, Desired, Scene};
 
 const BLOCKED: &str = "tidemark_retention_blocked{reason=\"state_missing\"} 1";
@@ -151,4 +152,67 @@ async fn a_log_directory_of_a_broker_misses_no_state_store() {
     empty.restart(remove_store).await;
     empty.apply("t", &base()).await;
     assert_eq!(health(&empty).await, "Healthy");
+}
+
+/// Lowers retention by a manifest or by a Kafka client; whether that is allowed is up to the guard.
+async fn lower_at_random(scene: &mut Scene, random: &mut Random) {
+    let amount = i64::try_from(random.below(10)).unwrap() + 1;
+    let (key, value) = match random.below(2) {
+        0 => ("retention.ms", amount * DAY),
+        _ => ("retention.bytes", amount * 3_000),
+    };
+    let desired = base().set(key, value);
+    match random.below(4) {
+        0 => _ = set(scene, "t", key, &value.to_string()).await,
+        1 => _ = delete_records(scene, "t", amount * 10).await,
+        2 => _ = scene.apply("t", &desired).await,
+        _ => {
+            let clamped = desired.readers(|readers| readers.on_loss = OnLoss::Clamp);
+            scene.apply("t", &clamped).await;
+        }
+    }
+}
+
+/// Time stands still and nothing is appended, so only a change can move the log start past the reader.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_history_with_a_lost_or_older_store_costs_a_reader_a_record() {
+    let histories = if std::env::var_os("TIDEMARK_LONG").is_some() {
+        200
+    } else {
+        4
+    };
+    let (mut steps_without_state, mut deleted) = (0, 0);
+    for seed in 0..histories {
+        let (mut random, mut position) = (Random(seed), 15);
+        let mut scene = Scene::read_to("g", position, &base()).await;
+        let store = scene.config.data.join("state.redb");
+        let mut backup = Vec::new();
+        for step in 0..30 {
+            match random.below(12) {
+                0 => scene.restart(remove_store).await,
+                1 if !backup.is_empty() => scene.restart(|_| std::fs::write(&store, &backup).unwrap()).await,
+                1 | 2 => scene.restart(|_| backup = std::fs::read(&store).unwrap()).await,
+                3 | 4 => {
+                    // An administrator confirms once the reader and the Topic are back.
+                    position = (position + 9).min(99);
+                    scene.kafka.commit("g", "t", 0, position).await.unwrap();
+                    if scene.observe("t").await.owner.is_none() {
+                        scene.apply("t", &base()).await;
+                    }
+                    confirm(&scene).await;
+                }
+                _ => lower_at_random(&mut scene, &mut random).await,
+            }
+            scene.pass().await;
+            let log_start = scene.log_start("t", 0).await;
+            assert!(
+                log_start <= position,
+                "seed {seed}, step {step}: {log_start} > {position}"
+            );
+            steps_without_state += i32::from(health(&scene).await == "StateMissing");
+        }
+        deleted += scene.log_start("t", 0).await;
+        scene.engine.shutdown().await;
+    }
+    assert!(steps_without_state > 0 && deleted > 0);
 }
