@@ -5,6 +5,7 @@
 //! DATA/identity.json   format version and identity
 //! DATA/logs/           exactly a Kafka log directory
 //! DATA/state.redb      what is not Kafka's
+//! DATA/events.jsonl    the newest events, best effort
 //! ```
 //!
 //! A freshly formatted volume carries `lost+found`, and people put things of their own beside ours: what is

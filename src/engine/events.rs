@@ -2,39 +2,71 @@
 //!
 //! They wake the operator and inform people. No decision depends on them, so losing one costs a little time and no data. A listener that fell
 //! behind finds a gap in the sequence numbers and observes the state instead.
-use std::collections::VecDeque;
+use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::broadcast;
 
-use crate::resource::contract::{EngineEvent, EventKind, Owner};
+use crate::engine::event_file::EventFile;
+use crate::resource::contract::{EngineEvent, EventKind, EventList, EventQuery, Health, Owner, Volume};
+use crate::resource::event_history::EventHistory;
+use crate::resource::reason::Reason;
 use crate::telemetry::clock::Clock;
 
-/// How many past events a late listener can still read.
-const KEPT: usize = 1_024;
+/// How many events a listener may be behind.
+const MOST_BEHIND: usize = 1_024;
+/// Free bytes of the volume below which no event is stored.
+const STORED_ABOVE_BYTES: i64 = 64 << 20;
 
-/// The events of one run of the engine.
+/// The events of the engine.
 #[derive(Debug)]
 pub struct Events {
     clock: Arc<dyn Clock>,
     state: Mutex<EventLog>,
     sender: broadcast::Sender<EngineEvent>,
+    /// Locked before `state`.
+    file: Mutex<EventFile>,
+    /// The sequence number of the last event of earlier runs.
+    last_before_start: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct EventLog {
     last: u64,
-    kept: VecDeque<EngineEvent>,
+    kept: EventHistory,
 }
 
 impl Events {
-    pub fn new(clock: Arc<dyn Clock>) -> Self {
+    /// Continues the history that is in a data directory.
+    pub fn load(clock: Arc<dyn Clock>, data: &Path) -> Self {
+        let (file, kept) = EventFile::load(data);
+        let last = kept.last();
         Self {
             clock,
-            state: Mutex::default(),
-            sender: broadcast::Sender::new(KEPT),
+            state: Mutex::new(EventLog { last, kept }),
+            sender: broadcast::Sender::new(MOST_BEHIND),
+            file: Mutex::new(file),
+            last_before_start: last,
         }
+    }
+
+    /// Stores new events if the volume has space to spare, and frees their space if it is full. Blocks.
+    pub(crate) fn store(&self, health: &Health, volume: Volume) {
+        let mut file = self.file.lock();
+        if health.reason == Reason::DiskFull {
+            file.remove();
+        } else if health.is_healthy() && volume.free_bytes >= STORED_ABOVE_BYTES {
+            let events = file.unwritten(&self.state.lock().kept);
+            if let Err(error) = file.write(&events) {
+                tracing::debug!(%error, "cannot store the history of events");
+            }
+        }
+    }
+
+    /// The kept events that match, those of earlier runs too.
+    pub fn history(&self, query: &EventQuery) -> EventList {
+        query.select(self.state.lock().kept.after(0))
     }
 
     pub fn emit(&self, kind: EventKind, topic: &str, owner: Option<&Owner>, message: impl Into<String>) {
@@ -57,10 +89,7 @@ impl Events {
             owner: owner.cloned(),
             message,
         };
-        if state.kept.len() == KEPT {
-            state.kept.pop_front();
-        }
-        state.kept.push_back(event.clone());
+        state.kept.push(event.clone());
         // Sent under the lock, so that a listener that starts now gets each event either kept or live and in order.
         let _ = self.sender.send(event);
     }
@@ -78,13 +107,12 @@ impl Events {
         });
     }
 
-    /// The kept events after `sequence`, and all that come.
+    /// The kept events of this run after `sequence`, and all that come.
     pub fn listen_after(&self, sequence: u64) -> (Vec<EngineEvent>, broadcast::Receiver<EngineEvent>) {
         let state = self.state.lock();
         let past = state
             .kept
-            .iter()
-            .filter(|event| event.sequence > sequence)
+            .after(sequence.max(self.last_before_start))
             .cloned()
             .collect();
         (past, self.sender.subscribe())
@@ -102,7 +130,8 @@ mod tests {
 
     #[test]
     fn a_listener_gets_what_was_and_what_comes_without_a_gap() {
-        let events = Events::new(Arc::new(ManualClock::at(7)));
+        let data = tempfile::tempdir().unwrap();
+        let events = Events::load(Arc::new(ManualClock::at(7)), data.path());
         for number in 1..=3 {
             events.emit(EventKind::Applied, "orders", None, format!("{number}"));
         }
@@ -115,13 +144,27 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_is_bounded() {
-        let events = Events::new(Arc::new(ManualClock::at(0)));
-        for _ in 0..KEPT + 10 {
-            events.emit(EventKind::Applied, "t", None, "");
+    fn the_history_is_bounded_and_gives_way_to_a_full_disk() {
+        let data = tempfile::tempdir().unwrap();
+        let load = || Events::load(Arc::new(ManualClock::at(0)), data.path());
+        let stored = || load().history(&EventQuery::default()).events;
+        let volume = |free_bytes| Volume {
+            total_bytes: 1 << 40,
+            free_bytes,
+        };
+        let (events, mut health) = (load(), Health::healthy());
+        for count in [10_000, 10] {
+            (0..count).for_each(|_| events.emit(EventKind::Applied, "t", None, ""));
+            events.store(&health, volume(1 << 30));
         }
-        let (past, _) = events.listen_after(0);
-        assert_eq!(past.len(), KEPT);
-        assert_eq!(past[0].sequence, 11);
+        let kept = stored();
+        assert_eq!((kept.len(), kept[0].sequence), (10_000, 11));
+
+        health.reason = Reason::DiskFull;
+        events.store(&health, volume(0));
+        events.store(&Health::healthy(), volume(STORED_ABOVE_BYTES - 1));
+        assert_eq!(std::fs::read_dir(data.path()).unwrap().count(), 0);
+        events.store(&Health::healthy(), volume(1 << 30));
+        assert_eq!(stored(), kept);
     }
 }

@@ -114,6 +114,7 @@ impl Housekeeping {
         }
         self.runner.wake_due();
         self.reports.refresh();
+        self.events.store(&self.health.now(), self.health.volume());
         self.free_full_disk();
         self.each_log(|_, _, log| {
             log.unlink_due();

@@ -4,27 +4,27 @@ use std::sync::Arc;
 use crate::engine::clock_guard::ClockGuard;
 use crate::engine::config::EngineConfig;
 use crate::engine::credential_store::CredentialStore;
-use crate::engine::findings;
 use crate::engine::guard::pending::{Pending, PendingChanges, Target};
 use crate::engine::health::StorageHealth;
+use crate::engine::overviews::ListedTopic;
 use crate::engine::reader_summaries::ReaderReports;
 use crate::engine::readers::{TopicReaders, headroom_of};
 use crate::engine::refusal::Refusal;
 use crate::engine::retention_passes::{RetentionPasses, describe_blocked};
 use crate::engine::state_check::StateCheck;
-use crate::engine::topics::catalog::{Catalog, TopicState};
+use crate::engine::topics::catalog::{Catalog, Snapshot, TopicState};
+use crate::engine::{findings, segment_list};
 use crate::log::checkpoints::format_id;
 use crate::log::phase::Phase;
 use crate::resource::contract::{
-    Health, ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, PendingChange, ReaderKind,
-    ReaderList, ReaderOverview, ReaderOverviews, ReaderPosition, SegmentList, TopicList,
+    Health, ObservedPartition, ObservedReader, ObservedTopic, PendingChange, PositionQuery, ReaderKind,
+    ReaderList, ReaderOverviews, ReaderPosition, ReaderQuery, SegmentList, SegmentQuery, TopicFigures,
+    TopicList, TopicOverviews, TopicQuery,
 };
 use crate::resource::reason::Reason;
 use crate::retention::{CountedReader, Role, Rules, counted_readers};
+use crate::telemetry::clock::millis;
 use crate::wire::partition::OpenedLog;
-
-/// The most readers that are listed over all topics.
-const MOST_OVERVIEWS: usize = 10_000;
 
 /// Answers what there is.
 #[derive(Debug)]
@@ -200,7 +200,7 @@ impl Observer {
     ///
     /// # Errors
     /// No such topic.
-    pub fn observe_readers(&self, name: &str) -> Result<ReaderList, Refusal> {
+    pub fn observe_readers(&self, name: &str, query: PositionQuery) -> Result<ReaderList, Refusal> {
         let topic = self.catalog.known(name)?;
         let now_ms = self.clock_guard.now_for_verdict();
         let pending = self.pending.get(name);
@@ -230,13 +230,14 @@ impl Observer {
                 };
                 ObservedReader {
                     ignored: Some(reason),
-                    ..self.observe_reader(&topic, &left_out, false, now_ms)
+                    ..self.observe_reader(&topic, &left_out, query, now_ms)
                 }
             })
             .collect();
         readers.extend(counted_readers(everybody, policy).iter().map(|counted| {
-            let in_the_way = at_risk(counted.reader.kind, &counted.reader.name);
-            self.observe_reader(&topic, counted, in_the_way, now_ms)
+            let mut reader = self.observe_reader(&topic, counted, query, now_ms);
+            reader.at_risk |= at_risk(reader.kind, &reader.name);
+            reader
         }));
         for reader in &mut readers {
             let mut groups = groups.iter().filter(|_| reader.kind != ReaderKind::Fetcher);
@@ -246,44 +247,53 @@ impl Observer {
             }
         }
         readers.sort_by(|one, other| (one.kind, &one.name).cmp(&(other.kind, &other.name)));
-        Ok(ReaderList { readers })
+        Ok(ReaderList {
+            readers,
+            incomplete: Vec::new(),
+        })
     }
 
     /// The readers of all topics that count, those with least headroom first.
-    pub fn observe_all_readers(&self) -> ReaderOverviews {
-        let now_ms = self.clock_guard.now_for_verdict();
+    pub fn observe_all_readers(&self, query: ReaderQuery) -> ReaderOverviews {
         let topics = self.catalog.snapshot();
-        let of_topic = |topic: &Arc<TopicState>| {
-            let pending = self.pending.get(&topic.record.name);
-            let blamed = pending.map_or_else(Vec::new, |pending| pending.verdict.readers_at_risk);
-            let readers = self.readers.counted(topic);
-            let overview = |counted: &CountedReader| {
-                let name = &*counted.reader.name;
-                let is_blamed = blamed.iter().any(|reader| reader.name == name);
-                overview(topic, counted, is_blamed, now_ms)
-            };
-            readers.iter().map(overview).collect::<Vec<_>>()
-        };
-        let mut readers: Vec<ReaderOverview> = topics.iter().flat_map(of_topic).collect();
-        readers.sort_by_key(|reader| (reader.headroom_ms.unwrap_or(i64::MAX), -reader.lag));
-        let omitted = readers.len().saturating_sub(MOST_OVERVIEWS);
-        readers.truncate(MOST_OVERVIEWS);
-        ReaderOverviews {
-            readers,
-            omitted: u32::try_from(omitted).unwrap_or(u32::MAX),
+        query.select(self.listed(&topics).flat_map(|topic| topic.readers()).collect())
+    }
+
+    /// One page of the topics. Only those on it are observed in full.
+    pub fn overview(&self, query: &TopicQuery) -> TopicOverviews {
+        let topics = self.catalog.snapshot();
+        let (page, matching) = query.select(self.listed(&topics));
+        let overview = |listed: &ListedTopic<'_>| listed.overview(self.observe_topic(listed.topic));
+        TopicOverviews {
+            topics: page.iter().map(overview).collect(),
+            unavailable: Vec::new(),
+            total: topics.iter().count(),
+            matching,
+            pending: self.listed(&topics).filter(TopicFigures::is_pending).count(),
         }
+    }
+
+    fn listed<'a>(&'a self, topics: &'a Snapshot) -> impl Iterator<Item = ListedTopic<'a>> {
+        let now_ms = self.clock_guard.now_for_verdict();
+        topics.iter().map(move |topic| ListedTopic {
+            topic,
+            readers: &self.readers,
+            pending: &self.pending,
+            now_ms,
+        })
     }
 
     fn observe_reader(
         &self,
         topic: &TopicState,
         counted: &CountedReader,
-        in_the_way: bool,
+        query: PositionQuery,
         now_ms: i64,
     ) -> ObservedReader {
         let reader = &counted.reader;
         let positions: Vec<ReaderPosition> = topic
             .logs()
+            .filter(|(partition, _)| query.partition.is_none_or(|only| only == *partition))
             .filter_map(|(partition, log)| {
                 let position = reader.position(partition);
                 let bounds = log.bounds();
@@ -313,7 +323,7 @@ impl Observer {
         ObservedReader {
             kind: reader.kind,
             name: reader.name.to_string(),
-            at_risk: soon || in_the_way,
+            at_risk: soon,
             ignored: None,
             state: None,
             members: 0,
@@ -325,71 +335,30 @@ impl Observer {
     ///
     /// # Errors
     /// No such topic or partition, or one that is offline.
-    pub fn observe_segments(&self, name: &str, partition: i32) -> Result<SegmentList, Refusal> {
+    pub fn observe_segments(
+        &self,
+        name: &str,
+        partition: i32,
+        query: &SegmentQuery,
+    ) -> Result<SegmentList, Refusal> {
         let topic = self.catalog.known(name)?;
         let log = topic.online(partition)?;
         let now_ms = self.clock_guard.now_for_verdict();
         let rules = Rules::from(&*log.settings());
-        let mut segments = log.with_pass_view(now_ms, |view| {
-            let profile = view.profile;
-            let reasons: Vec<&'static str> = view
-                .plan(&rules)
-                .deletions(profile)
-                .map(|deletion| deletion.reason.as_str())
-                .collect();
-            profile
-                .iter()
-                .enumerate()
-                .map(|(index, segment)| ObservedSegment {
-                    base_offset: segment.base_offset,
-                    size_bytes: segment.size_bytes,
-                    first_timestamp: -1,
-                    largest_timestamp: segment.largest_timestamp,
-                    active: index + 1 == profile.len(),
-                    expires_ms: view.expires_at_ms(&rules, index),
-                    deletable: reasons.get(index).map(|reason| (*reason).to_owned()),
-                })
-                .collect::<Vec<_>>()
-        });
-        for segment in &mut segments {
+        let mut segments = log.with_pass_view(now_ms, |view| segment_list::list(view, &rules, query));
+        // Each costs a read of a file.
+        let with_first = if query.limit.is_some() { 1 } else { segments.len() };
+        for segment in segments.iter_mut().take(with_first) {
             segment.first_timestamp = log.first_timestamp_of(segment.base_offset);
         }
-        Ok(SegmentList { segments })
+        let headroom_ms = topic
+            .record
+            .readers
+            .headroom_ms
+            .unwrap_or_else(|| millis(self.config.check_interval));
+        Ok(SegmentList {
+            segments,
+            headroom_ms,
+        })
     }
-}
-
-/// A reader in short; nothing is read from files for it.
-fn overview(topic: &TopicState, counted: &CountedReader, is_blamed: bool, now_ms: i64) -> ReaderOverview {
-    let mut found = ReaderOverview {
-        topic: topic.record.name.clone(),
-        kind: counted.reader.kind,
-        name: counted.reader.name.to_string(),
-        at_risk: is_blamed,
-        lag: 0,
-        partition: 0,
-        headroom_ms: None,
-        headroom_bytes: None,
-        already_lost: 0,
-    };
-    let mut least = i64::MAX;
-    for (partition, log) in topic.logs() {
-        let bounds = log.bounds();
-        let position = counted.counted_position(partition, bounds.log_end);
-        let Some(next) = position.and_then(|position| position.position(bounds.log_start)) else {
-            continue;
-        };
-        let unread = bounds.high_watermark.saturating_sub(next.max(bounds.log_start));
-        found.lag = found.lag.saturating_add(unread.max(0));
-        let lost = bounds.log_start.saturating_sub(next).max(0);
-        found.already_lost = found.already_lost.saturating_add(lost);
-        let left = headroom_of(topic, partition, &counted.reader, now_ms);
-        if let Some(left) = left.filter(|left| left.ms.unwrap_or(i64::MAX) < least) {
-            least = left.ms.unwrap_or(i64::MAX);
-            found.partition = partition;
-            found.headroom_ms = left.ms;
-            found.headroom_bytes = left.bytes;
-        }
-    }
-    found.at_risk |= found.headroom_ms == Some(0);
-    found
 }

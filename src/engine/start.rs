@@ -335,7 +335,7 @@ impl Engine {
         groups.postpone_expiration(earlier.away_ms(config.clock.wall_ms()));
         let hold = (!config.kafka_exact).then_some(config.clock_jump_hold);
         let clock_guard = Arc::new(ClockGuard::new(Arc::clone(&config.clock), hold, &earlier));
-        let events = Arc::new(Events::new(Arc::clone(&config.clock)));
+        let events = Arc::new(Events::load(Arc::clone(&config.clock), &config.data));
         let metrics = control.metrics().clone();
         begin_counting(&metrics);
         let health = Arc::new(StorageHealth::new(&logs, config.reserved_bytes, ask));

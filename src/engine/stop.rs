@@ -70,6 +70,7 @@ impl Engine {
                 }
             }
         }
+        self.events.store(&self.health.now(), self.health.volume());
         self.topics.store.close();
         self.directory.release();
     }

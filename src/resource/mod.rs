@@ -9,6 +9,7 @@ pub mod contract;
 pub mod crd;
 pub mod desired;
 mod document;
+pub mod event_history;
 pub mod kafka_cluster;
 pub mod keys;
 pub mod manifest;

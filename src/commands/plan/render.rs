@@ -160,6 +160,7 @@ mod tests {
             partition_count: 1,
             not_applied: Vec::new(),
             changes: Vec::new(),
+            lowest_safe: Vec::new(),
         };
         let expected = "\
 orders: would be refused (SlowReader)

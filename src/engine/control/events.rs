@@ -12,17 +12,20 @@ use tokio::sync::broadcast;
 
 use super::Control;
 use super::problem::Failure;
-use crate::resource::contract::{EngineEvent, EventList};
+use super::topics::Asked;
+use crate::resource::contract::{EngineEvent, EventList, EventQuery};
 
 /// How often a stream without events shows that the engine answers.
 const ALIVE_EVERY: Duration = Duration::from_secs(2);
 
-pub(super) async fn history(State(control): State<Control>) -> Result<Json<EventList>, Failure> {
+pub(super) async fn history(
+    State(control): State<Control>,
+    query: Asked<EventQuery>,
+) -> Result<Json<EventList>, Failure> {
     let Some(engine) = control.engine() else {
         return Err(Failure::not_ready(&control.waiting()));
     };
-    let (events, _) = engine.events.listen_after(0);
-    Ok(Json(EventList { events }))
+    Ok(Json(engine.events.history(&query?.0)))
 }
 
 pub(super) async fn stream(

@@ -133,6 +133,7 @@ impl Control {
             )
             .route("/v1/topics/{topic}/plan", post(topics::plan))
             .route("/v1/topics/{topic}/readers", get(topics::readers))
+            .route("/v1/overview", get(topics::overview))
             .route("/v1/readers", get(topics::all_readers))
             .route(
                 "/v1/topics/{topic}/partitions/{partition}/segments",

@@ -10,12 +10,13 @@ use super::problem::Failure;
 use crate::engine::Engine;
 use crate::engine::refusal::Refusal;
 use crate::resource::contract::{
-    DeleteTopic, DesiredTopic, ObservedTopic, PassReport, ReaderList, ReaderOverviews, SegmentList,
-    TopicList, Verdict,
+    DeleteTopic, DesiredTopic, ObservedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
+    ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, Verdict,
 };
 
 type Answer<T> = Result<Json<T>, Failure>;
 type Name = Result<Path<String>, PathRejection>;
+pub(super) type Asked<T> = Result<Query<T>, QueryRejection>;
 type Desired = Result<Json<DesiredTopic>, JsonRejection>;
 
 async fn ask<T: Send + 'static>(
@@ -35,6 +36,14 @@ pub(super) async fn list(State(control): State<Control>) -> Answer<TopicList> {
     ask(&control, |engine| Ok(engine.observer.observe_all())).await
 }
 
+pub(super) async fn overview(
+    State(control): State<Control>,
+    query: Asked<TopicQuery>,
+) -> Answer<TopicOverviews> {
+    let Query(query) = query?;
+    ask(&control, move |engine| Ok(engine.observer.overview(&query))).await
+}
+
 pub(super) async fn show(State(control): State<Control>, topic: Name) -> Answer<ObservedTopic> {
     let Path(topic) = topic?;
     ask(&control, move |engine| engine.observer.observe(&topic)).await
@@ -45,9 +54,14 @@ pub(super) async fn apply(State(control): State<Control>, topic: Name, desired: 
     ask(&control, move |engine| engine.guard.apply(&topic, &desired)).await
 }
 
-pub(super) async fn plan(State(control): State<Control>, topic: Name, desired: Desired) -> Answer<Verdict> {
-    let (Path(topic), Json(desired)) = (topic?, desired?);
-    ask(&control, move |engine| engine.guard.plan(&topic, &desired)).await
+pub(super) async fn plan(
+    State(control): State<Control>,
+    topic: Name,
+    query: Asked<PlanQuery>,
+    desired: Desired,
+) -> Answer<Verdict> {
+    let (Path(topic), Query(query), Json(desired)) = (topic?, query?, desired?);
+    ask(&control, move |engine| engine.guard.plan(&topic, &desired, query)).await
 }
 
 pub(super) async fn delete(
@@ -59,23 +73,38 @@ pub(super) async fn delete(
     ask(&control, move |engine| engine.guard.delete(&topic, &request)).await
 }
 
-pub(super) async fn readers(State(control): State<Control>, topic: Name) -> Answer<ReaderList> {
-    let Path(topic) = topic?;
-    ask(&control, move |engine| engine.observer.observe_readers(&topic)).await
+pub(super) async fn readers(
+    State(control): State<Control>,
+    topic: Name,
+    query: Asked<PositionQuery>,
+) -> Answer<ReaderList> {
+    let (Path(topic), Query(query)) = (topic?, query?);
+    ask(&control, move |engine| {
+        engine.observer.observe_readers(&topic, query)
+    })
+    .await
 }
 
 /// Those of all topics.
-pub(super) async fn all_readers(State(control): State<Control>) -> Answer<ReaderOverviews> {
-    ask(&control, |engine| Ok(engine.observer.observe_all_readers())).await
+pub(super) async fn all_readers(
+    State(control): State<Control>,
+    query: Asked<ReaderQuery>,
+) -> Answer<ReaderOverviews> {
+    let Query(query) = query?;
+    ask(&control, move |engine| {
+        Ok(engine.observer.observe_all_readers(query))
+    })
+    .await
 }
 
 pub(super) async fn segments(
     State(control): State<Control>,
     path: Result<Path<(String, i32)>, PathRejection>,
+    query: Asked<SegmentQuery>,
 ) -> Answer<SegmentList> {
-    let Path((topic, partition)) = path?;
+    let (Path((topic, partition)), Query(query)) = (path?, query?);
     ask(&control, move |engine| {
-        engine.observer.observe_segments(&topic, partition)
+        engine.observer.observe_segments(&topic, partition, &query)
     })
     .await
 }

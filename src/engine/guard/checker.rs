@@ -99,9 +99,20 @@ impl Checker {
     ///
     /// While the wall clock is in doubt the change has to be harmless at either of the possible times.
     pub fn check(&self, topic: &TopicState, proposal: Proposal<'_>, policy: &ReadersPolicy) -> Evaluation {
+        self.check_from(i64::MIN, topic, proposal, policy)
+    }
+
+    /// [`Self::check`] as if it were `earliest_ms` already, where that is later than now.
+    pub fn check_from(
+        &self,
+        earliest_ms: i64,
+        topic: &TopicState,
+        proposal: Proposal<'_>,
+        policy: &ReadersPolicy,
+    ) -> Evaluation {
         let times = self.clock_guard.times_for_verdict();
-        let evaluation = self.check_at(times.now_ms, topic, proposal, policy);
-        let mut evaluation = match times.or_ms {
+        let evaluation = self.check_at(times.now_ms.max(earliest_ms), topic, proposal, policy);
+        let mut evaluation = match times.or_ms.map(|or_ms| or_ms.max(earliest_ms)) {
             Some(or_ms) => evaluation.or_worse(self.check_at(or_ms, topic, proposal, policy)),
             None => evaluation,
         };

@@ -41,7 +41,8 @@ use crate::groups::Groups;
 use crate::groups::commit_lock::CommitLock;
 use crate::log::delete::HIGH_WATERMARK;
 use crate::resource::contract::{
-    DeleteTopic, DeletionPolicy, DesiredTopic, EventKind, NotApplied, Outcome, ReadersPolicy, Verdict,
+    DeleteTopic, DeletionPolicy, DesiredTopic, EventKind, NotApplied, OnLoss, Outcome, PlanQuery,
+    ReadersPolicy, Verdict,
 };
 use crate::resource::reason::Reason;
 use crate::store::{Batch, Table};
@@ -99,12 +100,24 @@ impl Guard {
         change: Change,
         is_dry_run: bool,
     ) -> Result<Verdict, Refusal> {
+        self.change_or_plan(lock, topic, change, is_dry_run.then(PlanQuery::default))
+    }
+
+    /// Only a plan can be checked at another time than now.
+    fn change_or_plan(
+        &self,
+        lock: &TopicLock<'_>,
+        topic: &Arc<TopicState>,
+        change: Change,
+        plan: Option<PlanQuery>,
+    ) -> Result<Verdict, Refusal> {
+        let at_ms = plan.map_or(i64::MIN, |plan| plan.at_ms);
         let (policy, is_paused): (&ReadersPolicy, bool) = match &change {
             Change::Declare(declaration) => (&declaration.readers, declaration.paused),
             _ => (&topic.record.readers, topic.record.paused),
         };
         let commit_lock = self.commit_lock.exclusive();
-        let evaluation = self.checker.check(topic, change.proposal(), policy);
+        let evaluation = self.checker.check_from(at_ms, topic, change.proposal(), policy);
         fail_point("guard::checked");
         let part_in_force = topic.record.before.as_ref().filter(|_| is_paused).map(|_| {
             self.checker
@@ -123,7 +136,7 @@ impl Guard {
             headroom_ms: self.checker.headroom_ms(policy),
         };
         let transition = decide(change, &facts);
-        if is_dry_run {
+        if plan.is_some() {
             return Ok(transition.verdict);
         }
         let committed = self.commit(lock, topic, transition, Some(&evaluation))?;
@@ -136,14 +149,14 @@ impl Guard {
     /// # Errors
     /// An invalid state, a topic of another owner, or nothing can be stored. A reader in the way is a verdict and no error.
     pub fn apply(&self, name: &str, desired: &DesiredTopic) -> Result<Verdict, Refusal> {
-        self.declare(name, desired, false)
+        self.declare(name, desired, None)
     }
 
     /// All that an apply of this desired state would report; nothing changes.
     ///
     /// # Errors
     /// The desired state is invalid, or storage cannot answer.
-    pub fn plan(&self, name: &str, desired: &DesiredTopic) -> Result<Verdict, Refusal> {
+    pub fn plan(&self, name: &str, desired: &DesiredTopic, query: PlanQuery) -> Result<Verdict, Refusal> {
         let topics = self.topics.catalog.snapshot();
         let records = topics.iter().map(|topic| &topic.record);
         if let Some(verdict) = planned::renamed(records, name, desired.owner.as_ref()) {
@@ -151,15 +164,31 @@ impl Guard {
         }
         let record = topics.by_name(name).map(|topic| &topic.record);
         let desired = planned::as_requested(record, desired);
-        let mut verdict = planned::verdict(self.declare(name, &desired, true))?;
-        if let Some(record) = record {
+        let mut verdict = planned::verdict(self.declare(name, &desired, Some(query)))?;
+        if let Some(topic) = topics.by_name(name) {
             let layers = declare::target(&desired)?.layers(&self.config.defaults);
-            verdict.changes = record.layers.changes_to(&layers);
+            verdict.changes = topic.record.layers.changes_to(&layers);
+            if !verdict.readers_at_risk.is_empty() {
+                let policy = ReadersPolicy {
+                    on_loss: OnLoss::Clamp,
+                    ..desired.readers
+                };
+                let clamp = self
+                    .checker
+                    .check_from(query.at_ms, topic, Proposal::Settings(&layers), &policy);
+                verdict.lowest_safe = planned::lowest_safe(&layers, &clamp);
+            }
         }
         Ok(verdict)
     }
 
-    fn declare(&self, name: &str, desired: &DesiredTopic, is_dry_run: bool) -> Result<Verdict, Refusal> {
+    fn declare(
+        &self,
+        name: &str,
+        desired: &DesiredTopic,
+        plan: Option<PlanQuery>,
+    ) -> Result<Verdict, Refusal> {
+        let is_dry_run = plan.is_some();
         let lock = self.topics.lock()?;
         let target = declare::target(desired)?;
         let Some(topic) = self.topics.catalog.by_name(name) else {
@@ -177,7 +206,7 @@ impl Guard {
         let (topic, not_applied) = self.grow(&lock, topic, desired.partitions, is_dry_run)?;
         declare::check_partitions(&target, topic.record.partitions)?;
         let declaration = DeclaredTopic::new(desired, target, &self.config.defaults, not_applied);
-        self.change(&lock, &topic, Change::Declare(Box::new(declaration)), is_dry_run)
+        self.change_or_plan(&lock, &topic, Change::Declare(Box::new(declaration)), plan)
     }
 
     fn create(

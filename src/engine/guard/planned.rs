@@ -1,10 +1,14 @@
 //! The answer to a plan: all that an apply of the same manifest would report, as one verdict.
 //!
 //! A manifest that is only planned has no uid yet, so its owner is known by namespace and name.
+use std::collections::BTreeMap;
+
+use crate::engine::guard::evaluation::Evaluation;
 use crate::engine::refusal::Refusal;
-use crate::engine::topics::record::TopicRecord;
-use crate::resource::contract::{DesiredTopic, Outcome, Owner, Verdict};
+use crate::engine::topics::record::{Layers, TopicRecord};
+use crate::resource::contract::{DesiredTopic, Outcome, Owner, SafeLimit, Verdict};
 use crate::resource::reason::Reason;
+use crate::retention::Decision;
 
 /// The desired state as the resource itself would request it. Without an owner the question is what the settings would do, whoever owns the
 /// topic.
@@ -60,4 +64,41 @@ pub(crate) fn verdict(answer: Result<Verdict, Refusal>) -> Result<Verdict, Refus
         Err(refusal @ Refusal::NameCollision { .. }) => refused(Reason::NameCollision, &refusal),
         Err(refusal) => Err(refusal),
     }
+}
+
+/// The limits that a clamp of `asked` finds, as a manifest would have them: a value of the topic has to be
+/// safe on every partition that does not override it.
+pub(crate) fn lowest_safe(asked: &Layers, clamp: &Evaluation) -> Vec<SafeLimit> {
+    if clamp.decision() != Decision::Clamp {
+        return Vec::new();
+    }
+    let mut limits = BTreeMap::new();
+    for (partition, safe) in clamp.clamped_rules() {
+        let Ok(settings) = asked.settings(partition) else {
+            continue;
+        };
+        let overrides = asked.partition_config.get(&partition);
+        for (key, asked, safe) in [
+            ("retention.ms", settings.retention_ms, safe.retention_ms),
+            ("retention.bytes", settings.retention_bytes, safe.retention_bytes),
+        ] {
+            if safe != asked {
+                let scope = overrides.filter(|own| own.contains_key(key)).map(|_| partition);
+                let limit = limits.entry((scope, key)).or_insert(safe);
+                *limit = if safe.min(*limit) < 0 {
+                    -1
+                } else {
+                    safe.max(*limit)
+                };
+            }
+        }
+    }
+    let limits = limits.into_iter();
+    limits
+        .map(|((partition, key), value)| SafeLimit {
+            key: key.to_owned(),
+            partition,
+            value,
+        })
+        .collect()
 }

@@ -60,7 +60,7 @@ impl EventKind {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct EventList {
-    /// The events since the engine started, oldest first; only the newest are kept.
+    /// Oldest first. The newest 10,000 are kept, also over a restart.
     pub events: Vec<EngineEvent>,
 }
 
@@ -68,7 +68,7 @@ pub struct EventList {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct EngineEvent {
-    /// Grows by one with each event of one run of the engine.
+    /// Grows by one with each event. After a crash, the numbers of the last second may be used again.
     pub sequence: u64,
     /// When, ms.
     pub at_ms: i64,

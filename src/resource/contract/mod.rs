@@ -6,8 +6,10 @@
 mod desired;
 mod events;
 mod observed;
+mod overview;
 mod pass;
 mod problem;
+mod queries;
 mod verdict;
 
 pub use self::desired::{
@@ -19,10 +21,12 @@ pub use self::observed::{
     Health, ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, ReaderList, ReaderOverview,
     ReaderOverviews, ReaderPosition, ReadersSummary, SegmentList, SlowestReader, TopicList, Volume,
 };
+pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews, TopicQuery};
 pub use self::pass::{PartitionPass, PassReport};
 pub use self::problem::{Problem, ProblemCode};
+pub use self::queries::{EventQuery, PlanQuery, PositionQuery, ReaderQuery, SegmentQuery};
 pub use self::verdict::{
     EffectiveConfig, InForce, MOST_READERS_LISTED, NotApplied, Outcome, PartitionInForce, PartitionVerdict,
-    PendingChange, ReaderAtRisk, ReaderKind, SettingChange, Verdict,
+    PendingChange, ReaderAtRisk, ReaderKind, SafeLimit, SettingChange, Verdict,
 };
 pub use super::settings::{EffectiveValue, ValueSource};

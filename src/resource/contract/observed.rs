@@ -217,6 +217,9 @@ pub struct ObservedReader {
 pub struct ReaderList {
     /// Every reader, by kind and name.
     pub readers: Vec<ObservedReader>,
+    /// Why readers may be missing from the list; on a Kafka cluster only.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub incomplete: Vec<String>,
 }
 
 /// A reader of a topic in short: an element of `GET /v1/readers`.
@@ -235,13 +238,50 @@ pub struct ReaderOverview {
     pub lag: i64,
     /// The partition on which it has least headroom.
     pub partition: i32,
+    /// The next offset it will read there; `None` where no position is known.
+    #[serde(default)]
+    pub position: Option<i64>,
     /// How long it may stop before it loses a record there, ms; `None` = for ever.
     pub headroom_ms: Option<i64>,
-    /// How many bytes may arrive there before the size rule takes a record of it; `None` = any number.
+    /// How many bytes may arrive on a partition before the size rule takes a record of it; `None` = any.
     pub headroom_bytes: Option<i64>,
     /// Records below the log starts that it has not read.
     #[serde(default)]
     pub already_lost: i64,
+}
+
+impl ReaderOverview {
+    /// A reader without a position yet.
+    pub fn new(topic: &str, kind: ReaderKind, name: &str) -> Self {
+        Self {
+            topic: topic.to_owned(),
+            kind,
+            name: name.to_owned(),
+            at_risk: false,
+            lag: 0,
+            partition: 0,
+            position: None,
+            headroom_ms: None,
+            headroom_bytes: None,
+            already_lost: 0,
+        }
+    }
+
+    /// Counts in its position on another partition.
+    pub fn add(&mut self, on: &ReaderPosition) {
+        self.lag = self.lag.saturating_add(on.lag.unwrap_or(0));
+        self.already_lost = self.already_lost.saturating_add(on.already_lost);
+        self.at_risk |= on.headroom_ms == Some(0);
+        self.headroom_bytes = self.headroom_bytes.into_iter().chain(on.headroom_bytes).min();
+        if self.position.is_none() || on.headroom_ms.unwrap_or(i64::MAX) < self.rank().0 {
+            (self.partition, self.position, self.headroom_ms) = (on.partition, on.position, on.headroom_ms);
+        }
+    }
+
+    /// Sorts by least headroom, then by largest lag.
+    pub fn rank(&self) -> (i64, i64) {
+        (self.headroom_ms.unwrap_or(i64::MAX), self.lag.saturating_neg())
+    }
 }
 
 /// Body of `GET /v1/readers`.
@@ -255,13 +295,19 @@ pub struct ReaderOverviews {
 }
 
 /// One segment: an element of `GET /v1/topics/{topic}/partitions/{n}/segments`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ObservedSegment {
     pub base_offset: i64,
+    /// The offset after its last record.
+    #[serde(default)]
+    pub next_offset: i64,
+    /// The number of segments: more than 1 where neighbours are joined.
+    #[serde(default)]
+    pub count: usize,
     /// Bytes of its log file.
     pub size_bytes: i64,
-    /// Timestamp of its first record, ms; -1 where there is none.
+    /// Timestamp of its first record, ms; -1 where there is none. With `limit` only the oldest has it.
     pub first_timestamp: i64,
     /// Largest timestamp, ms; -1 where there is none.
     pub largest_timestamp: i64,
@@ -278,4 +324,6 @@ pub struct ObservedSegment {
 pub struct SegmentList {
     /// The segments, oldest first.
     pub segments: Vec<ObservedSegment>,
+    /// How far ahead of now the guard checks a change of this topic, ms.
+    pub headroom_ms: i64,
 }

@@ -187,6 +187,21 @@ pub struct Verdict {
     /// In the answer to a plan: the effective settings that change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<SettingChange>,
+    /// In the answer to a plan with readers at risk: the limits that would lose nothing instead.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lowest_safe: Vec<SafeLimit>,
+}
+
+/// The lowest value of a lowered limit under which no reader loses a record at the time of the check.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SafeLimit {
+    /// `retention.ms` or `retention.bytes`.
+    pub key: String,
+    /// The partition, where it is an override of one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partition: Option<i32>,
+    /// ms or bytes; -1 is no limit.
+    pub value: i64,
 }
 
 /// One setting that would change.
@@ -240,6 +255,7 @@ impl Verdict {
             partition_count: 0,
             not_applied: Vec::new(),
             changes: Vec::new(),
+            lowest_safe: Vec::new(),
         }
     }
 }
