@@ -60,10 +60,12 @@ impl NextRecords {
         }
         missing.sort_by_key(|(assumed_ms, _)| *assumed_ms);
         missing.truncate(most);
-        let fetches = futures::stream::iter(missing).map(async |(_, from)| {
+        let fetches = missing.into_iter().map(|(_, from)| async move {
             let found = unread(client, &from.partition, from.offset, from.high_watermark, None).await;
             (from, found)
         });
+        // Collected, because with the closure in it the compiler cannot prove this future to be `Send`.
+        let fetches = futures::stream::iter(fetches.collect::<Vec<_>>());
         let mut fetches = std::pin::pin!(fetches.buffer_unordered(AT_ONCE));
         while let Some((from, found)) = fetches.next().await {
             let record = match found {

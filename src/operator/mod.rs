@@ -10,6 +10,7 @@ pub mod events;
 #[cfg(test)]
 mod fake_storage;
 mod figures;
+pub mod inspect;
 pub mod lease;
 pub mod metrics;
 mod notes;

@@ -44,20 +44,7 @@ pub async fn serve(
         engine,
         token_file: token_file.map(Arc::new),
     };
-    let routes = Router::new()
-        .route("/api/v1/topics", get(question))
-        .route("/api/v1/topics/{topic}", get(question).delete(plan_deletion))
-        .route("/api/v1/topics/{topic}/plan", post(question))
-        .route("/api/v1/topics/{topic}/readers", get(question))
-        .route(
-            "/api/v1/topics/{topic}/partitions/{partition}/segments",
-            get(question),
-        )
-        .route("/api/v1/events", get(question))
-        .route("/api/v1/events/history", get(question))
-        .layer(axum::middleware::from_fn_with_state(api.clone(), admit))
-        .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
-        .with_state(api);
+    let routes = routes(Arc::clone(&api.engine)).layer(axum::middleware::from_fn_with_state(api, admit));
     let serve = |stream: TcpStream, peer| {
         let served = http::serve_connection(stream, routes.clone(), stop.clone());
         async move {
@@ -70,6 +57,28 @@ pub async fn serve(
         |peer| tracing::debug!(%peer, "too many connections to the read-only API; this one is closed");
     let connections = accept(listener, MAX_CONNECTIONS, stop.clone(), serve, rejected).await;
     connections.wait().await;
+}
+
+/// The routes without a check of who asks; the console serves them behind its own.
+pub fn routes(engine: Arc<ControlClient>) -> Router {
+    Router::new()
+        .route("/api/v1/topics", get(question))
+        .route("/api/v1/topics/{topic}", get(question).delete(plan_deletion))
+        .route("/api/v1/topics/{topic}/plan", post(question))
+        .route("/api/v1/topics/{topic}/readers", get(question))
+        .route(
+            "/api/v1/topics/{topic}/partitions/{partition}/segments",
+            get(question),
+        )
+        .route("/api/v1/events", get(question))
+        .route("/api/v1/events/history", get(question))
+        .route("/api/v1/overview", get(question))
+        .route("/api/v1/readers", get(question))
+        .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
+        .with_state(ReadApi {
+            engine,
+            token_file: None,
+        })
 }
 
 /// Passes a question on as it is.

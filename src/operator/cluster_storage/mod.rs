@@ -4,6 +4,7 @@
 //! [`ManagedTopics`]. One change is made at a time.
 mod changes;
 mod errors;
+mod inspect;
 mod poller;
 
 use std::collections::{BTreeSet, HashMap};
@@ -57,6 +58,7 @@ pub struct ClusterStorage<C> {
     shown: parking_lot::Mutex<HashMap<String, Shown>>,
     events: broadcast::Sender<EngineEvent>,
     sequence: AtomicU64,
+    view: inspect::ClusterView,
 }
 
 impl<C: ClusterClient> ClusterStorage<C> {
@@ -73,6 +75,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             shown: parking_lot::Mutex::default(),
             events: broadcast::channel(MOST_EVENTS).0,
             sequence: AtomicU64::new(0),
+            view: inspect::ClusterView::default(),
         }
     }
 
@@ -203,6 +206,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
         let declared = (&desired.config, desired.request_id.as_str());
         let mut verdict = self.change(topic, &mut managed, declared, None).await?;
         verdict.not_applied.extend(not_applied);
+        self.view.record_verdict(topic, &verdict, self.clock.wall_ms());
         Ok(verdict)
     }
 

@@ -150,6 +150,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     }
 
     pub(super) fn emit(&self, kind: EventKind, topic: &str, managed: &ManagedTopic, message: String) {
+        self.view.record(kind, topic, &message, self.clock.wall_ms());
         // Without a listener there is nobody to tell.
         let _listeners = self.events.send(EngineEvent {
             sequence: self.sequence.fetch_add(1, Ordering::Relaxed),

@@ -32,6 +32,7 @@ use super::watch_backoff::WatchBackoff;
 use super::writes;
 use crate::operator::backoff::{Backoff, spread};
 use crate::operator::events::TopicEvent;
+use crate::operator::inspect::Storages;
 use crate::operator::lease::{Elector, LeaseRole, LeaseTimes};
 use crate::operator::metrics::OperatorMetrics;
 use crate::operator::probes::Readiness;
@@ -67,6 +68,8 @@ pub struct ClusterSettings {
     pub resync: Duration,
     /// Set while this process holds the lease, for whatever else only its holder may do.
     pub leading: watch::Sender<bool>,
+    /// Where Kafka clusters are registered for the console.
+    pub storages: Storages,
 }
 
 impl ClusterSettings {
@@ -82,6 +85,7 @@ impl ClusterSettings {
             concurrency: 8,
             resync: Duration::from_secs(600),
             leading: watch::Sender::new(false),
+            storages: Storages::default(),
         }
     }
 
@@ -261,6 +265,7 @@ async fn lead<S: Storage>(
         clock: Arc::clone(&clock),
         metrics: metrics.clone(),
         events,
+        storages: settings.storages.clone(),
     };
     let context = Arc::new(Context {
         events: EventPublisher::new(client.clone(), reporter),

@@ -22,6 +22,7 @@ use super::scan::Key;
 use crate::cluster::client::KafkaClient;
 use crate::cluster::managed::{ClampedLimits, ManagedTopic};
 use crate::operator::cluster_storage::ClusterStorage;
+use crate::operator::inspect::Storages;
 use crate::operator::metrics::OperatorMetrics;
 use crate::operator::reconcile::Reconciler;
 use crate::resource::conditions::RETENTION_APPLIED;
@@ -52,6 +53,8 @@ pub struct Shared {
     pub metrics: OperatorMetrics,
     /// Takes the events of every cluster.
     pub events: UnboundedSender<ClusterEvent>,
+    /// Where each cluster is registered for the console.
+    pub storages: Storages,
 }
 
 /// The clusters that there are.

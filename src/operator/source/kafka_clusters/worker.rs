@@ -183,6 +183,10 @@ impl Worker {
                 served.claim(&topic, &owner(&*topic), |_| true);
             }
         }
+        let name = format!("{}/{}", self.key.0, self.key.1);
+        self.shared
+            .storages
+            .insert(&name, served.reconciler.storage(), stop);
         if let Ok(mut events) = served.reconciler.storage().watch().await {
             let (key, sender, stop) = (self.key.clone(), self.shared.events.clone(), stop.clone());
             tokio::spawn(async move {
