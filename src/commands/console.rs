@@ -7,14 +7,17 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use clap::Args;
+use http::HeaderName;
 use tokio::net::TcpListener;
+use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::ExitStatus;
 use super::output::{Tip, show};
-use super::shared::{EngineAddress, read_token, runtime, stop_signal};
-use crate::console::serve::{ConsoleSettings, serve};
-use crate::operator::control_client::ControlClient;
+use super::shared::{EngineAddress, StopSignals, read_token, runtime};
+use crate::console::access::ConsoleAccess;
+use crate::console::network::Cidr;
+use crate::console::serve::{ConsoleContent, serve};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -44,7 +47,7 @@ impl FromStr for Listen {
     }
 }
 
-/// Where the console is, and who may look.
+/// Where the console is, and who may read it.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Console")]
 pub struct ConsoleFlags {
@@ -59,16 +62,34 @@ pub struct ConsoleFlags {
         value_delimiter = ','
     )]
     console_host: Vec<String>,
-    /// A file with the token that the console asks for; required for an address that is not loopback
+    /// A file with the token that the console asks for; an address that is not loopback needs this or
+    /// --console-trusted-header
     #[arg(long, env = "TIDEMARK_CONSOLE_TOKEN_FILE", value_name = "FILE")]
     console_token_file: Option<PathBuf>,
+    /// A header in which a proxy names the user whom it has signed in, such as X-Forwarded-User
+    #[arg(
+        long,
+        env = "TIDEMARK_CONSOLE_TRUSTED_HEADER",
+        value_name = "NAME",
+        requires = "console_trusted_from"
+    )]
+    console_trusted_header: Option<HeaderName>,
+    /// The addresses of that proxy, such as 10.0.3.0/24; the header counts from no other. May be repeated
+    #[arg(
+        long,
+        env = "TIDEMARK_CONSOLE_TRUSTED_FROM",
+        value_name = "CIDR",
+        value_delimiter = ',',
+        requires = "console_trusted_header"
+    )]
+    console_trusted_from: Vec<Cidr>,
 }
 
 /// A console that listens already.
 #[derive(Debug)]
 pub struct BoundConsole {
     listener: TcpListener,
-    settings: ConsoleSettings,
+    access: ConsoleAccess,
     /// Where browsers find it.
     pub address: SocketAddr,
 }
@@ -79,13 +100,45 @@ impl ConsoleFlags {
     /// # Errors
     /// The token is missing or cannot be read, or the address cannot be used.
     pub async fn bind(&self) -> anyhow::Result<Option<BoundConsole>> {
+        self.check_token()?;
+        self.listen().await
+    }
+
+    /// As [`Self::bind`], but a missing token only keeps users out: a Secret that comes late must not stop an
+    /// operator.
+    ///
+    /// # Errors
+    /// The address cannot be used.
+    pub async fn bind_before_token(&self) -> anyhow::Result<Option<BoundConsole>> {
+        if let Err(error) = self.check_token() {
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "the console accepts no token until its file can be read"
+            );
+        }
+        self.listen().await
+    }
+
+    fn check_token(&self) -> anyhow::Result<()> {
+        let file = self
+            .console_token_file
+            .as_deref()
+            .filter(|_| self.console != "off");
+        file.map(read_token)
+            .transpose()
+            .map(drop)
+            .context("--console-token-file")
+    }
+
+    async fn listen(&self) -> anyhow::Result<Option<BoundConsole>> {
         let Ok(Listen::At(address)) = self.console.parse() else {
             return Ok(None);
         };
-        let token = self.console_token_file.as_deref().map(read_token).transpose()?;
-        if token.is_none() && !address.ip().is_loopback() {
+        let is_open = self.console_token_file.is_none() && self.console_trusted_header.is_none();
+        if is_open && !address.ip().is_loopback() {
             bail!(
-                "--console {address} can be reached from other machines: give it a token with --console-token-file, or a loopback address"
+                "--console {address} can be reached from other machines: give it a token with \
+                 --console-token-file, a proxy with --console-trusted-header, or a loopback address"
             );
         }
         let listener = match TcpListener::bind(address).await {
@@ -104,18 +157,48 @@ impl ConsoleFlags {
         Ok(Some(BoundConsole {
             address: listener.local_addr().context("the console's own address")?,
             listener,
-            settings: ConsoleSettings {
+            access: ConsoleAccess {
                 hosts: self.console_host.clone(),
-                token,
+                token_file: self.console_token_file.clone(),
+                trusted_header: self.console_trusted_header.clone(),
+                trusted_from: self.console_trusted_from.clone(),
             },
         }))
     }
 }
 
 impl BoundConsole {
-    /// Serves pages about the engine until `stop`.
-    pub async fn serve(self, control: Arc<ControlClient>, stop: CancellationToken) {
-        serve(self.listener, control, self.settings, stop).await;
+    /// Listens on a loopback port, for everybody on this machine; port 0 is any free one.
+    ///
+    /// # Errors
+    /// The port cannot be used.
+    pub async fn local(port: u16) -> anyhow::Result<Self> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
+        let listener = listener.with_context(|| format!("--port {port}: listen for the console"))?;
+        Ok(Self {
+            address: listener.local_addr().context("the console's own address")?,
+            listener,
+            access: ConsoleAccess::default(),
+        })
+    }
+
+    /// Serves in a task of its own until `stop`.
+    pub fn spawn(self, content: ConsoleContent, stop: &CancellationToken) -> JoinHandle<()> {
+        tokio::spawn(serve(self.listener, content, self.access, stop.clone()))
+    }
+
+    /// Prints `line` and serves until SIGTERM or SIGINT.
+    ///
+    /// # Errors
+    /// Signals cannot be watched, or the server fails.
+    pub async fn serve(self, content: ConsoleContent, line: &str) -> anyhow::Result<ExitStatus> {
+        let (mut signals, stop) = (StopSignals::watch()?, CancellationToken::new());
+        let serving = self.spawn(content, &stop);
+        show(&format!("{line}\n"))?;
+        signals.come().await;
+        stop.cancel();
+        serving.await.context("the console stopped unexpectedly")?;
+        Ok(ExitStatus::Done)
     }
 }
 
@@ -140,17 +223,8 @@ impl ConsoleCommand {
             let Some(console) = self.console.bind().await? else {
                 bail!("there is nothing to serve: choose another address with --console");
             };
-            show(&format!(
-                "console of {}: http://{}\n",
-                control.url(),
-                console.address
-            ))?;
-            let stop = CancellationToken::new();
-            let serving = tokio::spawn(console.serve(control, stop.clone()));
-            stop_signal().await?;
-            stop.cancel();
-            serving.await.context("the console stopped unexpectedly")?;
-            Ok(ExitStatus::Done)
+            let line = format!("console of {}: http://{}", control.url(), console.address);
+            console.serve(ConsoleContent::of(control), &line).await
         })
     }
 }

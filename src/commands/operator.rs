@@ -11,8 +11,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::ExitStatus;
 use super::admission_flags::AdmissionFlags;
+use super::console::ConsoleFlags;
 use super::output::Tip;
 use super::shared::{EngineAddress, read_token, runtime, stop_signal};
+use crate::console::serve::ConsoleContent;
 use crate::operator::metrics::OperatorMetrics;
 use crate::operator::probes::{self, Readiness};
 use crate::operator::read_api;
@@ -30,7 +32,7 @@ const STOP_WITHIN: Duration = Duration::from_secs(20);
 
 /// Keeps Topic resources in force on one engine.
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, mut_arg("console", |console| console.default_value("off")))]
 pub struct Operator {
     #[command(flatten)]
     engine: EngineAddress,
@@ -78,6 +80,8 @@ pub struct Operator {
     // Last, because the heading goes for all that follow.
     #[command(flatten, next_help_heading = "Admission")]
     admission: AdmissionFlags,
+    #[command(flatten)]
+    console: ConsoleFlags,
 }
 
 impl Operator {
@@ -145,6 +149,11 @@ impl Operator {
                 self.read_api_token_file,
                 serving.clone(),
             ));
+        }
+        if let Some(console) = self.console.bind_before_token().await? {
+            let content = ConsoleContent::of(Arc::clone(&storage));
+            settings.storages = content.storages.clone();
+            console.spawn(content, &serving);
         }
         let around = (&settings, &metrics);
         self.admission

@@ -1,106 +1,137 @@
-//! Who may look, and from where.
+//! Who may read the console, and from where.
 use std::collections::VecDeque;
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::Arc;
 
-use axum::Form;
 use axum::extract::{Request, State};
 use axum::http::header::{COOKIE, SET_COOKIE};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::middleware::Next;
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::{Html, IntoResponse, Redirect, Response};
+use axum::{Extension, Form};
 use parking_lot::Mutex;
 use serde::Deserialize;
 
-use super::pages::{self, Page, notices};
-use super::serve::Console;
+use super::network::Cidr;
+use super::pages::{self, PageFrame, notices};
 use crate::wire::web;
 
 const COOKIE_NAME: &str = "tidemark-console";
-/// People who are signed in; the one who signed in first makes way.
+/// The most sessions; the oldest one ends first.
 const MOST_SESSIONS: usize = 1_000;
 
-/// Who may look.
-#[derive(Debug)]
-pub struct Access {
-    hosts: Vec<String>,
-    token: Option<String>,
-    sessions: Mutex<VecDeque<String>>,
+/// Who may read. Without a token file and a trusted header, everybody who reaches the console may.
+#[derive(Debug, Clone, Default)]
+pub struct ConsoleAccess {
+    /// Host names of the console besides loopback.
+    pub hosts: Vec<String>,
+    /// The file with the token. It is read for each request; while it is missing, no token is valid.
+    pub token_file: Option<PathBuf>,
+    /// A header in which a proxy names the user whom it has signed in.
+    pub trusted_header: Option<HeaderName>,
+    /// The addresses of that proxy.
+    pub trusted_from: Vec<Cidr>,
 }
 
-impl Access {
-    /// `hosts` are names of this console besides those of the machine itself; without a `token` everybody who reaches it may look.
-    pub fn new(hosts: Vec<String>, token: Option<String>) -> Self {
+/// The sessions of browsers that have signed in.
+#[derive(Debug)]
+pub(super) struct BrowserSessions {
+    access: ConsoleAccess,
+    /// Each with the token that began it: a new token ends it.
+    sessions: Mutex<VecDeque<(String, String)>>,
+}
+
+impl BrowserSessions {
+    pub fn new(access: ConsoleAccess) -> Self {
         Self {
-            hosts,
-            token,
+            access,
             sessions: Mutex::default(),
         }
     }
 
+    fn token(&self) -> Option<String> {
+        let text = std::fs::read_to_string(self.access.token_file.as_ref()?).ok()?;
+        Some(text.trim().to_owned()).filter(|token| !token.is_empty())
+    }
+
+    fn admits(&self, peer: IpAddr, headers: &HeaderMap) -> bool {
+        let access = &self.access;
+        let user = access.trusted_header.as_ref().and_then(|name| headers.get(name));
+        let is_from_proxy = access.trusted_from.iter().any(|range| range.contains(peer));
+        (access.token_file.is_none() && access.trusted_header.is_none())
+            || (is_from_proxy && user.is_some_and(|user| !user.is_empty()))
+            || self.is_signed_in(headers)
+    }
+
     fn is_signed_in(&self, headers: &HeaderMap) -> bool {
-        let Some(token) = &self.token else { return true };
+        let Some(token) = self.token() else { return false };
         let cookies = headers.get(COOKIE).and_then(|value| value.to_str().ok());
         let session = cookies.unwrap_or_default().split(';').find_map(|cookie| {
             let (name, value) = cookie.trim().split_once('=')?;
             (name == COOKIE_NAME).then_some(value)
         });
         let is_known = |session| {
-            self.sessions
-                .lock()
+            let sessions = self.sessions.lock();
+            sessions
                 .iter()
-                .any(|known| web::is_same(known, session))
+                .any(|(known, by)| web::is_same(known, session) && *by == token)
         };
-        web::has_token(headers, token) || session.is_some_and(is_known)
+        web::has_token(headers, &token) || session.is_some_and(is_known)
     }
 
-    fn sign_in(&self, token: &str) -> Option<String> {
-        let right = self.token.as_ref();
-        if !right.is_some_and(|right| web::is_same(right, token.trim())) {
-            return None;
-        }
+    fn sign_in(&self, given: &str) -> Option<String> {
+        let token = self.token().filter(|token| web::is_same(token, given.trim()))?;
         let session = uuid::Uuid::new_v4().simple().to_string();
         let mut sessions = self.sessions.lock();
         if sessions.len() == MOST_SESSIONS {
             sessions.pop_front();
         }
-        sessions.push_back(session.clone());
+        sessions.push_back((session.clone(), token));
         Some(session)
+    }
+
+    fn unauthorized(&self, is_wrong: bool) -> Response {
+        let page = match self.access.token_file {
+            Some(_) => notices::sign_in(is_wrong),
+            None => notices::not_through_proxy(),
+        };
+        let html = pages::document(&page, &PageFrame::default());
+        (StatusCode::UNAUTHORIZED, Html(html.into_string())).into_response()
     }
 }
 
-/// Lets a request through, or says why not.
-pub async fn check(State(console): State<Console>, request: Request, next: Next) -> Response {
-    let access = &console.access;
-    if let Some(why) = web::foreign(request.method(), request.headers(), &access.hosts) {
+/// Lets a request through, or refuses it.
+pub(super) async fn check(
+    State(sessions): State<Arc<BrowserSessions>>,
+    Extension(peer): Extension<SocketAddr>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if let Some(why) = web::foreign(request.method(), request.headers(), &sessions.access.hosts) {
         return (StatusCode::FORBIDDEN, why).into_response();
     }
     let path = request.uri().path();
     let is_open = path == "/sign-in" || path.starts_with("/assets/");
-    if !is_open && !access.is_signed_in(request.headers()) {
-        return sign_in_page(StatusCode::UNAUTHORIZED, false);
+    if !is_open && !sessions.admits(peer.ip(), request.headers()) {
+        return sessions.unauthorized(false);
     }
     next.run(request).await
 }
 
-fn sign_in_page(status: StatusCode, is_wrong: bool) -> Response {
-    let page = Page {
-        title: "Sign in".to_owned(),
-        content: notices::sign_in(is_wrong),
-        as_of: None,
-    };
-    let html = axum::response::Html(pages::document(&page, "").into_string());
-    (status, html).into_response()
-}
-
 /// The form of the sign-in page.
 #[derive(Deserialize)]
-pub struct SignIn {
+pub(super) struct SignIn {
     token: String,
 }
 
-/// Takes the token once, for a cookie that only this console gets.
-pub async fn sign_in(State(console): State<Console>, Form(form): Form<SignIn>) -> Response {
-    match console.access.sign_in(&form.token) {
-        None => sign_in_page(StatusCode::UNAUTHORIZED, true),
+/// Exchanges the token for a session cookie.
+pub(super) async fn sign_in(
+    State(sessions): State<Arc<BrowserSessions>>,
+    Form(form): Form<SignIn>,
+) -> Response {
+    match sessions.sign_in(&form.token) {
+        None => sessions.unauthorized(true),
         Some(session) => {
             let cookie = format!("{COOKIE_NAME}={session}; Path=/; HttpOnly; SameSite=Strict");
             ([(SET_COOKIE, cookie)], Redirect::to("/")).into_response()
@@ -112,23 +143,22 @@ pub async fn sign_in(State(console): State<Console>, Form(form): Form<SignIn>) -
 mod tests {
     use super::*;
 
-    fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
-        let pair = |(name, value): &(&'static str, &str)| ((*name).parse().unwrap(), value.parse().unwrap());
-        pairs.iter().map(pair).collect()
-    }
-
     #[test]
-    fn a_session_lasts_until_a_thousand_others_came() {
-        let access = Access::new(Vec::new(), Some("secret".to_owned()));
-        assert!(!access.is_signed_in(&headers(&[])));
-        assert!(access.is_signed_in(&headers(&[("authorization", "Bearer secret")])));
-        assert_eq!(access.sign_in("secre"), None);
-        let session = access.sign_in("secret\n").unwrap();
-        let cookie = format!("other=1; {COOKIE_NAME}={session}");
-        assert!(access.is_signed_in(&headers(&[("cookie", &cookie)])));
+    fn a_session_lasts_until_a_thousand_others_began() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let token_file = Some(file.path().to_owned());
+        let sessions = BrowserSessions::new(ConsoleAccess {
+            token_file,
+            ..ConsoleAccess::default()
+        });
+        assert_eq!(sessions.sign_in(""), None, "an empty file holds no token");
+        std::fs::write(&file, "secret\n").unwrap();
+        let cookie = format!("other=1; {COOKIE_NAME}={}", sessions.sign_in("secret").unwrap());
+        let headers = HeaderMap::from_iter([(COOKIE, cookie.parse().unwrap())]);
         for _ in 0..MOST_SESSIONS {
-            access.sign_in("secret").unwrap();
+            assert!(sessions.is_signed_in(&headers));
+            sessions.sign_in("secret").unwrap();
         }
-        assert!(!access.is_signed_in(&headers(&[("cookie", &cookie)])));
+        assert!(!sessions.is_signed_in(&headers));
     }
 }

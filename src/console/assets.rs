@@ -1,5 +1,7 @@
 //! Style sheet, script and icon, in the binary.
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG};
+use axum::extract::Path;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 
 const ASSETS: [(&str, &str, &str); 3] = [
@@ -30,13 +32,19 @@ pub fn url(name: &str) -> String {
     format!("/assets/{name}?v={}", version(content))
 }
 
-/// The asset of this name.
-pub fn serve(name: &str) -> Option<Response> {
-    let (_, kind, content) = ASSETS.iter().find(|(known, ..)| *known == name)?;
+/// `GET /assets/{name}`.
+pub async fn serve(Path(name): Path<String>, request: HeaderMap) -> Response {
+    let Some((_, kind, content)) = ASSETS.iter().find(|(known, ..)| *known == name) else {
+        return StatusCode::NOT_FOUND.into_response();
+    };
+    let tag = format!("\"{}\"", version(content));
     let headers = [
-        (CONTENT_TYPE, (*kind).to_owned()),
-        (CACHE_CONTROL, "public, max-age=31536000, immutable".to_owned()),
-        (ETAG, format!("\"{}\"", version(content))),
+        (CONTENT_TYPE, *kind),
+        (CACHE_CONTROL, "public, max-age=31536000, immutable"),
+        (ETAG, tag.as_str()),
     ];
-    Some((headers, *content).into_response())
+    match request.get(IF_NONE_MATCH).is_some_and(|known| *known == tag) {
+        true => (StatusCode::NOT_MODIFIED, headers).into_response(),
+        false => (headers, *content).into_response(),
+    }
 }

@@ -1,81 +1,91 @@
-//! Tells open pages when to look again.
+//! `GET /live`: notifies open pages that their figures may have changed.
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::{StatusCode, Uri};
 use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
 use futures::stream;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Semaphore, broadcast};
 use tokio_util::sync::CancellationToken;
 
-use super::serve::Console;
-use super::source::Source;
-use crate::operator::storage::Storage as _;
+use super::address::PageAddress;
+use crate::operator::inspect::Storages;
 
-/// Pages that are told at one time.
+/// Pages that are notified at one time.
 const MOST_CLIENTS: usize = 100;
+/// Changes that a page may be behind before it is notified whatever their topics are.
+const MOST_BEHIND: usize = 256;
 /// The least time between two messages to a page.
 const AT_MOST_EVERY: Duration = Duration::from_secs(1);
-/// Positions move without an event.
+/// Positions move without an event, and so does all of a KafkaCluster.
 const AT_LEAST_EVERY: Duration = Duration::from_secs(5);
-/// The delay after which a stream of events that ended is asked for again.
-const AGAIN_AFTER: Duration = Duration::from_secs(1);
+/// The backoff after the event stream of the storage has ended.
+const BACKOFF: Duration = Duration::from_secs(1);
 
-/// Counts the changes that the engine reports.
+/// Shares one event stream of the main storage among all pages.
 #[derive(Debug, Clone)]
 pub struct Live {
-    changes: watch::Receiver<u64>,
+    /// Names of changed topics; the empty name stands for all.
+    changes: broadcast::Sender<String>,
     clients: Arc<Semaphore>,
+    stop: CancellationToken,
 }
 
 impl Live {
-    /// Follows the events of the engine until `stop`.
-    pub fn follow(source: Source, stop: CancellationToken) -> Self {
-        let (count, changes) = watch::channel(0);
-        tokio::spawn(async move {
-            let followed = async {
-                loop {
-                    if let Ok(mut events) = source.control().watch().await {
-                        while let Some(Ok(_)) = events.next().await {
-                            count.send_modify(|count| *count += 1);
-                        }
+    /// Follows the events until `stop`.
+    pub fn follow(storages: Storages, stop: CancellationToken) -> Self {
+        let changes = broadcast::Sender::new(MOST_BEHIND);
+        let sender = changes.clone();
+        tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
+            loop {
+                if let Some(storage) = storages.get("")
+                    && let Ok(mut events) = storage.changes().await
+                {
+                    while let Some(Ok(event)) = events.next().await {
+                        let _pages = sender.send(event.topic);
                     }
-                    tokio::time::sleep(AGAIN_AFTER).await;
+                    let _pages = sender.send(String::new());
                 }
-            };
-            tokio::select! {
-                () = stop.cancelled() => {}
-                () = followed => {}
+                tokio::time::sleep(BACKOFF).await;
             }
-        });
+        }));
         Self {
             changes,
             clients: Arc::new(Semaphore::new(MOST_CLIENTS)),
+            stop,
         }
     }
 }
 
-/// Server-sent events that say only that something may have changed: each has the page load its figures again.
-pub async fn stream(State(console): State<Console>) -> Response {
-    let Live { changes, clients } = console.live.clone();
-    let Ok(place) = clients.try_acquire_owned() else {
-        let why = "too many pages are open; reload this one by hand";
+/// Server-sent events: `changed` after an event of the topic in `?topic=` (of any without it), else `tick`.
+pub async fn stream(State(live): State<Live>, uri: Uri) -> Response {
+    let Ok(permit) = live.clients.try_acquire_owned() else {
+        let why = format!("{MOST_CLIENTS} pages are live already; reload this one by hand");
         return (StatusCode::SERVICE_UNAVAILABLE, why).into_response();
     };
-    let messages = stream::unfold((changes, place), |(mut changes, place)| async move {
+    let address = PageAddress::new("", uri.query().unwrap_or_default());
+    let client = (live.changes.subscribe(), address, permit);
+    let messages = stream::unfold(client, |(mut changes, address, permit)| async move {
         tokio::time::sleep(AT_MOST_EVERY).await;
-        match tokio::time::timeout(AT_LEAST_EVERY, changes.changed()).await {
-            // The console stops.
-            Ok(Err(_)) => None,
-            Ok(Ok(())) | Err(_) => Some((
-                Ok::<_, Infallible>(Event::default().data("changed")),
-                (changes, place),
-            )),
-        }
+        let changed = tokio::time::timeout(AT_LEAST_EVERY, changed(&mut changes, &address)).await;
+        let event = Event::default().data(if changed.is_ok() { "changed" } else { "tick" });
+        Some((
+            Ok::<_, Infallible>(event),
+            (changes.resubscribe(), address, permit),
+        ))
     });
-    Sse::new(messages).into_response()
+    Sse::new(messages.take_until(live.stop.cancelled_owned())).into_response()
+}
+
+async fn changed(changes: &mut broadcast::Receiver<String>, address: &PageAddress) {
+    let (wanted, is_main) = (address.get("topic"), address.get("cluster").is_empty());
+    while let Ok(topic) = changes.recv().await {
+        if is_main && (wanted.is_empty() || topic.is_empty() || topic == wanted) {
+            return;
+        }
+    }
 }

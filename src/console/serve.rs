@@ -1,86 +1,103 @@
-//! The server of the console.
+//! The HTTP server of the console.
+use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::Router;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{DefaultBodyLimit, Path, Query, State};
+use axum::extract::{DefaultBodyLimit, Path, State};
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, HeaderName, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
 };
-use axum::http::{HeaderValue, StatusCode};
-use axum::middleware::{self, Next};
-use axum::response::{Html, IntoResponse, Response};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
+use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use serde::Deserialize;
+use axum::{Extension, Form, Router, middleware};
+use quick_cache::sync::Cache;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use super::access::{self, Access};
+use super::access::{self, BrowserSessions, ConsoleAccess};
+use super::address::PageAddress;
 use super::assets;
 use super::live::{self, Live};
-use super::pages::topic::View;
-use super::pages::what_if::{self, Question};
-use super::pages::{self, Page, notices};
-use super::source::{Fetched, Source};
-use super::timeline::Axis;
+use super::load::{PageKind, PageLoader};
+use super::pages::{self, Freshness, Page, PageFrame, notices};
+use super::sandbox::{self, Sandbox, SandboxForm};
 use crate::operator::control_client::ControlClient;
-use crate::operator::storage::StorageError;
-use crate::resource::contract::{ObservedTopic, ProblemCode, SegmentList};
+use crate::operator::inspect::Storages;
+use crate::operator::read_api;
 use crate::telemetry::clock::{Clock as _, SystemClock};
 use crate::wire::accept::accept;
 use crate::wire::http;
 
 /// Connections at one time.
 const MAX_CONNECTIONS: usize = 512;
-/// Nothing is sent here but a token.
+/// Pages that are loaded at one time. The operator needs connections to the same engine.
+const MOST_LOADS: usize = 8;
+/// A form holds a token, or a manifest of the sandbox.
 const MOST_BODY_BYTES: usize = 16 << 10;
-/// Names that are offered for one that is not there.
-const MOST_SIMILAR: usize = 5;
+/// Pages that are kept for the time that a storage does not answer.
+const KEPT_PAGES: usize = 64;
+/// The request header by which the script asks for a fragment.
+const FRAGMENT: &str = "tidemark-fragment";
 
 const HEADERS: [(HeaderName, &str); 4] = [
     (
         CONTENT_SECURITY_POLICY,
-        "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; form-action 'self'; \
-         base-uri 'none'; frame-ancestors 'none'",
+        "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; \
+         form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
     ),
     (X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (REFERRER_POLICY, "no-referrer"),
     (CACHE_CONTROL, "no-store"),
 ];
 
-/// Who may look.
-#[derive(Debug, Clone, Default)]
-pub struct ConsoleSettings {
-    /// Host names of the console besides those of the machine itself.
-    pub hosts: Vec<String>,
-    /// The token that is asked for.
-    pub token: Option<String>,
+/// What a console shows.
+#[derive(Debug, Default)]
+pub struct ConsoleContent {
+    pub storages: Storages,
+    /// An engine: it becomes the main storage, and its read-only API is served below `/api`.
+    pub engine: Option<Arc<ControlClient>>,
+    /// The sandbox, whose engine is the main one of `storages`.
+    pub sandbox: Option<Arc<Sandbox>>,
 }
 
-/// What the routes share.
-#[derive(Debug, Clone)]
-pub struct Console {
-    source: Source,
-    pub(super) access: Arc<Access>,
-    pub(super) live: Live,
+impl ConsoleContent {
+    /// One engine.
+    pub fn of(engine: Arc<ControlClient>) -> Self {
+        Self {
+            engine: Some(engine),
+            ..Self::default()
+        }
+    }
 }
 
-/// Serves pages about one engine until `stop`.
+/// What the pages share.
+#[derive(Debug)]
+struct Console {
+    content: ConsoleContent,
+    /// The last version of pages by address, with its time in ms.
+    kept: Cache<String, Arc<(i64, Page)>>,
+    engine_loads: Semaphore,
+    /// Apart, so that a Kafka cluster that does not answer delays no page of the engine.
+    cluster_loads: Semaphore,
+}
+
+type Served = State<Arc<Console>>;
+
+/// Serves until `stop`.
 pub async fn serve(
     listener: TcpListener,
-    control: Arc<ControlClient>,
-    settings: ConsoleSettings,
+    content: ConsoleContent,
+    access: ConsoleAccess,
     stop: CancellationToken,
 ) {
-    let source = Source::new(control);
-    let console = Console {
-        live: Live::follow(source.clone(), stop.clone()),
-        access: Arc::new(Access::new(settings.hosts, settings.token)),
-        source,
-    };
-    let routes = routes(console);
-    let serve = |stream: TcpStream, peer| {
-        let served = http::serve_connection(stream, routes.clone(), stop.clone());
+    if let Some(engine) = &content.engine {
+        content.storages.insert("", engine, &stop);
+    }
+    let live = Live::follow(content.storages.clone(), stop.clone());
+    let routes = routes(content, live, Arc::new(BrowserSessions::new(access)));
+    let serve = |stream: TcpStream, peer: SocketAddr| {
+        let served = http::serve_connection(stream, routes.clone().layer(Extension(peer)), stop.clone());
         async move {
             if let Err(error) = served.await {
                 tracing::debug!(%peer, %error, "connection to the console ended");
@@ -91,26 +108,39 @@ pub async fn serve(
     accept(listener, MAX_CONNECTIONS, stop.clone(), serve, rejected).await;
 }
 
-fn routes(console: Console) -> Router {
+fn routes(content: ConsoleContent, live: Live, sessions: Arc<BrowserSessions>) -> Router {
+    let api = content.engine.clone().map(read_api::routes);
+    let console = Console {
+        content,
+        kept: Cache::new(KEPT_PAGES),
+        engine_loads: Semaphore::new(MOST_LOADS),
+        cluster_loads: Semaphore::new(MOST_LOADS),
+    };
     Router::new()
-        .route("/", get(topics))
+        .route("/", get(list))
+        .route("/readers", get(list))
+        .route("/events", get(list))
         .route("/topics/{topic}", get(topic))
-        .route("/readers", get(readers))
-        .route("/events", get(events))
-        .route("/live", get(live::stream))
-        .route("/sign-in", post(access::sign_in))
-        .route("/assets/{name}", get(asset))
+        .route("/topics/{topic}/{partition_or_what_if}", get(topic))
+        .route("/reasons/{reason}", get(reason))
+        .route("/live", get(live::stream).with_state(live))
+        .route("/sandbox", post(act))
+        .route(
+            "/sign-in",
+            post(access::sign_in).with_state(Arc::clone(&sessions)),
+        )
+        .route("/assets/{name}", get(assets::serve))
         .fallback(no_page)
         .layer(DefaultBodyLimit::max(MOST_BODY_BYTES))
-        .layer(middleware::from_fn_with_state(console.clone(), access::check))
-        .layer(middleware::from_fn(add_headers))
-        .with_state(console)
+        .with_state(Arc::new(console))
+        .merge(api.unwrap_or_default())
+        .layer(middleware::from_fn_with_state(sessions, access::check))
+        .layer(middleware::map_response(add_headers))
 }
 
-async fn add_headers(request: axum::extract::Request, next: Next) -> Response {
-    let mut response = next.run(request).await;
+async fn add_headers(mut response: Response) -> Response {
     for (name, value) in HEADERS {
-        // An asset says itself how long it may be kept.
+        // An asset has its own Cache-Control.
         response
             .headers_mut()
             .entry(name)
@@ -119,211 +149,122 @@ async fn add_headers(request: axum::extract::Request, next: Next) -> Response {
     response
 }
 
-fn page(status: StatusCode, page: &Page, path: &str) -> Response {
-    (status, Html(pages::document(page, path).into_string())).into_response()
+impl Console {
+    async fn show(&self, kind: PageKind, address: PageAddress) -> Response {
+        let Some(storage) = self.content.storages.get(address.get("cluster")) else {
+            return self.framed(&notices::no_cluster(&address), address, None);
+        };
+        let sandbox = self.content.sandbox.as_ref();
+        let now_ms = sandbox.map_or_else(|| SystemClock::new().wall_ms(), |sandbox| sandbox.now_ms());
+        let _permit = match storage.is_exact() {
+            true => self.engine_loads.acquire().await,
+            false => self.cluster_loads.acquire().await,
+        };
+        let loader = PageLoader {
+            storage: &*storage,
+            address: &address,
+            now_ms,
+        };
+        let key = address.to_string();
+        let (shown, error) = match loader.load(&kind).await {
+            Ok(page) if page.status.is_success() && matches!(kind, PageKind::Fragment(_)) => {
+                return Html(page.content.into_string()).into_response();
+            }
+            Ok(page) => {
+                let shown = Arc::new((now_ms, page));
+                self.kept.insert(key, Arc::clone(&shown));
+                (shown, None)
+            }
+            Err(error) => match self.kept.get(&key) {
+                Some(kept) => (kept, Some(error.to_string())),
+                None => return self.framed(&notices::unreachable(&error), address, None),
+            },
+        };
+        let (at_ms, page) = (shown.0, &shown.1);
+        let age_ms = now_ms.saturating_sub(at_ms);
+        self.framed(page, address, Some(Freshness { at_ms, age_ms, error }))
+    }
+
+    fn framed(&self, page: &Page, address: PageAddress, freshness: Option<Freshness>) -> Response {
+        let storages = self.content.storages.names();
+        let html = pages::document(
+            page,
+            &PageFrame {
+                address,
+                storages,
+                freshness,
+            },
+        );
+        (page.status, Html(html.into_string())).into_response()
+    }
 }
 
-fn shown<T>(title: &str, path: &str, content: maud::Markup, answer: &Fetched<T>) -> Response {
-    let as_of = Some((answer.at_ms, answer.silent.clone()));
-    let title = title.to_owned();
-    page(
-        StatusCode::OK,
-        &Page {
-            title,
-            content,
-            as_of,
-        },
-        path,
-    )
+fn address(uri: &Uri) -> PageAddress {
+    PageAddress::new(uri.path(), uri.query().unwrap_or_default())
 }
 
-/// A page instead of the one that was asked for.
-fn notice(status: StatusCode, title: &str, content: maud::Markup, path: &str) -> Response {
-    let title = title.to_owned();
-    let notice = Page {
-        title,
-        content,
-        as_of: None,
+async fn list(State(console): Served, uri: Uri) -> Response {
+    let kind = match uri.path() {
+        "/readers" => PageKind::Readers,
+        "/events" => PageKind::Events,
+        _ => PageKind::Topics,
     };
-    page(status, &notice, path)
-}
-
-/// The page for an error of the engine.
-fn failed(error: &StorageError) -> Response {
-    let content = notices::unreachable(error);
-    notice(StatusCode::BAD_GATEWAY, "The engine does not answer", content, "")
-}
-
-async fn no_page() -> Response {
-    let content = notices::no_page();
-    notice(StatusCode::NOT_FOUND, "There is no such page", content, "")
-}
-
-async fn asset(Path(name): Path<String>) -> Response {
-    match assets::serve(&name) {
-        Some(asset) => asset,
-        None => no_page().await,
-    }
-}
-
-/// A query that cannot be read is as good as none.
-fn query<T: Default>(query: Result<Query<T>, QueryRejection>) -> T {
-    query.map(|Query(query)| query).unwrap_or_default()
-}
-
-async fn topics(
-    State(console): State<Console>,
-    filter: Result<Query<pages::topics::Filter>, QueryRejection>,
-) -> Response {
-    match console.source.topics().await {
-        Err(error) => failed(&error),
-        Ok(mut answer) => {
-            let topics = std::mem::take(&mut answer.value.topics);
-            shown(
-                "Topics",
-                "/",
-                pages::topics::content(topics, &query(filter)),
-                &answer,
-            )
-        }
-    }
-}
-
-/// What of a topic is shown.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default)]
-struct Shown {
-    partition: i32,
-    axis: Axis,
+    console.show(kind, address(&uri)).await
 }
 
 async fn topic(
-    State(console): State<Console>,
-    Path(name): Path<String>,
-    asked: Result<Query<Question>, QueryRejection>,
-    chosen: Result<Query<Shown>, QueryRejection>,
+    State(console): Served,
+    Path(path): Path<Vec<String>>,
+    uri: Uri,
+    headers: HeaderMap,
 ) -> Response {
-    let source = &console.source;
-    let answer = match source.topic(&name).await {
-        Ok(answer) => answer,
-        Err(error) if error.code() == Some(ProblemCode::TopicNotFound) => {
-            return no_topic(source, &name).await;
+    let mut path = path.into_iter();
+    let (name, mut address) = (path.next().unwrap_or_default(), address(&uri));
+    if let Some(partition) = path.next().filter(|below| below != "what-if") {
+        address = address.with("partition", &partition);
+    }
+    let mut controls = None;
+    if let Some(sandbox) = &console.content.sandbox {
+        // Its clock stands still, so segments may have no width on the time axis.
+        if address.get("axis").is_empty() {
+            address = address.with("axis", "offset");
         }
-        Err(error) => return failed(&error),
+        controls = Some(pages::sandbox::controls(&sandbox.state().await, &address));
+    }
+    let kind = match headers.contains_key(FRAGMENT) {
+        true => PageKind::Fragment(name),
+        false => PageKind::Topic(name, controls),
     };
-    let (question, chosen) = (query(asked), query(chosen));
-    let (segments, readers, events) = tokio::join!(
-        source.segments(&name, chosen.partition),
-        source.readers(&name),
-        source.events()
-    );
-    // A partition that is offline has no segments to show, and the page says why.
-    let segments = segments.map_or_else(|_| SegmentList::default(), |answer| answer.value);
-    let readers = readers.map_or_else(|_| Vec::new(), |answer| answer.value.readers);
-    let events = events.map_or_else(|_| Vec::new(), |answer| answer.value.events);
-    let of_topic = events.into_iter().rev().filter(|event| event.topic == name);
-    let events = of_topic.take(MOST_EVENTS).collect();
-    let verdict = ask(source, &answer.value, &question).await;
-    let view = View {
-        topic: answer.value.clone(),
-        partition: chosen.partition,
-        segments,
-        readers,
-        events,
-        axis: chosen.axis,
-        question,
-        verdict,
-        now_ms: SystemClock::new().wall_ms(),
-    };
-    let title = pages::figures::name(&name);
-    shown(
-        &title,
-        &pages::topic::path(&name),
-        pages::topic::content(&view),
-        &answer,
-    )
+    console.show(kind, address).await
 }
 
-/// Events on the page of a topic.
-const MOST_EVENTS: usize = 20;
-
-async fn ask(
-    source: &Source,
-    topic: &ObservedTopic,
-    question: &Question,
-) -> Option<Result<what_if::Checked, String>> {
-    let settings = match question.settings() {
-        Ok(settings) if settings.is_empty() => return None,
-        Ok(settings) => settings,
-        Err(error) => return Some(Err(error)),
-    };
-    let answer = source.plan(topic, &settings).await;
-    Some(
-        answer
-            .map(|(verdict, safe)| what_if::Checked { verdict, safe })
-            .map_err(|error| error.to_string()),
-    )
+async fn reason(State(console): Served, Path(name): Path<String>, uri: Uri) -> Response {
+    let page = pages::reason::page(&name).unwrap_or_else(notices::no_page);
+    console.framed(&page, address(&uri), None)
 }
 
-async fn no_topic(source: &Source, name: &str) -> Response {
-    let topics = source
-        .topics()
+async fn no_page(State(console): Served) -> Response {
+    console.framed(&notices::no_page(), PageAddress::default(), None)
+}
+
+/// The only route that changes anything, and only where there is a sandbox.
+async fn act(State(console): Served, uri: Uri, Form(form): Form<SandboxForm>) -> Response {
+    let Some(sandbox) = console.content.sandbox.clone() else {
+        return no_page(State(console)).await;
+    };
+    // In a task of its own: a browser that leaves must not end a step halfway.
+    if tokio::spawn(async move { sandbox.submit(form).await })
         .await
-        .map(|answer| answer.value.topics)
-        .unwrap_or_default();
-    let mut similar: Vec<(f64, String)> = topics
-        .into_iter()
-        .map(|topic| (strsim::jaro_winkler(&topic.name, name), topic.name))
-        .filter(|(likeness, _)| *likeness > 0.7)
-        .collect();
-    similar.sort_by(|one, other| other.0.total_cmp(&one.0));
-    let similar: Vec<String> = similar
-        .into_iter()
-        .take(MOST_SIMILAR)
-        .map(|(_, name)| name)
-        .collect();
-    let content = notices::no_topic(name, &similar);
-    notice(
-        StatusCode::NOT_FOUND,
-        "There is no such topic",
-        content,
-        "/topics",
+        .is_err()
+    {
+        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+    }
+    let address = address(&uri);
+    Redirect::to(
+        &address
+            .topic(sandbox::TOPIC, None)
+            .keeping(&address, &["axis"])
+            .to_string(),
     )
-}
-
-/// Which page of a list.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default)]
-struct Number {
-    page: usize,
-}
-
-async fn readers(State(console): State<Console>, number: Result<Query<Number>, QueryRejection>) -> Response {
-    match console.source.all_readers().await {
-        Err(error) => failed(&error),
-        Ok(answer) => {
-            let content = pages::readers::content(&answer.value, query(number).page);
-            shown("Readers", "/readers", content, &answer)
-        }
-    }
-}
-
-/// Which events.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default)]
-struct Wanted {
-    topic: Option<String>,
-    before: Option<u64>,
-}
-
-async fn events(State(console): State<Console>, wanted: Result<Query<Wanted>, QueryRejection>) -> Response {
-    match console.source.events().await {
-        Err(error) => failed(&error),
-        Ok(answer) => {
-            let wanted = query(wanted);
-            let content =
-                pages::events::content(&answer.value.events, wanted.topic.as_deref(), wanted.before);
-            shown("Events", "/events", content, &answer)
-        }
-    }
+    .into_response()
 }

@@ -1,53 +1,74 @@
-//! Where the verdict on `retention.ms` changes: at each age at which another segment would go.
+//! Where a slider stops: once for each number of segments that a limit can delete.
 use crate::resource::contract::ObservedSegment;
-use crate::resource::units::{DURATION_UNITS, show_duration_ms};
+use crate::resource::units::{DURATION_UNITS, SIZE_UNITS};
 
-/// The most places that a slider stops at.
-const MOST: usize = 200;
+const HOUR_MS: i64 = 3_600_000;
 
-/// Values of `retention.ms`, longest first, one for each outcome of a pass: the first takes nothing, the last every closed segment. Each
-/// is as round as its outcome allows.
-pub fn retention_stops(segments: &[ObservedSegment], now_ms: i64) -> Vec<i64> {
-    // Deletion takes a prefix, so a segment goes once it and all before it are older.
-    let mut ages = Vec::new();
-    let mut youngest = i64::MAX;
-    for segment in segments.iter().filter(|segment| !segment.active) {
-        youngest = youngest.min(now_ms.saturating_sub(segment.largest_timestamp));
-        if youngest <= 1 {
-            break;
-        }
-        if ages.last() != Some(&youngest) {
-            ages.push(youngest);
-        }
-    }
-    let Some(oldest) = ages.first() else {
-        return Vec::new();
+/// One outcome of a limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SliderStop {
+    /// A round value with this outcome, ms or bytes.
+    pub value: i64,
+    /// The lowest value with it.
+    pub least: i64,
+}
+
+/// Values of `retention.ms` for a pass at `at_ms`, highest first: the first deletes nothing.
+pub fn by_age(segments: &[ObservedSegment], at_ms: i64) -> Vec<SliderStop> {
+    let stamped = segments.iter().filter(|segment| segment.largest_timestamp >= 0);
+    let ages = stamped.map(|segment| at_ms.saturating_sub(segment.largest_timestamp));
+    between(&ages.collect::<Vec<_>>(), DURATION_UNITS)
+}
+
+/// Values of `retention.bytes`, highest first. A segment goes if the later ones alone reach the limit.
+pub fn by_size(segments: &[ObservedSegment]) -> Vec<SliderStop> {
+    let sizes = segments
+        .iter()
+        .map(|segment| segment.size_bytes)
+        .filter(|size| *size > 0);
+    let mut later = sizes.clone().fold(0, i64::saturating_add);
+    let keeping = sizes.map(|size| {
+        later = later.saturating_sub(size);
+        later.saturating_add(1)
+    });
+    let binary: Vec<_> = SIZE_UNITS
+        .iter()
+        .copied()
+        .filter(|(name, _)| name.ends_with('i'))
+        .collect();
+    between(&keeping.collect::<Vec<_>>(), &binary)
+}
+
+/// Common values, for a storage whose segments are not known.
+pub fn common(is_age: bool) -> Vec<SliderStop> {
+    let values = match is_age {
+        true => [2_160, 720, 336, 168, 120, 72, 48, 24, 12, 6, 1].map(|hours| hours * HOUR_MS),
+        false => [40, 38, 36, 34, 32, 30, 28, 26, 24, 22, 20].map(|bits| 1 << bits),
     };
-    let mut stops = vec![roundest(*oldest, oldest.saturating_mul(2))];
-    for (at, age) in ages.iter().enumerate() {
-        let next = ages.get(at + 1).copied().unwrap_or(1);
-        stops.push(roundest(next, age - 1));
+    values.map(|value| SliderStop { value, least: value }).into()
+}
+
+/// The index of the stop that has the outcome of `value`; a negative value is no limit.
+pub fn position(stops: &[SliderStop], value: i64) -> usize {
+    let found = stops.iter().position(|stop| value < 0 || value >= stop.least);
+    found.unwrap_or(stops.len().saturating_sub(1))
+}
+
+/// `keeping` has the lowest limit that keeps each segment. A pass deletes a prefix, so only a new minimum
+/// gives another outcome.
+fn between(keeping: &[i64], units: &[(&str, i64)]) -> Vec<SliderStop> {
+    let mut stops = Vec::new();
+    let mut most = keeping.first().map_or(-1, |first| first.saturating_mul(2));
+    for least in keeping.iter().map(|least| (*least).max(0)).chain([0]) {
+        if least <= most {
+            // The highest of the roundest: it keeps its outcome longest while segments age.
+            let mut round = units.iter().rev().map(|(_, unit)| most - most % unit);
+            let value = round.find(|value| *value >= least.max(1)).unwrap_or(most);
+            stops.push(SliderStop { value, least });
+            most = least - 1;
+        }
     }
-    let every = stops.len().div_ceil(MOST).max(1);
-    let last = stops.len() - 1;
-    let kept = stops.into_iter().enumerate();
-    kept.filter(|(at, _)| at % every == 0 || *at == last)
-        .map(|(_, stop)| stop)
-        .collect()
-}
-
-/// The longest duration between the two, both included, of those that are written with the largest unit.
-fn roundest(least: i64, most: i64) -> i64 {
-    let units = DURATION_UNITS.iter().rev();
-    units
-        .map(|(_, unit)| most - most % unit)
-        .find(|value| *value >= least && *value > 0)
-        .unwrap_or(most)
-}
-
-/// As a manifest has it.
-pub fn label(stop: i64) -> String {
-    show_duration_ms(stop)
+    stops
 }
 
 #[cfg(test)]
@@ -55,54 +76,46 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-
-    const HOUR: i64 = 3_600_000;
-
-    fn segments(ages: &[i64], now_ms: i64) -> Vec<ObservedSegment> {
-        let segment = |(at, age): (usize, &i64)| ObservedSegment {
-            base_offset: at as i64 * 10,
-            size_bytes: 100,
-            first_timestamp: now_ms - age,
-            largest_timestamp: now_ms - age,
-            active: at + 1 == ages.len(),
-            expires_ms: None,
-            deletable: None,
-        };
-        ages.iter().enumerate().map(segment).collect()
-    }
-
-    /// How many segments the time rule takes: Kafka's, a prefix that is older.
-    fn taken(segments: &[ObservedSegment], now_ms: i64, retention_ms: i64) -> usize {
-        let old =
-            |segment: &&ObservedSegment| !segment.active && now_ms - segment.largest_timestamp > retention_ms;
-        segments.iter().take_while(old).count()
-    }
+    use crate::console::timeline::tests::profile;
+    use crate::engine::segment_list;
+    use crate::resource::contract::SegmentQuery;
+    use crate::retention::{CheckPeriod, PartitionView, PassView, ProjectedPartition, Proposed, Rules};
 
     #[test]
     fn stops_are_round_where_they_can_be() {
-        let found = retention_stops(
-            &segments(&[50 * HOUR, 26 * HOUR, HOUR / 2, 0], 1_000 * HOUR),
-            1_000 * HOUR,
-        );
-        let found: Vec<String> = found.into_iter().map(label).collect();
-        assert_eq!(found, ["4d", "2d", "1d", "29m"]);
-        assert!(retention_stops(&segments(&[0], 1_000 * HOUR), 1_000 * HOUR).is_empty());
+        let stops = between(&[50 * HOUR_MS, 26 * HOUR_MS, HOUR_MS / 2], DURATION_UNITS);
+        let shown = stops
+            .iter()
+            .map(|stop| crate::resource::units::show_duration_ms(stop.value));
+        assert_eq!(shown.collect::<Vec<_>>(), ["4d", "2d", "1d", "29m"]);
     }
 
     proptest! {
         #[test]
-        fn each_outcome_has_one_stop(ages in prop::collection::vec(0_i64..100 * HOUR, 1..40)) {
-            let now_ms = 1_000 * HOUR;
-            let segments = segments(&ages, now_ms);
-            let mut outcomes: Vec<usize> = retention_stops(&segments, now_ms).iter().map(|stop| taken(&segments, now_ms, *stop)).collect();
-            let found = outcomes.clone();
-            outcomes.dedup();
-            prop_assert_eq!(&outcomes, &found, "no two stops with one outcome");
-            let mut possible: Vec<usize> = (0..100 * HOUR).step_by(60_000).map(|ms| taken(&segments, now_ms, ms.max(1))).collect();
-            possible.reverse();
-            possible.dedup();
-            // Ages that differ by less than a minute are apart in the stops only.
-            prop_assert!(possible.iter().all(|outcome| found.contains(outcome) || found.is_empty()));
+        fn stops_are_the_changes_of_the_guards_verdict(
+            segments in prop::collection::vec((1_i64..9, 1_i64..20, 0_i64..200), 1..15),
+            headroom_ms in 0_i64..50,
+            is_age: bool,
+        ) {
+            let (profile, log_end) = profile(&segments);
+            let (now_ms, in_force) = (200, Rules::unlimited());
+            let would_be_start = |limit: i64| {
+                let (retention_ms, retention_bytes) = if is_age { (limit, -1) } else { (-1, limit) };
+                let view = PartitionView {
+                    partition: 0, profile: &profile, log_start: 7, high_watermark: log_end, log_end,
+                    last_stable_offset: log_end, active_since_ms: None, bytes_per_second: 0, in_force,
+                    proposed: Proposed::Rules(Rules { retention_ms, retention_bytes, ..in_force }),
+                };
+                ProjectedPartition::of(&view, CheckPeriod { now_ms, headroom_ms }).start_proposed
+            };
+            let view = PassView::new(&profile, 7..log_end, now_ms);
+            let listed = segment_list::list(&view, &in_force, &SegmentQuery::default());
+            let stops = if is_age { by_age(&listed, now_ms + headroom_ms) } else { by_size(&listed) };
+            let outcomes: Vec<i64> = stops.iter().map(|stop| would_be_start(stop.value)).collect();
+            prop_assert!(outcomes.is_sorted_by(|one, next| one < next), "{outcomes:?}");
+            for limit in -1..300 {
+                prop_assert_eq!(outcomes[position(&stops, limit)], would_be_start(limit));
+            }
         }
     }
 }

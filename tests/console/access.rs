@@ -1,8 +1,8 @@
-//! Who may look.
+//! Who may read the console.
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use crate::scene::Scene;
+use crate::scene::{Scene, assert_shows};
 use crate::support::tidemark::{request, tidemark};
 
 /// A request as it stands; answers the whole response.
@@ -65,19 +65,57 @@ fn a_token_is_asked_for_and_other_sites_are_refused() {
         "403"
     );
 
-    for path in ["/", "/nowhere", "/assets/console.css"] {
-        let head = request(address, "GET", path, Some("secret"), None)
-            .unwrap()
-            .head
-            .to_lowercase();
-        for header in [
-            "content-security-policy: default-src 'none'",
-            "x-content-type-options: nosniff",
-            "referrer-policy: no-referrer",
-        ] {
-            assert!(head.contains(header), "{path}: {head}");
-        }
+    for path in [
+        "/topics/orders",
+        "/readers",
+        "/events",
+        "/live",
+        "/api/v1/topics",
+        "/nowhere",
+    ] {
+        assert_shows(address, path, 401, &["Sign in"]);
     }
+    let click = form.replace("/sign-in", "/sandbox") + "\r\nauthorization: Bearer secret";
+    assert_eq!(status(&ask(address, &click, "button=Run+a+pass")), "404");
+    std::fs::write(&token, "rotated").unwrap();
+    assert_eq!(with(&format!("host: {address}")), "401");
+    assert_eq!(
+        request(address, "GET", "/", Some("rotated"), None)
+            .unwrap()
+            .status,
+        200
+    );
+}
+
+#[test]
+fn a_trusted_header_counts_from_the_proxy_only() {
+    for (proxy, expected) in [("10.0.0.0/8,127.0.0.0/30", 200), ("127.0.0.2", 401)] {
+        let scene = Scene::open(&[
+            "--console-trusted-header=X-User",
+            "--console-trusted-from",
+            proxy,
+            "--console-host=console.example",
+        ]);
+        let status = |headers: &str| {
+            let head =
+                format!("GET / HTTP/1.1\r\nhost: console.example\r\nx-forwarded-for: 127.0.0.2\r\n{headers}");
+            ask(&scene.console, &head, "")
+                .split(' ')
+                .nth(1)
+                .unwrap()
+                .parse::<u16>()
+                .unwrap()
+        };
+        assert_eq!(
+            ["x-user: ada", "x-user:", "x-other: ada"].map(status),
+            [expected, 401, 401]
+        );
+        assert_eq!(status("x-user: ada\r\norigin: http://evil.example"), 403);
+    }
+    let alone = tidemark(["console", "--console-trusted-header=X-User"]).output();
+    assert!(
+        !alone.status.success() && String::from_utf8_lossy(&alone.stderr).contains("--console-trusted-from")
+    );
 }
 
 #[test]

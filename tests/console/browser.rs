@@ -1,128 +1,131 @@
 //! The console as people see it: live, by keyboard, light and dark, wide and narrow.
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::process::{Child, ChildStdin, ChildStdout};
+use serde_json::json;
 
-use serde_json::{Value, json};
-
-use crate::scene::Scene;
+use crate::chromium::Browser;
+use crate::scene::{HOSTILE, Scene};
 use crate::support::peers;
-use crate::support::process::Start;
-
-struct Browser {
-    child: Child,
-    commands: ChildStdin,
-    answers: BufReader<ChildStdout>,
-    address: String,
-}
-
-impl Browser {
-    fn start(address: &str) -> Self {
-        let mut child = Start::new("browser", "node")
-            .arg(peers::source("tests/console/browser/browser.js"))
-            .arg(peers::folder("browser").join("node_modules"))
-            .piped();
-        Self {
-            commands: child.stdin.take().unwrap(),
-            answers: BufReader::new(child.stdout.take().unwrap()),
-            child,
-            address: address.to_owned(),
-        }
-    }
-
-    #[track_caller]
-    fn ask(&mut self, command: Value) -> Value {
-        writeln!(self.commands, "{command}").expect("the browser runs");
-        let mut answer = String::new();
-        self.answers.read_line(&mut answer).expect("the browser runs");
-        let answer: Value =
-            serde_json::from_str(&answer).unwrap_or_else(|error| panic!("{command}: {error}: {answer}"));
-        assert!(answer.get("error").is_none(), "{command}: {answer}");
-        answer["value"].clone()
-    }
-
-    #[track_caller]
-    fn open(&mut self, path: &str, mut how: Value) {
-        how["command"] = json!("open");
-        how["url"] = json!(format!("http://{}{path}", self.address));
-        self.ask(how);
-    }
-
-    #[track_caller]
-    fn sees(&mut self, text: &str) {
-        self.ask(json!({"command": "see", "text": text}));
-    }
-
-    /// Nothing went wrong in a page, and no page asked another host.
-    #[track_caller]
-    fn had_no_problems(&mut self) {
-        assert_eq!(self.ask(json!({"command": "problems"})), json!([]));
-    }
-}
-
-impl Drop for Browser {
-    fn drop(&mut self) {
-        let _ended = self.child.kill();
-        let _waited = self.child.wait();
-    }
-}
 
 #[test]
 fn a_blocked_change_is_seen_live_and_so_is_its_release() {
-    let scene = Scene::build();
+    let mut scene = Scene::build();
     let mut browser = Browser::start(&scene.console);
-    browser.open("/topics/orders", json!({}));
-    browser.sees("billing (250)");
-    scene.declare("5d");
-    browser.sees("SlowReader");
-    browser.sees("would start at 600");
-    // The picture of the documentation: TIDEMARK_PICTURE=deploy/docs/how-to/console.png tests/run console
-    if let Some(file) = std::env::var_os("TIDEMARK_PICTURE") {
-        let file = peers::source(file.to_str().unwrap());
-        browser.ask(json!({"command": "picture", "file": file}));
+    // The picture of the README: TIDEMARK_PICTURE=deploy/docs/how-to/console.png tests/run console
+    if let Ok(file) = std::env::var("TIDEMARK_PICTURE") {
+        browser.open("/topics/orders/what-if?retention.ms=5d", json!({"scale": 1.5}));
+        browser.on("find", ".live");
+        browser.ask(json!({"command": "picture", "file": peers::source(&file), "on": "#what-if"}));
     }
-    scene.commit("billing", 600);
-    browser.sees("Applied");
-    browser.sees("billing (600)");
-    browser.had_no_problems();
+    who_loses_what_takes_two_clicks(&mut browser);
+    everything_works_by_keyboard(&mut browser);
 
-    // By keyboard from stop to stop, until somebody would lose records.
-    scene.declare("30d");
     browser.open("/topics/orders", json!({}));
-    browser.ask(json!({"command": "focus", "on": "#slider"}));
-    let mut stops = 0;
-    loop {
-        browser.ask(json!({"command": "press", "key": "ArrowRight"}));
-        let asked = browser.ask(json!({"command": "value", "of": "#retention-ms"}));
-        browser.sees(&format!("retention.ms: {}", asked.as_str().unwrap()));
-        let text = browser.ask(json!({"command": "text"}));
-        if text.as_str().unwrap().contains("would be blocked") {
-            break;
-        }
-        stops += 1;
-        assert!(stops < 10, "{text}");
-    }
-    assert!(
-        stops > 1,
-        "it stops where the verdict changes, not only at its ends"
+    browser.fill("#retention-ms", "36");
+    scene.declare("5d");
+    browser.sees("350 unread records (250-599) would be deleted");
+    browser.sees("would start at 600");
+    scene.commit("billing", 600);
+    browser.on("find", "#state .mark.good");
+    browser.sees("billing (600)");
+    assert_eq!(
+        browser.on("value", "#retention-ms:focus"),
+        "36",
+        "the page was not reloaded"
     );
+
+    browser.ask(json!({"command": "hide", "hidden": true}));
+    browser.on("find", "html:not(.connected)");
+    scene.commit("billing", 700);
+    browser.ask(json!({"command": "hide", "hidden": false}));
+    browser.sees("billing (700)");
     browser.had_no_problems();
+    scene.tidemark.kill();
+    browser.sees("The console does not answer. This data is from");
+}
+
+fn who_loses_what_takes_two_clicks(browser: &mut Browser) {
+    browser.open("/", json!({}));
+    browser.on("click", "tbody a");
+    browser.on("click", "#retention-ms-slider");
+    browser.sees("would be blocked");
+    browser.on("find", "#verdict tr:has-text('billing'):has-text('250 records')");
+    assert_eq!(
+        browser.ask(json!({"command": "copied"})),
+        "spec:\n  config:\n    retention.ms: 6d\n"
+    );
+}
+
+fn everything_works_by_keyboard(browser: &mut Browser) {
+    browser.open("/", json!({}));
+    for (keys, found) in [
+        ("?", "#help"),
+        ("Escape g e", "h1:text('Events')"),
+        ("g t", "h1:text('Topics')"),
+        ("/ x Enter", "text=No topic has “x”"),
+        ("g r", "h1:text('Readers')"),
+        ("j j", "tr:has-text('audit-copy'):focus-within"),
+        ("k Enter", "h1:text('orders')"),
+    ] {
+        browser.press(keys);
+        browser.on("find", found);
+    }
+    browser.on("focus", "#retention-ms-slider");
+    for (keys, start, verdict) in [
+        ("ArrowRight", 100, "applies safely"),
+        ("ArrowRight", 200, "applies safely"),
+        ("ArrowRight", 300, "would be blocked"),
+        ("ArrowLeft", 200, "applies safely"),
+        // Seen in seven days, and now again.
+        ("Tab Tab End", 900, "would be blocked"),
+        ("Home", 200, "applies safely"),
+        // retention.bytes, under "More limits".
+        ("Tab Tab Enter Tab End", 1_000, "would be blocked"),
+    ] {
+        browser.press(keys);
+        browser.sees(&format!("would start at {start}"));
+        browser.sees(verdict);
+    }
 }
 
 #[test]
 fn every_page_is_for_everybody() {
     let scene = Scene::build();
+    scene.commit(&HOSTILE.repeat(7), 300);
+    scene.declare("5d");
+    scene.eventually("/", "SlowReader");
     let mut browser = Browser::start(&scene.console);
-    for path in ["/", "/topics/orders?retention.ms=5d", "/readers", "/events"] {
-        for how in [json!({}), json!({"scheme": "dark"}), json!({"width": 320})] {
-            browser.open(path, how.clone());
-            let found = browser.ask(json!({"command": "check"}));
-            assert_eq!(found, json!([]), "{path} {how}");
-        }
-        browser.had_no_problems();
+    for path in [
+        "/",
+        "/topics/orders/what-if?retention.bytes=1Ki&at=1d",
+        "/readers",
+        "/events",
+        "/reasons/SlowReader",
+    ] {
+        browser.open(path, json!({}));
+        browser.is_accessible();
     }
-    browser.open("/topics/orders?retention.ms=5d", json!({"scripts": false}));
-    let text = browser.ask(json!({"command": "text"}));
-    for figure in ["would be blocked", "billing (250)", "750", "log start 0"] {
-        assert!(text.as_str().unwrap().contains(figure), "{figure}: {text}");
+
+    browser.open("/", json!({"scripts": false}));
+    browser.on("click", "tbody a");
+    browser.fill("#retention-ms", "4d");
+    browser.on("click", "button:text('Check')");
+    for figure in [
+        "would be blocked",
+        "450 records",
+        "billing (250)",
+        "750",
+        "log start 0 → 700",
+    ] {
+        browser.sees(figure);
     }
+    browser.had_no_problems();
+
+    let token = scene.home.join("token");
+    std::fs::write(&token, "secret").unwrap();
+    let guarded = Scene::open(&["--console-token-file", token.to_str().unwrap()]);
+    browser.address.clone_from(&guarded.console);
+    browser.open("/", json!({}));
+    browser.is_accessible();
+    browser.fill("#token", "secret");
+    browser.press("Enter");
+    browser.sees("There is no topic yet");
 }

@@ -6,8 +6,13 @@
 )]
 
 mod access;
+mod api;
 mod browser;
+mod chromium;
+mod kafka;
 mod pages;
+mod sandbox;
+mod scale;
 mod scene;
 #[path = "../support/mod.rs"]
 mod support;

@@ -1,98 +1,195 @@
 //! Every page, without a browser.
-use crate::scene::{HOSTILE, Scene};
+use serde_json::json;
+
+use crate::scene::{HOSTILE, Scene, assert_shows, console_of, lowest_safe};
+use crate::support::tidemark::request_with;
+
+const BLOCKED: &str = "would be blocked";
+const SAFE: &str = "applies safely";
+
+/// Path, status and texts. `{}` stands for a hostile text.
+const PAGES: &[(&str, u16, &[&str])] = &[
+    (
+        "/",
+        200,
+        &[
+            "orders",
+            "billing",
+            "lag 750",
+            "1 topic",
+            "next retention pass in",
+        ],
+    ),
+    ("/?q={}", 200, &["No topic has “&lt;script"]),
+    ("/?sort=wrong&page=x&q=ORD", 200, &["lag 750"]),
+    ("/?page=18446744073709551615", 200, &["Previous"]),
+    ("/?cluster={}", 404, &["is not connected"]),
+    (
+        "/topics/orders",
+        200,
+        &[
+            "billing (250)",
+            "<dd>1000</dd>",
+            "200 to 299",
+            "30d",
+            "TopicCreated",
+        ],
+    ),
+    ("/topics/orders/0?axis=bytes&{}={}", 200, &["billing (250)"]),
+    ("/topics/orders/7", 404, &["There is no partition 7"]),
+    ("/topics/orders/{}", 404, &["There is no partition"]),
+    (
+        "/topics/order",
+        404,
+        &["There is no topic order", "Did you mean", "/topics/orders"],
+    ),
+    ("/topics/{}", 404, &["There is no topic &lt;script"]),
+    ("/readers", 200, &["billing", "750", "&lt;script"]),
+    ("/readers?page=18446744073709551615", 200, &["Previous"]),
+    ("/events?topic=orders", 200, &["TopicCreated"]),
+    ("/events?topic={}", 200, &["No events"]),
+    ("/reasons/SlowReader", 200, &["<h2>What to do</h2>"]),
+    ("/assets/console.js", 200, &[]),
+    ("/assets/console.css", 200, &[]),
+    ("/assets/none", 404, &[]),
+    ("/nowhere", 404, &["There is no such page"]),
+];
+
+/// What-if queries, and texts of their answers.
+const QUESTIONS: &[(&str, &[&str])] = &[
+    (
+        "retention.ms=5d",
+        &[
+            BLOCKED,
+            "would start at 600",
+            "350 records",
+            "1 of 3 readers at risk",
+            "6 segments deleted",
+            "    retention.ms: 5d",
+        ],
+    ),
+    ("retention.ms=1h", &[BLOCKED, "would start at 1000"]),
+    ("retention.ms=-1", &[SAFE]),
+    ("retention.ms=9d", &[SAFE, "would start at 200"]),
+    ("retention.ms=9d&at=%2B2d", &[BLOCKED, "would start at 400"]),
+    ("at=23d", &["delete unread records of billing"]),
+    ("retention.bytes=1Ki", &[BLOCKED]),
+    (
+        "partition.retention.ms=5d",
+        &[
+            BLOCKED,
+            "    - partition: 0\n      config:\n        retention.ms: 5d",
+        ],
+    ),
+    ("retention.ms=7days", &["write 7d"]),
+    ("retention.ms={}", &["is not a whole number"]),
+    ("at=-1", &["is in the past"]),
+    ("at=9223372036854775807", &["after the year 9999"]),
+];
 
 #[test]
 fn pages_answer_with_every_figure_and_without_a_script() {
     let scene = Scene::build();
     scene.commit(HOSTILE, 900);
-    let blocked = "would be blocked";
-    for (path, status, texts) in [
-        ("/", 200, &["orders", "billing", "−750", "1 topic"][..]),
-        ("/?q=nothing", 200, &["No topic has “nothing” in its name"]),
-        ("/?sort=wrong&page=x", 200, &["orders"]),
-        (
-            "/topics/orders",
-            200,
-            &[
-                "billing (250)",
-                "log start 0, high watermark 1000",
-                "30d",
-                "TopicCreated",
-            ],
-        ),
-        ("/topics/orders?axis=bytes", 200, &["billing (250)"]),
-        ("/topics/orders?partition=7", 200, &["There is no partition 7"]),
-        (
-            "/topics/orders?retention.ms=5d",
-            200,
-            &[
-                blocked,
-                "would start at 600",
-                "350",
-                "Lowest safe now",
-                "    retention.ms: 5d",
-            ],
-        ),
-        ("/topics/orders?retention.ms=20d", 200, &["applies safely"]),
-        (
-            "/topics/orders?retention.ms=7days",
-            200,
-            &["retention.ms “7days”", "write 7d"],
-        ),
-        (
-            "/topics/order",
-            404,
-            &["There is no topic order", "Did you mean", "/topics/orders"],
-        ),
-        ("/readers", 200, &["billing", "750"]),
-        ("/events?topic=orders", 200, &["TopicCreated"]),
-        ("/nowhere", 404, &["There is no such page"]),
-    ] {
-        let reply = scene.get(path);
-        assert_eq!(reply.status, status, "{path}");
-        for text in texts {
-            assert!(reply.body.contains(text), "{path}: no {text:?} in {}", reply.body);
-        }
+    let hostile: String = HOSTILE.bytes().map(|byte| format!("%{byte:02x}")).collect();
+    let check = |path: &str, status, texts: &[&str]| {
+        let page = assert_shows(&scene.console, &path.replace("{}", &hostile), status, texts);
         assert!(
-            !reply.body.contains("<script>alert"),
-            "{path}: {HOSTILE:?} is markup"
+            !page.contains("<script>alert") && !page.contains(['\u{7}', '\u{202e}']),
+            "{path}: {page}"
         );
         assert!(
-            !reply.body.contains(['\u{7}', '\u{202e}']),
-            "{path}: {HOSTILE:?} is not escaped"
+            !page.contains("://") && !page.contains("=\"//"),
+            "{path} names another host"
         );
-        let foreign = reply
-            .body
-            .split("http")
-            .skip(1)
-            .filter(|rest| rest.starts_with("://") || rest.starts_with("s://"));
-        assert_eq!(foreign.count(), 0, "{path} names another host");
+        page
+    };
+    for (path, status, texts) in PAGES {
+        check(path, *status, texts);
     }
-    // The safe value that it offers is one.
-    let page = scene.get("/topics/orders?retention.ms=5d").body;
-    let link = page.split("Lowest safe now: <a href=\"").nth(1).unwrap();
-    let link = link.split('"').next().unwrap().replace("&amp;", "&");
-    let offered = scene.get(&format!("/topics/orders{link}")).body;
-    assert!(offered.contains("applies safely"), "{link}: {offered}");
+    for (query, texts) in QUESTIONS {
+        let page = check(&format!("/topics/orders/what-if?{query}"), 200, texts);
+        // A safe size depends on the rate of arrivals, which changes between two requests.
+        if texts.contains(&BLOCKED) && !query.contains("bytes") {
+            check(&lowest_safe(&page), 200, &[SAFE]);
+        }
+    }
+    assert!(!check("/topics/orders?readers=off", 200, &[]).contains("billing (250)"));
+
+    let get = |path: &str, header: &str| {
+        request_with(&scene.console, "GET", path, &format!("{header}\r\n"), None).unwrap()
+    };
+    let fragment = get(
+        "/topics/orders/what-if?retention.ms=5d",
+        "tidemark-fragment: what-if",
+    )
+    .body;
+    assert!(fragment.starts_with("<section") && fragment.contains(BLOCKED) && !fragment.contains("Events"));
+    let asset = get("/assets/console.css", "if-none-match: \"old\"");
+    assert!(asset.status == 200 && asset.head.contains("immutable"));
+    let tag = asset
+        .head
+        .lines()
+        .find_map(|line| line.strip_prefix("etag: "))
+        .unwrap();
+    assert_eq!(
+        get("/assets/console.css", &format!("if-none-match: {tag}")).status,
+        304
+    );
 }
 
 #[test]
-fn a_silent_engine_leaves_its_last_answers() {
+fn the_verdict_follows_the_policy_of_the_topic() {
+    let scene = Scene::build();
+    scene.declare_with("31d", "readers: {onLoss: Allow}");
+    scene.eventually("/", "31d");
+    assert_shows(
+        &scene.console,
+        "/topics/orders?retention.ms=5d",
+        200,
+        &["would delete unread records"],
+    );
+    // The limits that a clamp puts on partitions must not override the question.
+    scene.declare_with("5d", "readers: {onLoss: Clamp}");
+    scene.eventually("/", "Clamped");
+    assert_shows(
+        &scene.console,
+        "/topics/orders?retention.ms=2d",
+        200,
+        &["applied in part", "would start at 900"],
+    );
+
+    let desired = json!({"partitions": 1}).to_string();
+    scene
+        .tidemark
+        .http("PUT", "/v1/topics/audit", Some(&desired))
+        .json(200);
+    for (sort, is_orders_first) in [("headroom", true), ("lag", true), ("size", true), ("name", false)] {
+        let page = assert_shows(
+            &scene.console,
+            &format!("/?sort={sort}"),
+            200,
+            &["2 topics · 1 pending change"],
+        );
+        assert_eq!(
+            page.find("/topics/orders") < page.find("/topics/audit"),
+            is_orders_first,
+            "{sort}"
+        );
+    }
+}
+
+#[test]
+fn an_engine_that_does_not_answer_leaves_the_last_data_with_its_age() {
     let mut scene = Scene::build();
-    let control = format!("http://{}", scene.tidemark.control());
-    let address = format!("127.0.0.1:{}", crate::support::ports::free_port());
-    let home = crate::support::temp::TempDir::new("console-alone");
-    let console =
-        crate::support::tidemark::tidemark(["console", "--control", &control, "--console", &address]);
-    let _console = console.spawn(home.path());
-    let get = |path: &str| crate::support::tidemark::request(&address, "GET", path, None, None);
-    crate::support::wait::until("the console", crate::support::wait::PATIENCE, || get("/").is_ok());
-    assert!(get("/").unwrap().body.contains("orders"));
+    let (_console, address) = console_of(scene.tidemark.control(), scene.home.path());
+    assert_shows(&address, "/", 200, &["orders"]);
     scene.tidemark.kill();
-    let kept = get("/").unwrap();
-    assert_eq!(kept.status, 200);
-    assert!(kept.body.contains("The engine does not answer") && kept.body.contains("orders"));
-    let never = get("/readers").unwrap();
-    assert_eq!(never.status, 502);
-    assert!(never.body.contains("The engine does not answer"));
+    assert_shows(
+        &address,
+        "/",
+        200,
+        &["does not answer", "This data is ", "class=\"stale\"", "orders"],
+    );
+    assert_shows(&address, "/readers", 502, &["does not answer"]);
 }

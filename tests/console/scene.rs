@@ -1,17 +1,21 @@
 //! A topic with ten days of records, and two readers.
+use std::path::Path;
+
 use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::support::ports::free_port;
+use crate::support::process::{ProcessGuard, Start};
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{Reply, Tidemark, request};
+use crate::support::tidemark::{Reply, Tidemark, request, tidemark};
+use crate::support::wait::{PATIENCE, until};
 
-const DAY_MS: i64 = 24 * 60 * 60 * 1000;
+pub const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 #[derive(Debug)]
 pub struct Scene {
     pub tidemark: Tidemark,
     pub console: String,
-    home: TempDir,
+    pub home: TempDir,
     runtime: tokio::runtime::Runtime,
 }
 
@@ -31,7 +35,7 @@ impl Scene {
         }
     }
 
-    /// `orders` keeps 30 days; `billing` has read 250 of its 1,000 records and a group with a hostile name 810.
+    /// `orders` keeps 30 days; `billing` has read 250 of its 1,000 records and `audit-copy` 810.
     #[track_caller]
     pub fn build() -> Self {
         let scene = Self::open(&[]);
@@ -59,9 +63,14 @@ impl Scene {
     }
 
     pub fn declare(&self, retention: &str) {
+        self.declare_with(retention, "");
+    }
+
+    /// With another field of `spec`.
+    pub fn declare_with(&self, retention: &str, field: &str) {
         let manifest = format!(
             "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: orders}}\n\
-             spec: {{partitions: 1, config: {{retention.ms: {retention}, segment.ms: 12h}}}}\n"
+             spec: {{partitions: 1, config: {{retention.ms: {retention}, segment.ms: 12h}}, {field}}}\n"
         );
         std::fs::write(self.home.path().join("topics/orders.yaml"), manifest).unwrap();
     }
@@ -81,11 +90,63 @@ impl Scene {
     /// Waits until a page has this text.
     #[track_caller]
     pub fn eventually(&self, path: &str, text: &str) {
-        crate::support::wait::until(text, crate::support::wait::PATIENCE, || {
-            self.get(path).body.contains(text)
-        });
+        until(text, PATIENCE, || self.get(path).body.contains(text));
     }
 }
 
 /// Markup, a control character and one that turns the text after it.
 pub const HOSTILE: &str = "<script>alert(1)</script>\u{7}\u{202e}x";
+
+/// Starts a process and waits until its console answers at `address`.
+#[track_caller]
+pub fn serving(command: &Start, address: &str, logs: &Path) -> ProcessGuard {
+    let mut process = command.spawn(logs);
+    until("the console", PATIENCE, || {
+        process.must_run().unwrap();
+        request(address, "GET", "/assets/icon.svg", None, None).is_ok()
+    });
+    process
+}
+
+/// `tidemark console` for the engine at `control`, and its address.
+#[track_caller]
+pub fn console_of(control: &str, logs: &Path) -> (ProcessGuard, String) {
+    let address = format!("127.0.0.1:{}", free_port());
+    let command = tidemark([
+        "console",
+        "--control",
+        &format!("http://{control}"),
+        "--console",
+        &address,
+    ]);
+    (serving(&command.named("console"), &address, logs), address)
+}
+
+/// Checks the status, the security headers and these texts of a page; returns the page.
+#[track_caller]
+pub fn assert_shows(address: &str, path: &str, status: u16, texts: &[&str]) -> String {
+    let Reply {
+        status: found,
+        head,
+        body,
+    } = request(address, "GET", path, None, None).unwrap();
+    assert_eq!(found, status, "{path}: {body}");
+    for header in [
+        "content-security-policy: default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
+         img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+        "x-content-type-options: nosniff",
+        "referrer-policy: no-referrer",
+    ] {
+        assert!(head.contains(header), "{path}: {head}");
+    }
+    for text in texts {
+        assert!(body.contains(text), "{path}: no {text:?} in {body}");
+    }
+    body
+}
+
+/// The target of the link to the lowest safe value in a page.
+pub fn lowest_safe(page: &str) -> String {
+    let link = page.split("id=\"lowest-safe\" href=\"").nth(1).expect(page);
+    link.split('"').next().unwrap().replace("&amp;", "&")
+}

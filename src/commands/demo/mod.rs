@@ -2,14 +2,18 @@
 //!
 //! Every step is checked; the demonstration ends with an error where a step fails.
 use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::{Context, anyhow, ensure};
 use clap::Args;
 
 use self::stage::Stage;
 use super::ExitStatus;
+use super::console::BoundConsole;
 use super::output::{self, BAD, GOOD, painted, show};
 use super::shared::{StopSignals, runtime};
+use crate::console::sandbox::{Sandbox, TOPIC};
+use crate::console::serve::ConsoleContent;
 use crate::resource::conditions::RETENTION_APPLIED;
 use crate::resource::reason::Reason;
 use crate::resource::status::TopicStatus;
@@ -20,12 +24,19 @@ mod stage;
 /// Show a blocked retention change that is applied when the reader has caught up
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Example:\n  tidemark demo\n\nIt uses a temporary directory and free ports, and removes everything afterwards."
+    after_help = "Examples:\n  tidemark demo\n  tidemark demo --console    try it yourself, in a browser\n\nIt uses a temporary directory and free ports, and removes everything afterwards."
 )]
-pub struct Demo {}
+pub struct Demo {
+    /// Serve a sandbox in the console instead: move the clock, produce, consume and change the Topic yourself
+    #[arg(long)]
+    console: bool,
+    /// The loopback port of the sandbox; a free one when left out
+    #[arg(long, value_name = "PORT", requires = "console")]
+    port: Option<u16>,
+}
 
 impl Demo {
-    /// Plays the story on standard output.
+    /// Plays the story on standard output, or serves the sandbox.
     ///
     /// # Errors
     /// When a step does not do what it says.
@@ -34,13 +45,30 @@ impl Demo {
             let mut stop = StopSignals::watch()?;
             let place = std::env::temp_dir().join(format!("tidemark-demo-{}", uuid::Uuid::new_v4()));
             std::fs::create_dir(&place).with_context(|| format!("make {}", place.display()))?;
-            let played = on_stage(&place, &mut stop).await;
+            let played = match self.console {
+                true => sandbox(&place, self.port.unwrap_or(0)).await,
+                false => on_stage(&place, &mut stop).await,
+            };
             let removed =
                 std::fs::remove_dir_all(&place).with_context(|| format!("remove {}", place.display()));
             played.and(removed)
         })?;
         Ok(ExitStatus::Done)
     }
+}
+
+async fn sandbox(place: &Path, port: u16) -> anyhow::Result<()> {
+    let console = BoundConsole::local(port).await?;
+    let mut content = ConsoleContent::default();
+    let sandbox = Arc::new(Sandbox::start(place, content.storages.clone()).await?);
+    content.sandbox = Some(Arc::clone(&sandbox));
+    let line = format!(
+        "sandbox: http://{}/topics/{TOPIC}\nCtrl-C ends it and removes its files.",
+        console.address
+    );
+    let served = console.serve(content, &line).await;
+    sandbox.shutdown().await;
+    served.map(drop)
 }
 
 async fn on_stage(place: &Path, stop: &mut StopSignals) -> anyhow::Result<()> {

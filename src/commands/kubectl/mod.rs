@@ -21,6 +21,7 @@ use super::{ExitStatus, VERSION};
 use crate::operator::control_client::ControlClient;
 use crate::resource::topic::Topic;
 
+mod console;
 mod forward;
 
 /// The name under which kubectl finds the plugin.
@@ -66,6 +67,9 @@ enum PluginCommand {
     /// Show what happened to topics: changes, blocked changes, losses
     #[command(after_help = "Example:\n  kubectl tidemark events orders --watch")]
     Events(EventsView),
+    /// Open the console of the engine in a browser, through a forwarded port
+    #[command(after_help = "Example:\n  kubectl tidemark console -n tidemark")]
+    Console(console::LocalConsole),
 }
 
 /// Which cluster, as in every kubectl command, and which engine of it.
@@ -167,6 +171,10 @@ impl Plugin {
             PluginCommand::Events(view) => runtime()?.block_on(async {
                 let (client, _) = cluster.engine().await?;
                 view.show(&client).await
+            }),
+            PluginCommand::Console(console) => runtime()?.block_on(async {
+                let (client, _) = cluster.engine().await?;
+                console.serve(client).await
             }),
             PluginCommand::Plan(view) => runtime()?.block_on(async {
                 let (client, namespace) = cluster.engine().await?;

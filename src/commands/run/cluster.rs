@@ -9,8 +9,10 @@ use super::reporter;
 use crate::cluster::client::{ClusterClient, KafkaClient};
 use crate::cluster::managed::ManagedTopics;
 use crate::commands::ExitStatus;
+use crate::commands::console::BoundConsole;
 use crate::commands::output::show;
 use crate::commands::shared::stop_signal;
+use crate::console::serve::ConsoleContent;
 use crate::operator::cluster_storage::ClusterStorage;
 use crate::operator::source::directory::{DirectorySettings, DirectorySource};
 use crate::resource::contract::WhenNone;
@@ -20,7 +22,12 @@ use crate::telemetry::clock::SystemClock;
 ///
 /// # Errors
 /// When the cluster does not answer at the start, or what is known of its topics cannot be read from `data`.
-pub(super) async fn serve(client: KafkaClient, topics: &Path, data: &Path) -> anyhow::Result<ExitStatus> {
+pub(super) async fn serve(
+    client: KafkaClient,
+    topics: &Path,
+    data: &Path,
+    console: Option<BoundConsole>,
+) -> anyhow::Result<ExitStatus> {
     let cluster = client.describe_cluster().await?;
     std::fs::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
     let managed = ManagedTopics::open(&data.join("cluster.store"))?;
@@ -36,6 +43,12 @@ pub(super) async fn serve(client: KafkaClient, topics: &Path, data: &Path) -> an
         cluster.brokers.len()
     ));
     let stop = CancellationToken::new();
+    if let Some(console) = console {
+        let _ = show(&format!("console: http://{}\n", console.address));
+        let content = ConsoleContent::default();
+        content.storages.insert("", &storage, &stop);
+        console.spawn(content, &stop);
+    }
     let polling = {
         let stop = stop.clone();
         tokio::spawn(async move { storage.run(stop).await })

@@ -17,6 +17,7 @@ use super::engine_flags::EngineFlags;
 use super::kafka::KafkaConnection;
 use super::output::{self, Tip, show};
 use super::shared::{runtime, stop_signal};
+use crate::console::serve::ConsoleContent;
 use crate::engine::{Engine, Platform};
 use crate::operator::control_client::ControlClient;
 use crate::operator::metrics::OperatorMetrics;
@@ -81,7 +82,13 @@ impl Run {
     async fn serve(self) -> anyhow::Result<ExitStatus> {
         if let Some(bootstrap) = &self.kafka {
             let client = self.connection.client(bootstrap)?;
-            return cluster::serve(client, &self.topics, self.engine.data()).await;
+            return cluster::serve(
+                client,
+                &self.topics,
+                self.engine.data(),
+                self.console.bind().await?,
+            )
+            .await;
         }
         let config = self.engine.config()?;
         let console = self.console.bind().await?;
@@ -107,7 +114,7 @@ impl Run {
         };
         let stop = CancellationToken::new();
         let browse = console.as_ref().map(|console| console.address);
-        let browsing = console.map(|console| tokio::spawn(console.serve(Arc::clone(&client), stop.clone())));
+        let browsing = console.map(|console| console.spawn(ConsoleContent::of(Arc::clone(&client)), &stop));
         let source = DirectorySource::new(settings, client, clock, reporter());
         let reconcile = source.run(stop.clone());
         let loading = starting.finish();

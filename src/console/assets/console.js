@@ -1,90 +1,143 @@
-// Live figures, the slider and keys. Every page works without this file.
+// Live updates, sliders and keys. Every page works without this file.
 "use strict";
 
-// Loads a page and replaces the parts that it has in common with this one. A later call for the same parts ends an earlier one.
-const loading = new Map();
-async function refresh(url, selector) {
-  loading.get(selector)?.abort();
-  const request = new AbortController();
-  loading.set(selector, request);
-  try {
-    const answer = await fetch(url, { signal: request.signal });
-    const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-    for (const part of document.querySelectorAll(selector)) {
-      const fresh = page.getElementById(part.id);
-      if (fresh && fresh.innerHTML !== part.innerHTML) {
-        const link = part.contains(document.activeElement) && document.activeElement.getAttribute("href");
-        part.replaceChildren(...fresh.childNodes);
-        if (link) part.querySelector(`[href="${CSS.escape(link)}"]`)?.focus();
-      }
-    }
-    enhance();
-  } catch (error) {
-    if (error.name !== "AbortError") console.debug(error);
-  }
-}
+const byId = (id) => document.getElementById(id);
+const root = document.documentElement;
+root.classList.add("js");
 
-const live = "[data-live]";
-if (document.querySelector(live)) {
-  const events = new EventSource("/live");
-  events.onmessage = () => document.hidden || refresh(location.href, live);
-  document.addEventListener("visibilitychange", () => document.hidden || refresh(location.href, live));
-}
-
-const slider = document.getElementById("slider");
-if (slider) {
-  const stops = slider.dataset.stops.split(" ");
-  const box = document.getElementById("retention-ms");
-  const at = stops.indexOf(box.value);
-  if (at >= 0) slider.value = at;
-  slider.hidden = false;
-  let soon;
-  const ask = () => {
-    const url = new URL(location.pathname, location.href);
-    url.search = new URLSearchParams(new FormData(slider.form));
-    history.replaceState(null, "", url);
-    refresh(url, "#verdict, #picture");
-  };
-  slider.addEventListener("input", () => {
-    box.value = stops[slider.value];
-    slider.setAttribute("aria-valuetext", box.value);
-    clearTimeout(soon);
-    soon = setTimeout(ask, 80);
-  });
-  slider.form.addEventListener("submit", (event) => {
-    event.preventDefault();
-    ask();
-  });
-}
-
-function enhance() {
-  for (const button of document.querySelectorAll("[data-copy]")) {
-    button.hidden = !navigator.clipboard;
-  }
-}
-enhance();
-document.addEventListener("click", async (event) => {
-  const button = event.target.closest("[data-copy]");
-  if (!button) return;
-  await navigator.clipboard.writeText(document.getElementById(button.dataset.copy).textContent);
-  button.textContent = "Copied";
-});
-
-// "/" searches, "j" and "k" go through rows, "g" and a letter to a page.
-const pages = { t: "/", r: "/readers", e: "/events" };
-let before = "";
-document.addEventListener("keydown", (event) => {
-  if (event.target.matches("input, textarea, select") || event.ctrlKey || event.metaKey || event.altKey) return;
-  const links = [...document.querySelectorAll("main tbody a")];
-  const here = links.indexOf(document.activeElement);
-  if (before === "g" && pages[event.key]) location.href = pages[event.key];
-  else if (event.key === "/") document.getElementById("search").focus();
-  else if (event.key === "j") links[Math.min(here + 1, links.length - 1)]?.focus();
-  else if (event.key === "k") links[Math.max(here - 1, 0)]?.focus();
-  else {
-    before = event.key;
+// Makes a node equal to a fresh one in place, so that focus, selection, typed text and open details stay.
+function morph(node, fresh) {
+  if (node.isEqualNode(fresh)) return;
+  if (node.nodeType !== Node.ELEMENT_NODE) {
+    node.nodeValue = fresh.nodeValue;
     return;
   }
-  before = "";
+  if (node.type === "range" && node === document.activeElement) return;
+  for (const name of new Set([...node.getAttributeNames(), ...fresh.getAttributeNames()])) {
+    const value = fresh.getAttribute(name);
+    if (name === "open" || value === node.getAttribute(name)) continue;
+    if (value === null) node.removeAttribute(name);
+    else node.setAttribute(name, value);
+  }
+  if (node.type === "range" || node.type === "textarea") node.value = fresh.value;
+  const children = [...fresh.childNodes];
+  children.forEach((child, index) => {
+    const old = node.childNodes[index];
+    if (!old) node.append(child);
+    else if (old.nodeName === child.nodeName && old.id === child.id) morph(old, child);
+    else old.replaceWith(child);
+  });
+  while (node.childNodes.length > children.length) node.lastChild.remove();
+}
+
+// Shows a page or a fragment. A later request ends an earlier one, whose answer is dropped.
+let loading;
+async function load(url, options = {}) {
+  loading?.abort();
+  const request = (loading = new AbortController());
+  try {
+    const answer = await fetch(url, { ...options, signal: request.signal });
+    const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+    const parts = page.querySelectorAll("#as-of, #content, body > section");
+    if (!parts.length) throw new Error(answer.statusText);
+    for (const part of parts) if (byId(part.id)) morph(byId(part.id), part);
+  } catch {
+    if (!request.signal.aborted) disconnected();
+  } finally {
+    if (loading === request) loading = null;
+  }
+}
+
+function disconnected() {
+  const since = document.querySelector("#as-of time")?.textContent;
+  const textContent = `The console does not answer.${since ? ` This data is from ${since}.` : ""}`;
+  byId("alerts").replaceChildren(Object.assign(document.createElement("p"), { className: "banner partly", textContent }));
+  byId("content").classList.add("stale");
+}
+
+// A hidden tab holds no connection and asks for nothing.
+let events;
+const refresh = () => loading || document.hidden || load(location.href);
+function follow() {
+  events?.close();
+  root.classList.remove("connected");
+  if (document.hidden || !document.body.dataset.live) return;
+  events = new EventSource(document.body.dataset.live);
+  events.onopen = () => root.classList.add("connected");
+  events.onmessage = refresh;
+  events.onerror = () => {
+    root.classList.remove("connected");
+    refresh();
+    // A browser reconnects by itself, but not after an HTTP error.
+    if (events.readyState === EventSource.CLOSED) setTimeout(follow, 30000);
+  };
+}
+follow();
+document.addEventListener("visibilitychange", () => {
+  follow();
+  if (document.body.dataset.live) refresh();
+});
+
+let soon;
+function ask(form) {
+  clearTimeout(soon);
+  const url = new URL(form.action);
+  url.search = new URLSearchParams([...new FormData(form)].filter(([, value]) => value));
+  history.replaceState(null, "", url);
+  load(url, { headers: { "Tidemark-Fragment": "what-if" } });
+}
+
+document.addEventListener("input", ({ target: slider }) => {
+  if (slider.type !== "range") return;
+  const value = slider.dataset.stops.split(" ")[slider.value];
+  byId(slider.getAttribute("aria-controls")).value = value;
+  slider.setAttribute("aria-valuetext", value);
+  clearTimeout(soon);
+  soon = setTimeout(ask, 80, slider.form);
+});
+
+// Clicks in the sandbox are sent in their order, and none is dropped.
+let clicks = Promise.resolve();
+document.addEventListener("submit", (event) => {
+  const form = event.target;
+  if (form.id === "question") {
+    ask(form);
+  } else if (form.closest("#sandbox")) {
+    const body = new URLSearchParams(new FormData(form, event.submitter));
+    const send = () => fetch(form.action, { method: "POST", body, redirect: "manual" });
+    clicks = clicks.then(send).then(() => load(location.href), disconnected);
+  } else return;
   event.preventDefault();
+});
+
+document.addEventListener("click", async ({ target: button }) => {
+  if (!button.matches("[data-copy]")) return;
+  // Over plain HTTP there is no clipboard; the text is selected either way.
+  getSelection().selectAllChildren(button.previousSibling);
+  await navigator.clipboard?.writeText(button.previousSibling.textContent);
+  if (navigator.clipboard) button.textContent = "Copied";
+});
+
+function moveRow(by) {
+  const links = [...document.querySelectorAll("main tbody a")];
+  links[Math.max(links.indexOf(document.activeElement) + by, 0)]?.focus();
+}
+
+const keys = {
+  "/": () => byId("search").focus(),
+  "?": () => byId("help").togglePopover(),
+  j: () => moveRow(1),
+  k: () => moveRow(-1),
+};
+for (const link of document.querySelectorAll("[data-key]")) keys[`g ${link.dataset.key}`] = () => link.click();
+
+let previous;
+document.addEventListener("keydown", (event) => {
+  const isTyping = event.target.matches("input:not([type=range]), textarea");
+  if (isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
+  const action = keys[`${previous} ${event.key}`] ?? keys[event.key];
+  previous = event.key;
+  if (!action) return;
+  event.preventDefault();
+  action();
 });

@@ -1,54 +1,55 @@
 //! What happened to topics.
+use axum::http::StatusCode;
 use maud::{Markup, html};
 
-use super::{ROWS, figures};
+use super::figures::{self, Tone};
+use super::{Page, ROWS};
+use crate::console::address::PageAddress;
 use crate::resource::contract::EngineEvent;
 
-/// The page: newest first, from the one before `before` on.
-pub fn content(events: &[EngineEvent], topic: Option<&str>, before: Option<u64>) -> Markup {
-    let wanted = |event: &&EngineEvent| {
-        topic.is_none_or(|topic| topic == event.topic) && before.is_none_or(|before| event.sequence < before)
+/// The newest of these events, which are sorted oldest first.
+pub fn page(events: &[EngineEvent], address: &PageAddress) -> Page {
+    let (older, shown) = events.split_at(events.len().saturating_sub(ROWS));
+    let topic = address.get("topic");
+    let content = html! {
+        h1 { "Events" @if !topic.is_empty() { " of " (figures::name(topic)) } }
+        p.note { "Newest first. Up to 10,000 are kept." }
+        div.card { (table(shown, Some(address))) }
+        @if let Some(oldest) = shown.first().filter(|_| !older.is_empty()) {
+            p.pager {
+                a rel="next" href=(address.with("before", &oldest.sequence.to_string())) { "Older events" }
+            }
+        }
     };
-    let mut found: Vec<EngineEvent> = events
-        .iter()
-        .rev()
-        .filter(wanted)
-        .take(ROWS + 1)
-        .cloned()
-        .collect();
-    let has_more = found.len() > ROWS;
-    found.truncate(ROWS);
-    let link = |event: &EngineEvent| {
-        let mut query = vec![("before", event.sequence.to_string())];
-        query.extend(topic.map(|topic| ("topic", topic.to_owned())));
-        format!(
-            "/events?{}",
-            serde_urlencoded::to_string(query).unwrap_or_default()
-        )
-    };
-    html! {
-        h1 { "Events" }
-        (list(&found, "Since the engine started"))
-        @if let (true, Some(last)) = (has_more, found.last()) { p { a rel="next" href=(link(last)) { "Older events" } } }
-    }
+    Page::new(StatusCode::OK, "Events", content).following(topic)
 }
 
-/// A section with these events.
-pub fn list(events: &[EngineEvent], heading: &str) -> Markup {
+/// The events, newest first; with an `address`, each links to its topic.
+pub fn table(events: &[EngineEvent], address: Option<&PageAddress>) -> Markup {
     html! {
-        section aria-labelledby="events" {
-            h2 #events { (heading) }
-            div #event-list data-live {
-                @if events.is_empty() { p { "No event." } }
-                ul.events { @for event in events {
-                    li {
-                        (figures::time(event.at_ms)) " "
-                        span class={ "mark " (if event.kind.is_warning() { "bad" } else { "good" }) } { (format!("{:?}", event.kind)) } " "
-                        @if !event.topic.is_empty() { a href=(super::topic::path(&event.topic)) { (figures::name(&event.topic)) } " " }
-                        (figures::sentence(&event.message))
+        @if events.is_empty() { p.note { "No events." } } @else {
+            div.scroll tabindex="0" { table {
+                thead {
+                    tr {
+                        th {
+                            "Time (UTC)" } th { "Event" } @if address.is_some() { th { "Topic" } } th { "Message"
+                        }
+                    }
+                }
+                tbody { @for event in events.iter().rev() {
+                    @let tone = if event.kind.is_warning() { Tone::Bad } else { Tone::Good };
+                    tr {
+                        td.quiet { (figures::time(event.at_ms, "%-d %b %H:%M:%S")) }
+                        td { (tone.mark(&format!("{:?}", event.kind))) }
+                        @if let Some(address) = address {
+                            td.name { @if !event.topic.is_empty() {
+                                a href=(address.topic(&event.topic, None)) { (figures::name(&event.topic)) }
+                            } }
+                        }
+                        td.message { (figures::sentence_about(&event.topic, &event.message)) }
                     }
                 } }
-            }
+            } }
         }
     }
 }

@@ -1,81 +1,152 @@
-//! Figures and names as text: the units of the command line, and whatever somebody called a topic.
+//! Names, figures and marks as every page shows them, in the units of the command line.
+use std::fmt::Display;
+
 use maud::{Markup, html};
 
+use crate::console::address::PageAddress;
 use crate::operator::storage_view;
 use crate::resource::conditions::READY;
 use crate::resource::contract::ObservedTopic;
-use crate::resource::keys;
 use crate::resource::reason::{Progress, Reason};
-use crate::resource::units;
+use crate::resource::{keys, units};
+pub use crate::telemetry::text::name;
+use crate::telemetry::text::{escaped, truncated};
 
-/// The most characters of a name; clients choose them.
-const LONGEST_NAME: usize = 256;
+/// The most characters of a message.
+const LONGEST_SENTENCE: usize = 2_000;
+/// The format of a moment.
+pub const MOMENT: &str = "%-d %b %Y %H:%M";
 
-/// A name that shows as it is: nothing in it can hide or turn the text around it.
-pub fn name(text: &str) -> String {
-    keys::escaped(&keys::truncated(text, LONGEST_NAME))
-}
-
-/// A sentence of the engine, with the names in it as [`name`] shows them.
+/// A message of a storage, escaped like a [`name`].
 pub fn sentence(text: &str) -> String {
-    keys::escaped(text)
+    escaped(&truncated(text, LONGEST_SENTENCE))
 }
 
-/// A moment.
-pub fn time(at_ms: i64) -> Markup {
-    let at = jiff::Timestamp::from_second(at_ms.div_euclid(1_000)).unwrap_or_default();
-    let exact = at.to_string();
-    html! { time datetime=(exact) { (at.strftime("%Y-%m-%d %H:%M:%S UTC")) } }
+/// A message about a topic that the page names already.
+pub fn sentence_about(topic: &str, text: &str) -> String {
+    sentence(
+        text.strip_prefix(topic)
+            .and_then(|rest| rest.strip_prefix(": "))
+            .unwrap_or(text),
+    )
 }
 
-/// The value of a setting as a manifest has it, and no limit as that.
+/// A moment in UTC, in a format of `strftime`.
+pub fn time_text(at_ms: i64, format: &str) -> String {
+    let at = jiff::Timestamp::from_millisecond(at_ms.max(0));
+    at.map_or_else(
+        |_| "after the year 9999".to_owned(),
+        |at| at.strftime(format).to_string(),
+    )
+}
+
+/// [`time_text`] as an element.
+pub fn time(at_ms: i64, format: &str) -> Markup {
+    html! { time datetime=(time_text(at_ms, "%FT%TZ")) { (time_text(at_ms, format)) } }
+}
+
+/// `1 topic`, `2 topics`.
+pub fn plural(count: impl Display, noun: &str) -> String {
+    let count = count.to_string();
+    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+}
+
+/// The value of a setting with its unit.
 pub fn setting(key: &str, value: &str) -> String {
     match (key, value) {
         ("retention.ms" | "retention.bytes", "-1") => "unlimited".to_owned(),
-        _ => keys::shown(key, value),
+        _ => name(&keys::shown(key, value)),
     }
 }
 
-/// How long a reader may stop; `None` is for ever.
-pub fn headroom(ms: Option<i64>) -> String {
-    ms.map_or_else(|| "unlimited".to_owned(), units::about_duration_ms)
+/// How long a reader may stop, and how much may arrive, before it loses a record.
+pub fn headroom(ms: Option<i64>, bytes: Option<i64>, is_exact: bool) -> String {
+    let (at_least, about) = if is_exact { ("", "") } else { ("≥ ", "≈ ") };
+    let ms = ms.map(|ms| format!("{at_least}{}", units::about_duration_ms(ms)));
+    let bytes = bytes.map(|bytes| format!("{about}{}", units::about_bytes(bytes)));
+    let both = ms
+        .into_iter()
+        .chain(bytes)
+        .reduce(|ms, bytes| format!("{ms} or {bytes}"));
+    both.unwrap_or_else(|| "unlimited".to_owned())
 }
 
-/// A count, or a dash where it is not known.
+/// An offset or a count that may be unknown.
 pub fn count(value: Option<i64>) -> String {
     value.map_or_else(|| "unknown".to_owned(), |value| value.to_string())
 }
 
-/// How a topic is, in the words of its condition `Ready`.
-#[derive(Debug, Clone)]
-pub struct State {
-    /// Why.
-    pub reason: Reason,
-    /// The sentence.
-    pub message: String,
-    /// Whether all is well.
-    pub is_ready: bool,
+/// One of several links, of which some are chosen.
+pub fn choice(address: &PageAddress, label: &str, is_chosen: bool) -> Markup {
+    html! { a href=(address) aria-current=[is_chosen.then_some("true")] { (label) } }
 }
 
-impl State {
-    /// The state of a topic.
-    pub fn of(topic: &ObservedTopic) -> Self {
-        let shown = storage_view::topic(topic.clone());
-        let ready = shown.status.as_ref().and_then(|status| status.condition(READY));
-        Self {
-            reason: ready.map_or(Reason::Unrecognized, |ready| ready.known_reason()),
-            message: ready.map(|ready| ready.message.clone()).unwrap_or_default(),
-            is_ready: ready.is_some_and(|ready| ready.status == "True"),
+/// The head of a column of figures, with the metric that has their history.
+pub fn column(label: &str, metric: &str) -> Markup {
+    html! { th.number { abbr title=(metric) { (label) } } }
+}
+
+/// What the pages of a Kafka cluster say about their figures.
+pub fn bounds_note() -> Markup {
+    html! {
+        p.note {
+            "A Kafka cluster does not expose its segments, so these are bounds: a log would start at the given "
+            "offset at most, and a reader has the given time at least. Positions are those of the last poll."
+        }
+    }
+}
+
+/// How good a state is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Tone {
+    Good,
+    Partly,
+    Bad,
+}
+
+impl Tone {
+    pub fn class(self) -> &'static str {
+        match self {
+            Self::Good => "good",
+            Self::Partly => "partly",
+            Self::Bad => "bad",
         }
     }
 
-    /// An icon and the word, coloured.
-    pub fn mark(&self) -> Markup {
-        let (class, icon) = match self.reason.progress() {
-            _ if self.is_ready => ("good", "✓"),
-            Progress::Reconciling => ("partly", "~"),
-            Progress::Settled | Progress::Stalled => ("bad", "✕"),
+    /// Icon, word and colour.
+    pub fn mark(self, word: &str) -> Markup {
+        let icon = match self {
+            Self::Good => "✓",
+            Self::Partly => "~",
+            Self::Bad => "✕",
         };
-        html! { span class={ "mark " (class) } { span aria-hidden="true" { (icon) } " " (self.reason) } }
+        html! { span class={ "mark " (self.class()) } { span aria-hidden="true" { (icon) } " " (word) } }
+    }
+}
+
+/// The condition `Ready` of a topic: how good it is, its reason and its message.
+pub fn ready(topic: &ObservedTopic) -> (Tone, Reason, String) {
+    let shown = storage_view::topic(topic.clone());
+    let Some(ready) = shown.status.as_ref().and_then(|status| status.condition(READY)) else {
+        return (Tone::Partly, Reason::Unrecognized, String::new());
+    };
+    let reason = ready.known_reason();
+    let tone = match reason.progress() {
+        _ if ready.status == "True" => Tone::Good,
+        Progress::Reconciling => Tone::Partly,
+        Progress::Settled | Progress::Stalled => Tone::Bad,
+    };
+    (tone, reason, ready.message.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_escaped_and_cut() {
+        let shown = html! { (name("<b a=\"&\">\u{1b}\u{202e}\u{2066}\n")) }.into_string();
+        assert_eq!(shown, r"&lt;b a=&quot;&amp;&quot;&gt;\u{1b}\u{202e}\u{2066}\n");
+        assert_eq!(name(&"ä".repeat(300)), "ä".repeat(255) + "…");
     }
 }

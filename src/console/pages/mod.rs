@@ -1,37 +1,101 @@
-//! The pages. Each is a function from what was observed to HTML.
+//! The pages. Each is a function from observations to HTML.
 pub mod events;
-pub mod figures;
+mod figures;
 pub mod notices;
+mod picture;
 pub mod readers;
+pub mod reason;
+pub mod sandbox;
 pub mod topic;
 pub mod topics;
-pub mod what_if;
+mod verdict;
+mod what_if;
 
+use axum::http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
+use super::address::PageAddress;
 use super::assets;
+use crate::resource::units;
 
 /// The rows of a list on one page.
 pub const ROWS: usize = 100;
 
+/// Path, name and key of the pages in the header.
+const PAGES: [(&str, &str, char); 3] = [
+    ("/", "Topics", 't'),
+    ("/readers", "Readers", 'r'),
+    ("/events", "Events", 'e'),
+];
+
+const KEYS: [(&str, &str); 7] = [
+    ("/", "Search topics"),
+    ("j k", "Next and previous row"),
+    ("g t", "Go to topics"),
+    ("g r", "Go to readers"),
+    ("g e", "Go to events"),
+    ("← →", "Move a slider to its next stop"),
+    ("?", "Show or hide this help"),
+];
+
 /// A page without its frame.
 #[derive(Debug)]
 pub struct Page {
-    /// For the window.
-    pub title: String,
-    /// What is in it.
+    pub status: StatusCode,
+    title: String,
     pub content: Markup,
-    /// When the data is from, ms, and why there is none that is newer.
-    pub as_of: Option<(i64, Option<String>)>,
+    /// The topic whose changes update it, empty for all; `None` for a page that does not change.
+    follows: Option<String>,
+}
+
+impl Page {
+    /// A page that does not change.
+    pub fn new(status: StatusCode, title: &str, content: Markup) -> Self {
+        Self {
+            status,
+            title: figures::name(title),
+            content,
+            follows: None,
+        }
+    }
+
+    fn following(self, topic: &str) -> Self {
+        Self {
+            follows: Some(topic.to_owned()),
+            ..self
+        }
+    }
+}
+
+/// How old the data of a page is.
+#[derive(Debug)]
+pub struct Freshness {
+    /// When it was fetched, ms.
+    pub at_ms: i64,
+    pub age_ms: i64,
+    /// Why there is none that is newer.
+    pub error: Option<String>,
+}
+
+/// What surrounds a page.
+#[derive(Debug, Default)]
+pub struct PageFrame {
+    pub address: PageAddress,
+    /// The names of all storages.
+    pub storages: Vec<String>,
+    pub freshness: Option<Freshness>,
 }
 
 /// The whole document.
-pub fn document(page: &Page, path: &str) -> Markup {
-    let links = [("/", "Topics"), ("/readers", "Readers"), ("/events", "Events")];
-    let is_here = |link: &str| match link {
-        "/" => path == "/" || path.starts_with("/topics"),
-        other => path == other,
-    };
+pub fn document(page: &Page, frame: &PageFrame) -> Markup {
+    let live = page
+        .follows
+        .as_ref()
+        .map(|topic| frame.address.page("/live").with("topic", topic));
+    let stale = frame
+        .freshness
+        .as_ref()
+        .and_then(|data| Some((data, data.error.as_ref()?)));
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -39,49 +103,100 @@ pub fn document(page: &Page, path: &str) -> Markup {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
+                // Under no-referrer a browser posts our own forms with `Origin: null`, which is refused.
+                meta name="referrer" content="same-origin";
                 title { (page.title) " - Tidemark" }
                 link rel="icon" href=(assets::url("icon.svg"));
                 link rel="stylesheet" href=(assets::url("console.css"));
                 script src=(assets::url("console.js")) defer {}
             }
-            body {
+            body data-live=[live] {
                 a.skip href="#content" { "Skip to content" }
-                header {
-                    a.brand href="/" { "Tidemark" }
-                    nav aria-label="Pages" {
-                        @for (link, name) in links {
-                            a href=(link) aria-current=[is_here(link).then_some("page")] { (name) }
-                        }
-                    }
-                    form.search action="/" role="search" {
-                        input #search type="search" name="q" placeholder="Search topics" aria-label="Search topics";
-                    }
-                }
-                main #content {
-                    @if let Some((at_ms, silent)) = &page.as_of {
-                        div #as-of data-live {
-                            @match silent {
-                                Some(why) => p.alert role="alert" {
-                                    "The engine does not answer (" (why) "). These are the last data, of " (figures::time(*at_ms)) "."
-                                },
-                                None => p.as-of { "As of " (figures::time(*at_ms)) " " a href="" { "Reload" } },
+                (header(frame))
+                main #content .stale[stale.is_some()] {
+                    div #alerts role="alert" {
+                        @if let Some((data, error)) = stale {
+                            p.banner.partly {
+                                "The storage does not answer (" (figures::sentence(error)) "). This data is "
+                                (units::about_duration_ms(data.age_ms)) " old."
                             }
                         }
                     }
-                    (page.content)
+                    (storages(frame))
+                    div #page { (page.content) }
+                }
+                aside #help popover aria-label="Keys" {
+                    h2 { "Keys" }
+                    dl { @for (keys, effect) in KEYS {
+                        dt { @for key in keys.split(' ') { kbd { (key) } " " } } dd { (effect) }
+                    } }
                 }
             }
         }
     }
 }
 
-/// Links to the pages before and after this one of a list with `total` rows; `link` makes the address of a page.
-pub fn pager(total: usize, number: usize, link: impl Fn(usize) -> String) -> Markup {
-    let pages = total.div_ceil(ROWS).max(1);
+fn header(frame: &PageFrame) -> Markup {
+    let address = &frame.address;
+    let here = if address.path().starts_with("/topics/") {
+        "/"
+    } else {
+        address.path()
+    };
     html! {
-        @if pages > 1 {
+        header {
+            a.brand href="/" { img src=(assets::url("icon.svg")) alt="" width="24" height="24"; "Tidemark" }
+            nav aria-label="Pages" {
+                @for (path, name, key) in PAGES {
+                    a href=(address.page(path)) data-key=(key) aria-current=[(path == here).then_some("page")] {
+                        (name)
+                    }
+                }
+            }
+            p #as-of {
+                @if let Some(data) = &frame.freshness {
+                    @if data.error.is_none() { span.live { "live" } " " }
+                    a href="" title="Reload" { (figures::time(data.at_ms, "%-d %b %H:%M:%S UTC")) }
+                }
+            }
+            form action="/" role="search" {
+                (address.page("/").hidden_fields())
+                input #search type="search" name="q" value=(address.get("q")) placeholder="Search topics"
+                    aria-label="Search topics";
+            }
+            button.scripted popovertarget="help" aria-label="Keys" { "?" }
+        }
+    }
+}
+
+/// Links to the engine and to each Kafka cluster, where there is a choice.
+fn storages(frame: &PageFrame) -> Markup {
+    html! {
+        @if frame.storages.len() > 1 {
+            nav #storages .choice aria-label="Storage" {
+                @for name in &frame.storages {
+                    @let label = if name.is_empty() { "Engine".to_owned() } else { format!("Kafka {name}") };
+                    @let start = frame.address.page("/").with("cluster", name);
+                    (figures::choice(&start, &label, name == frame.address.get("cluster")))
+                }
+            }
+        }
+    }
+}
+
+/// The number of rows before the page of a list that an address names.
+pub fn first_row(address: &PageAddress) -> usize {
+    address.number::<usize>("page").unwrap_or(0).saturating_mul(ROWS)
+}
+
+/// Links to the previous and the next page of a list with `total` rows.
+fn pager(total: usize, address: &PageAddress) -> Markup {
+    let (pages, number) = (total.div_ceil(ROWS).max(1), first_row(address) / ROWS);
+    let link = |page: usize| address.with("page", &page.to_string());
+    html! {
+        @if pages > 1 || number > 0 {
             nav.pager aria-label="Pages of the list" {
-                @if number > 0 { a rel="prev" href=(link(number - 1)) { "Previous" } }
+                @if number > 0 { a rel="prev" href=(link(number.min(pages) - 1)) { "Previous" } }
                 span { "Page " (number + 1) " of " (pages) }
                 @if number + 1 < pages { a rel="next" href=(link(number + 1)) { "Next" } }
             }

@@ -1,45 +1,94 @@
 //! Pages instead of the one that was asked for.
+use axum::http::StatusCode;
 use maud::{Markup, html};
 
-use super::figures;
+use super::{Page, figures};
+use crate::console::address::PageAddress;
 use crate::operator::storage::StorageError;
+use crate::resource::contract::{ObservedTopic, TopicOverviews};
 
-/// The engine does not answer, and never has.
-pub fn unreachable(error: &StorageError) -> Markup {
-    html! {
-        h1 { "The engine does not answer" }
-        p.alert role="alert" { (error.to_string()) }
-        p { a href="" { "Try again" } }
-    }
+fn instead(status: StatusCode, title: &str, text: &Markup) -> Page {
+    Page::new(
+        status,
+        title,
+        html! { div.card.prose { h1 { (figures::name(title)) } (text) } },
+    )
+}
+
+/// The storage does not answer, and no earlier version of the page is kept.
+pub fn unreachable(error: &StorageError) -> Page {
+    let text = html! { p { (figures::sentence(&error.to_string())) } p { a href="" { "Try again" } } };
+    instead(StatusCode::BAD_GATEWAY, "The storage does not answer", &text).following("")
 }
 
 /// There is no such topic; `similar` have names like it.
-pub fn no_topic(topic: &str, similar: &[String]) -> Markup {
-    html! {
-        h1 { "There is no topic " (figures::name(topic)) }
-        @if !similar.is_empty() {
+pub fn no_topic(topic: &str, similar: &TopicOverviews, address: &PageAddress) -> Page {
+    let text = html! {
+        @if !similar.topics.is_empty() {
             p { "Did you mean:" }
-            ul { @for name in similar { li { a href=(super::topic::path(name)) { (figures::name(name)) } } } }
+            ul { @for name in similar.topics.iter().map(|one| &one.topic.name) {
+                li { a href=(address.topic(name, None)) { (figures::name(name)) } }
+            } }
         }
-        p { a href="/" { "All topics" } }
-    }
+        p { a href=(address.page("/")) { "All topics" } }
+    };
+    instead(
+        StatusCode::NOT_FOUND,
+        &format!("There is no topic {topic}"),
+        &text,
+    )
+}
+
+/// The topic does not have the partition that the address names.
+pub fn no_partition(topic: &ObservedTopic, address: &PageAddress) -> Page {
+    let text = html! {
+        p {
+            a href=(address.topic(&topic.name, None)) { (figures::name(&topic.name)) }
+            " has " (figures::plural(topic.partition_count(), "partition")) ", numbered from 0."
+        }
+    };
+    instead(
+        StatusCode::NOT_FOUND,
+        &format!("There is no partition {}", address.get("partition")),
+        &text,
+    )
+}
+
+/// The address names a Kafka cluster that this process is not connected to.
+pub fn no_cluster(address: &PageAddress) -> Page {
+    let title = format!("KafkaCluster {} is not connected", address.get("cluster"));
+    let text = html! { p { code { "kubectl get kafkaclusters -A" } " lists the clusters and their state." } };
+    instead(StatusCode::NOT_FOUND, &title, &text)
 }
 
 /// No page has this address.
-pub fn no_page() -> Markup {
-    html! { h1 { "There is no such page" } p { a href="/" { "All topics" } } }
+pub fn no_page() -> Page {
+    instead(
+        StatusCode::NOT_FOUND,
+        "There is no such page",
+        &html! { p { a href="/" { "All topics" } } },
+    )
 }
 
-/// The token is asked for.
-pub fn sign_in(is_wrong: bool) -> Markup {
-    html! {
-        h1 { "Sign in" }
-        @if is_wrong { p.alert role="alert" { "This is not the token of the console." } }
-        form method="post" action="/sign-in" {
+/// Asks for the token.
+pub fn sign_in(is_wrong: bool) -> Page {
+    let form = html! {
+        @if is_wrong { p.banner.bad role="alert" { "This is not the token of the console." } }
+        form.row method="post" action="/sign-in" {
             label for="token" { "Token" }
             input #token type="password" name="token" autocomplete="current-password" required autofocus;
-            button { "Sign in" }
+            button.primary { "Sign in" }
         }
-        p.note { "It is in the file that " code { "--control-token-file" } " names." }
-    }
+        p.note {
+            "It is in the file that " code { "--console-token-file" } " names; on Kubernetes, in the Secret "
+            "of the console."
+        }
+    };
+    instead(StatusCode::UNAUTHORIZED, "Sign in", &form)
+}
+
+/// The request did not come through the proxy that signs users in.
+pub fn not_through_proxy() -> Page {
+    let text = html! { p { "This console accepts only requests from the proxy that signs users in." } };
+    instead(StatusCode::UNAUTHORIZED, "Sign in at the proxy", &text)
 }

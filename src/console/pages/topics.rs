@@ -1,177 +1,171 @@
-//! All topics, those whose readers have least time first.
+//! All topics, by default those whose readers have least headroom first.
+use axum::http::StatusCode;
 use maud::{Markup, html};
-use serde::Deserialize;
 
-use super::figures::{self, State};
-use super::{ROWS, pager};
-use crate::resource::contract::{ObservedTopic, ValueSource, Volume};
+use super::figures::{self, column, plural};
+use super::{Page, pager};
+use crate::console::address::PageAddress;
+use crate::resource::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOverviews};
 use crate::resource::units;
 
-/// By what the list is sorted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Sort {
-    /// Least headroom first.
-    #[default]
-    Headroom,
-    /// By name.
-    Name,
-    /// Largest first.
-    Size,
-    /// The reader with the largest lag first.
-    Lag,
+const ORDERS: [(TopicOrder, &str); 4] = [
+    (TopicOrder::Headroom, "headroom"),
+    (TopicOrder::Lag, "lag"),
+    (TopicOrder::Size, "size"),
+    (TopicOrder::Name, "name"),
+];
+/// A pass that is due later than this is not announced: the sandbox runs none by itself.
+const YEAR_MS: i64 = 365 * 24 * 3_600_000;
+
+/// The order that an address asks for.
+pub fn order(address: &PageAddress) -> TopicOrder {
+    let asked = ORDERS.iter().find(|(_, word)| *word == address.get("sort"));
+    asked.map(|(order, _)| *order).unwrap_or_default()
 }
 
-impl Sort {
-    const ALL: [(Self, &str); 4] = [
-        (Self::Headroom, "headroom"),
-        (Self::Lag, "lag"),
-        (Self::Size, "size"),
-        (Self::Name, "name"),
-    ];
-
-    fn word(self) -> &'static str {
-        Self::ALL
-            .iter()
-            .find(|(sort, _)| *sort == self)
-            .map_or("", |(_, word)| word)
-    }
-}
-
-/// The query of the page.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default)]
-pub struct Filter {
-    /// Part of a name.
-    q: String,
-    sort: Sort,
-    /// From 0.
-    page: usize,
-}
-
-impl Filter {
-    fn link(&self, sort: Sort, page: usize) -> String {
-        let pairs = [
-            ("q", self.q.as_str()),
-            ("sort", sort.word()),
-            ("page", &page.to_string()),
-        ];
-        let query = serde_urlencoded::to_string(pairs).unwrap_or_default();
-        format!("/?{query}")
-    }
-}
-
-/// Bytes of all partitions.
-fn size(topic: &ObservedTopic) -> i64 {
-    let sizes = topic.partitions.iter().map(|partition| partition.size_bytes);
-    sizes.fold(0, i64::saturating_add)
-}
-
-fn lag(topic: &ObservedTopic) -> i64 {
-    topic.readers.slowest.as_ref().map_or(0, |slowest| slowest.lag)
-}
-
-/// The table.
-pub fn content(mut topics: Vec<ObservedTopic>, filter: &Filter) -> Markup {
-    let all = topics.len();
-    let volume = topics.first().map(|topic| topic.volume).unwrap_or_default();
-    let next_pass_ms = topics.first().map_or(0, |topic| topic.next_pass_ms);
-    let pending = topics.iter().filter(|topic| topic.pending.is_some()).count();
-    let wanted = filter.q.to_lowercase();
-    topics.retain(|topic| topic.name.to_lowercase().contains(&wanted));
-    match filter.sort {
-        Sort::Headroom => topics.sort_by_key(|topic| {
-            (
-                topic.pending.is_none(),
-                topic.readers.least_headroom_ms.unwrap_or(i64::MAX),
-            )
-        }),
-        Sort::Lag => topics.sort_by_key(|topic| std::cmp::Reverse(lag(topic))),
-        Sort::Size => topics.sort_by_key(|topic| std::cmp::Reverse(size(topic))),
-        Sort::Name => {}
-    }
-    let shown = topics.iter().skip(filter.page.saturating_mul(ROWS)).take(ROWS);
-    html! {
-        h1 { "Topics" }
-        div #topics data-live {
-            p.facts {
-                (all) @if all == 1 { " topic" } @else { " topics" }
-                " · " (pending) @if pending == 1 { " pending change" } @else { " pending changes" }
-                (volume_used(volume))
-                @if next_pass_ms > 0 { " · next retention pass " (figures::time(next_pass_ms)) }
-            }
-            @if all == 0 {
-                p { "There is no topic yet: declare one with a Topic manifest." }
-            } @else if topics.is_empty() {
-                p { "No topic has “" (figures::name(&filter.q)) "” in its name." }
-            } @else {
-                p.sort { "Sorted by "
-                    @for (sort, word) in Sort::ALL {
-                        a href=(filter.link(sort, 0)) aria-current=[(sort == filter.sort).then_some("true")] { (word) } " "
-                    }
+/// One page of the list.
+pub fn page(list: &TopicOverviews, address: &PageAddress, is_exact: bool, now_ms: i64) -> Page {
+    let content = html! {
+        div.row.spread {
+            div { h1 { "Topics" } (totals(list, now_ms)) }
+            nav.choice aria-label="Order" {
+                span { "Sort by" }
+                @for (sort, word) in ORDERS.iter().filter(|(sort, _)| is_exact || *sort != TopicOrder::Size) {
+                    @let link = address.with("sort", word).with("page", "");
+                    (figures::choice(&link, word, *sort == order(address)))
                 }
+            }
+        }
+        div.card {
+            @if list.total == 0 {
+                p { "There is no topic yet: declare one with a Topic manifest." }
+            } @else if list.matching == 0 {
+                p { "No topic has “" (figures::name(address.get("q"))) "” in its name." }
+            } @else {
                 div.scroll tabindex="0" { table {
                     thead { tr {
-                        th { "Topic" } th { "Ready" } th { "In effect" } th.number { "Size" }
-                        th { "Slowest reader" } th.number { "Headroom" }
+                        th { "Topic" } th { "Ready" } th { "Limits" } th { "Segments" }
+                        (column("Size", "tidemark_log_size_bytes")) th { "Slowest reader" }
+                        (column("Headroom", "tidemark_reader_headroom_seconds"))
                     } }
-                    tbody { @for topic in shown { (row(topic)) } }
+                    tbody {
+                        @for topic in &list.topics { (row(topic, address, is_exact)) }
+                        @for (name, why) in &list.unavailable {
+                            tr {
+                                th.name scope="row" { (figures::name(name)) }
+                                td.message colspan="6" { (figures::sentence(why)) }
+                            }
+                        }
+                    }
                 } }
-                (pager(topics.len(), filter.page, |page| filter.link(filter.sort, page)))
+            }
+        }
+        (pager(list.matching, address))
+        @if !is_exact { (figures::bounds_note()) }
+    };
+    Page::new(StatusCode::OK, "Topics", content).following("")
+}
+
+fn totals(list: &TopicOverviews, now_ms: i64) -> Markup {
+    let first = list.topics.first().map(|first| &first.topic);
+    html! {
+        p.note {
+            (plural(list.total, "topic")) " · " (plural(list.pending, "pending change"))
+            @if let Some(topic) = first.filter(|topic| topic.volume.total_bytes > 0) {
+                @let used = topic.volume.total_bytes.saturating_sub(topic.volume.free_bytes).max(0);
+                " · volume " (used.saturating_mul(100) / topic.volume.total_bytes) " % full"
+                @let due_ms = topic.next_pass_ms.saturating_sub(now_ms);
+                @if due_ms < YEAR_MS { " · next retention pass in " (units::about_duration_ms(due_ms)) }
             }
         }
     }
 }
 
-fn volume_used(volume: Volume) -> Markup {
-    let used = volume.total_bytes.saturating_sub(volume.free_bytes).max(0);
-    html! {
-        @if volume.total_bytes > 0 {
-            " · volume " (used.saturating_mul(100) / volume.total_bytes) " % full"
-        }
-    }
-}
-
-fn row(topic: &ObservedTopic) -> Markup {
+fn row(overview: &TopicOverview, address: &PageAddress, is_exact: bool) -> Markup {
+    let topic = &overview.topic;
+    let (tone, reason, _) = figures::ready(topic);
+    let partition = topic
+        .partitions
+        .first()
+        .map(|shown| shown.partition)
+        .filter(|shown| *shown > 0);
+    let link = address.topic(&topic.name, partition.as_ref().map(|partition| partition as _));
+    let headroom_ms = topic.readers.least_headroom_ms;
+    let retention = topic.in_force.config.get("retention.ms");
+    let retention_ms = retention.and_then(|limit| limit.value.parse::<i64>().ok());
     html! {
         tr {
-            th scope="row" { a href=(super::topic::path(&topic.name)) { (figures::name(&topic.name)) } }
-            td { (State::of(topic).mark()) }
+            th.name scope="row" {
+                a href=(link) { (figures::name(&topic.name)) }
+                small { (plural(overview.partition_count, "partition")) }
+            }
+            td { (tone.mark(reason.as_str())) }
             td { (limits(topic)) }
-            td.number { (units::about_bytes(size(topic))) }
-            td {
+            td { @if is_exact { (strip(overview)) } @else { span.quiet { "not known" } } }
+            td.number { (units::about_bytes(overview.size_bytes)) }
+            td.name {
                 @match &topic.readers.slowest {
-                    Some(slowest) => { (figures::name(&slowest.name)) " " span.lag { "−" (slowest.lag) } },
-                    None if topic.readers.checked == 0 => "none known",
-                    None => "all have read everything",
+                    Some(slowest) => { (figures::name(&slowest.name)) small { "lag " (slowest.lag) } },
+                    None if overview.position.is_none() => span.quiet { "none known" },
+                    None => span.quiet { "no lag" },
                 }
             }
-            td.number { (figures::headroom(topic.readers.least_headroom_ms)) }
+            td.number {
+                (figures::headroom(headroom_ms, overview.headroom_bytes, is_exact))
+                @if let (Some(left), Some(all @ 1..)) = (headroom_ms, retention_ms) {
+                    svg.gauge.low[left < all / 5] aria-hidden="true" {
+                        rect width={ ((left.saturating_mul(100) / all).clamp(3, 100)) "%" } height="100%" {}
+                    }
+                }
+            }
         }
     }
 }
 
-/// `30d / 2Gi`: the limits in effect.
-pub fn limits(topic: &ObservedTopic) -> String {
-    let value = |key: &str| {
-        let value = topic.in_force.config.get(key);
-        value.map_or_else(
-            || "unlimited".to_owned(),
-            |value| figures::setting(key, &value.value),
-        )
+/// The segments of one partition in small, oldest first, with the reader that has least headroom.
+fn strip(overview: &TopicOverview) -> Markup {
+    let (topic, bases) = (&overview.topic, &overview.base_offsets);
+    let Some(partition) = topic.partitions.first() else {
+        return html! {};
     };
-    match (value("retention.ms"), value("retention.bytes")) {
-        (age, size) if size == "unlimited" => age,
-        (age, size) => format!("{age} / {size}"),
+    let projected = topic
+        .pending
+        .as_ref()
+        .and_then(|pending| pending.verdict.partitions.first());
+    let start = projected.map_or(0, |projected| projected.would_be_start);
+    let label = format!(
+        "partition {}: {}",
+        partition.partition,
+        plural(partition.segments, "segment")
+    );
+    html! {
+        svg.strip role="img" aria-label=(label) width="140" height="22" {
+            title { (label) }
+            @for (index, base) in bases.iter().enumerate() {
+                rect.taken[*base < start].active[index + 1 == bases.len()]
+                    x=(index * 7) width="5" height="15" {}
+            }
+            @if let Some(position) = overview.position {
+                @let index = bases.partition_point(|base| *base <= position).saturating_sub(1);
+                path d={ "M" (index * 7 + 2) ".5 17l3 5h-6z" } {}
+            }
+        }
     }
 }
 
-/// Where a value comes from.
-pub fn source(source: ValueSource) -> &'static str {
-    match source {
-        ValueSource::Default => "Kafka's default",
-        ValueSource::EngineDefault => "default of the engine",
-        ValueSource::Topic => "Topic",
-        ValueSource::Partition => "partition",
-    }
+/// `30d → 5d / 2Gi`: the limits in effect, and the pending ones.
+pub fn limits(topic: &ObservedTopic) -> String {
+    let limit = |key: &str| {
+        let effective = &topic.in_force.config.get(key)?.value;
+        let pending = topic.pending.as_ref().and_then(|pending| pending.config.get(key));
+        let shown = figures::setting(key, effective);
+        match pending.filter(|pending| *pending != effective) {
+            Some(pending) => Some(format!("{shown} → {}", figures::setting(key, pending))),
+            None => (effective != "-1").then_some(shown),
+        }
+    };
+    let limits = ["retention.ms", "retention.bytes"].into_iter().filter_map(limit);
+    limits
+        .reduce(|age, size| format!("{age} / {size}"))
+        .unwrap_or_else(|| "unlimited".to_owned())
 }

@@ -9,36 +9,59 @@ const problems = [];
 
 const commands = {
   // A new window at an address, with nothing left of the one before.
-  async open({ url, width = 1100, scheme = "light", scripts = true }) {
+  async open({ url, width = 1100, scale = 1, scheme = "light", scripts = true }) {
     await context?.close();
     context = await browser.newContext({
-      viewport: { width, height: 800 }, colorScheme: scheme, javaScriptEnabled: scripts, bypassCSP: false,
+      viewport: { width, height: 800 }, deviceScaleFactor: scale, colorScheme: scheme, javaScriptEnabled: scripts,
     });
     page = await context.newPage();
     const host = new URL(url).host;
     page.on("request", (request) => new URL(request.url()).host === host || problems.push(`asked ${request.url()}`));
+    page.setDefaultTimeout(120000);
     page.on("pageerror", (error) => problems.push(error.message));
     page.on("console", (message) => message.type() === "error" && problems.push(message.text()));
     await page.goto(url, { waitUntil: "load" });
   },
   // Waits until the page shows a text, without loading it again.
-  async see({ text }) {
-    const shown = (wanted) => document.body.innerText.includes(wanted);
-    await page.waitForFunction(shown, text, { timeout: 30000 });
-  },
-  text: () => page.locator("body").innerText(),
+  see: ({ text }) => page.getByText(text).filter({ visible: true }).first().waitFor(),
+  find: ({ on }) => page.locator(on).first().waitFor(),
   focus: ({ on }) => page.focus(on),
-  press: ({ key }) => page.keyboard.press(key),
-  value: ({ of }) => page.inputValue(of),
-  // What a check for accessibility finds, and whether the page is wider than its window.
-  async check() {
-    const wide = await page.evaluate(() => document.documentElement.scrollWidth - window.innerWidth);
-    // The checks are not of the page, whose policy lets no other script in.
-    const found = await page.evaluate(`${axe}; axe.run()`);
-    const text = (violation) => `${violation.id}: ${violation.nodes.map((node) => node.html).join(" ")}`;
-    return [...found.violations.map(text), ...(wide > 0 ? [`${wide} pixels too wide`] : [])];
+  click: ({ on }) => page.click(on).then(() => page.waitForLoadState()),
+  fill: ({ on, text }) => page.fill(on, text),
+  value: ({ on }) => page.inputValue(on),
+  press: ({ key }) => page.waitForLoadState().then(() => page.keyboard.press(key)),
+  async copied() {
+    await context.grantPermissions(["clipboard-read", "clipboard-write"]);
+    await page.click("text=Copy YAML");
+    return page.evaluate(() => navigator.clipboard.readText());
   },
-  picture: ({ file }) => page.screenshot({ path: file, fullPage: true }).then(() => null),
+  // A headless window is never hidden, so the page is only told that it is.
+  hide: ({ hidden }) => page.evaluate((value) => {
+    Object.defineProperty(document, "hidden", { value, configurable: true });
+    document.dispatchEvent(new Event("visibilitychange"));
+  }, hidden),
+  // What axe finds, and whether the page is wider than its window. 320 x 256 is 1280 x 1024 at 400 % zoom.
+  async check() {
+    const [size, findings] = [page.viewportSize(), []];
+    // The checks are not of the page, whose policy lets no other script in.
+    await page.evaluate(`${axe}; null`);
+    for (const [colorScheme, viewport] of [["dark", size], ["light", { width: 320, height: 256 }], ["light", size]]) {
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize(viewport);
+      const where = `${page.url()} ${colorScheme} ${viewport.width}px`;
+      const wide = await page.evaluate(() => document.documentElement.scrollWidth - window.innerWidth);
+      if (wide > 0) findings.push(`${where}: ${wide} pixels too wide`);
+      const violations = await page.evaluate("axe.run({ resultTypes: ['violations'] }).then((all) => all.violations)");
+      for (const { id, nodes } of violations) findings.push(`${where}: ${id}: ${nodes.map((node) => node.html).join(" ")}`);
+    }
+    return findings;
+  },
+  // The page down to the end of an element.
+  async picture({ file, on }) {
+    const { y, height } = await page.locator(on).boundingBox();
+    const clip = { x: 0, y: 0, width: page.viewportSize().width, height: y + height + 14 };
+    await page.screenshot({ path: file, fullPage: true, clip });
+  },
   problems: async () => problems.splice(0),
 };
 

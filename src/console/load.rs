@@ -1,0 +1,171 @@
+//! Fetches what a page shows from a storage, and nothing else.
+use axum::http::StatusCode;
+use maud::Markup;
+
+use super::address::PageAddress;
+use super::pages::{self, Page, ROWS, notices};
+use super::question::WhatIf;
+use super::timeline::MOST_BARS;
+use super::topic_view::TopicView;
+use crate::operator::inspect::InspectStorage;
+use crate::operator::storage::StorageError;
+use crate::resource::contract::{
+    EventQuery, ObservedPartition, ObservedTopic, PlanQuery, ReaderQuery, SegmentList, SegmentQuery,
+    TopicOrder, TopicQuery,
+};
+
+/// Events on the page of a topic.
+const MOST_EVENTS: usize = 8;
+/// Names that are suggested for an unknown topic.
+const MOST_SIMILAR: usize = 5;
+
+/// A page that needs a storage.
+#[derive(Debug)]
+pub enum PageKind {
+    Topics,
+    /// A topic by name, with the controls of the sandbox where there is one.
+    Topic(String, Option<Markup>),
+    /// The picture and the verdict of a topic alone, for a slider that moves.
+    Fragment(String),
+    Readers,
+    Events,
+}
+
+/// Loads one page.
+#[derive(Debug)]
+pub struct PageLoader<'a> {
+    pub storage: &'a dyn InspectStorage,
+    pub address: &'a PageAddress,
+    /// Wall time, ms.
+    pub now_ms: i64,
+}
+
+impl PageLoader<'_> {
+    /// # Errors
+    /// The storage does not answer one of the calls; no page shows a part as empty because of that.
+    pub async fn load(&self, kind: &PageKind) -> Result<Page, StorageError> {
+        let Self {
+            storage,
+            address,
+            now_ms,
+        } = *self;
+        let (offset, limit) = (pages::first_row(address), Some(ROWS));
+        Ok(match kind {
+            PageKind::Topics => {
+                let (q, sort) = (address.get("q").to_owned(), pages::topics::order(address));
+                let list = storage
+                    .overview(&TopicQuery {
+                        q,
+                        sort,
+                        offset,
+                        limit,
+                    })
+                    .await?;
+                pages::topics::page(&list, address, storage.is_exact(), now_ms)
+            }
+            PageKind::Readers => {
+                let list = storage.all_readers(ReaderQuery { offset, limit }).await?;
+                pages::readers::page(&list, address, storage.is_exact())
+            }
+            PageKind::Events => {
+                let query = EventQuery {
+                    topic: Some(address.get("topic").to_owned()).filter(|topic| !topic.is_empty()),
+                    after: address.number("after"),
+                    before: address.number("before"),
+                    // One more shows whether there are older ones.
+                    limit: Some(ROWS + 1),
+                };
+                pages::events::page(&storage.events(&query).await?.events, address)
+            }
+            PageKind::Topic(name, _) | PageKind::Fragment(name) => self.topic(name, kind).await?,
+        })
+    }
+
+    async fn topic(&self, name: &str, kind: &PageKind) -> Result<Page, StorageError> {
+        let Some(topic) = self.storage.topic(name).await? else {
+            let query = TopicQuery {
+                q: name.to_owned(),
+                sort: TopicOrder::Similarity,
+                offset: 0,
+                limit: Some(MOST_SIMILAR),
+            };
+            return Ok(notices::no_topic(
+                name,
+                &self.storage.overview(&query).await?,
+                self.address,
+            ));
+        };
+        let blocking = topic
+            .pending
+            .as_ref()
+            .and_then(|pending| pending.verdict.readers_at_risk.first());
+        let number = match self.address.get("partition") {
+            "" => Some(blocking.map_or(0, |reader| reader.partition)),
+            asked => asked.parse().ok(),
+        };
+        let partition = topic.partitions.iter().find(|one| Some(one.partition) == number);
+        let Some(partition) = partition.cloned() else {
+            return Ok(notices::no_partition(&topic, self.address));
+        };
+        let view = self.view(topic, partition).await?;
+        let PageKind::Topic(_, sandbox) = kind else {
+            return Ok(Page::new(StatusCode::OK, name, pages::topic::fragment(&view)));
+        };
+        let query = EventQuery {
+            topic: Some(name.to_owned()),
+            limit: Some(MOST_EVENTS),
+            ..EventQuery::default()
+        };
+        let events = self.storage.events(&query).await?.events;
+        Ok(pages::topic::page(&view, &events, sandbox.as_ref()))
+    }
+
+    async fn view(
+        &self,
+        topic: ObservedTopic,
+        partition: ObservedPartition,
+    ) -> Result<TopicView, StorageError> {
+        let Self {
+            storage,
+            address,
+            now_ms,
+        } = *self;
+        let (question, number) = (WhatIf::read(address), partition.partition);
+        let answer = match &question {
+            Err(invalid) => Some(Err(invalid.clone())),
+            Ok(question) if *question == WhatIf::default() => None,
+            Ok(question) => {
+                // For "now" the storage uses its own clock.
+                let at_ms = if question.later_ms > 0 {
+                    now_ms.saturating_add(question.later_ms)
+                } else {
+                    0
+                };
+                let desired = question.desired(&topic, number);
+                let verdict = storage.what_if(&topic.name, &desired, PlanQuery { at_ms }).await;
+                Some(verdict.map_err(|error| error.to_string()))
+            }
+        };
+        let mut view = TopicView {
+            address: address.clone(),
+            readers: storage.readers(&topic.name, number).await?,
+            topic,
+            partition,
+            is_exact: storage.is_exact(),
+            segments: SegmentList::default(),
+            question: question.unwrap_or_default(),
+            answer,
+            now_ms,
+        };
+        // A partition that is offline has no log end, and the page says why.
+        if view.partition.log_end >= 0 {
+            let mut apart: Vec<i64> = view.marks().iter().map(|(_, offset)| *offset).collect();
+            if let Some(projected) = view.projected() {
+                apart.extend([projected.would_be_start, projected.would_be_start_in_force]);
+            }
+            let query = SegmentQuery::joined(MOST_BARS, apart.into_iter());
+            view.segments = storage.segments(&view.topic.name, number, &query).await?;
+        }
+        Ok(view)
+    }
+}

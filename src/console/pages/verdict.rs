@@ -1,0 +1,195 @@
+//! The guard's answer to the what-if question.
+use std::collections::BTreeSet;
+
+use maud::{Markup, html};
+
+use super::figures::{self, MOMENT, Tone, plural};
+use crate::console::topic_view::TopicView;
+use crate::resource::contract::{Outcome, SafeLimit, Verdict};
+use crate::resource::reason::Reason;
+use crate::resource::{keys, units};
+
+const MINUTE_MS: i64 = 60_000;
+const HOUR_MS: i64 = 60 * MINUTE_MS;
+
+/// The verdict, or why there is none.
+pub fn answer(view: &TopicView) -> Markup {
+    html! {
+        @match &view.answer {
+            None => p.note {
+                "Try " code { "5d" } ", " code { "36h" } " or " code { "-1" }
+                ". The guard checks the value against "
+                "every reader; nothing is changed."
+            },
+            Some(Err(error)) => p.banner.bad { (figures::sentence(error)) },
+            Some(Ok(verdict)) => {
+                (summary(view, verdict))
+                @if !verdict.readers_at_risk.is_empty() { (readers_at_risk(view, verdict)) }
+                @if !view.question.limits.is_empty() { (next_steps(view)) }
+            },
+        }
+    }
+}
+
+fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
+    let (tone, words) = match verdict.verdict {
+        Outcome::Applied if verdict.reason == Reason::LossAccepted => {
+            (Tone::Bad, "would delete unread records")
+        }
+        Outcome::Applied if verdict.reason == Reason::NoReadersKnown => {
+            (Tone::Partly, "applies; no reader is known")
+        }
+        Outcome::Applied => (Tone::Good, "applies safely"),
+        Outcome::Unchanged => (Tone::Good, "changes no setting"),
+        Outcome::Refused => (Tone::Bad, "would be blocked"),
+        Outcome::Clamped => (Tone::Partly, "would be applied in part"),
+    };
+    let at_risk: BTreeSet<_> = verdict.readers_at_risk.iter().map(|one| &one.name).collect();
+    let freed = verdict
+        .partitions
+        .iter()
+        .map(|one| one.bytes_freed)
+        .fold(0, i64::saturating_add);
+    html! {
+        div class={ "banner " (tone.class()) } {
+            p { (tone.mark(words)) " " (figures::sentence_about(&view.topic.name, &verdict.message)) }
+            p.note {
+                @if verdict.more_readers_at_risk > 0 { "at least " }
+                (at_risk.len()) " of " (plural(verdict.readers_checked, "reader")) " at risk"
+                @if freed > 0 { " · frees " (units::about_bytes(freed)) }
+                @if let Some(projected) = view.projected() {
+                    @let start = projected.would_be_start;
+                    " · partition " (projected.partition) ": log start " (projected.log_start) " → " (start)
+                    @let gone = view.segments.segments.iter().filter(|segment| segment.base_offset < start);
+                    @let gone: usize = gone.map(|segment| segment.count).sum();
+                    @if projected.exact { ", " (plural(gone, "segment")) " deleted" } @else { " at most" }
+                }
+            }
+            @if view.question.later_ms > 0 { (by_then(view)) }
+            @if !verdict.lowest_safe.is_empty() { (lowest_safe(view, &verdict.lowest_safe)) }
+        }
+    }
+}
+
+/// The guard does not count what the settings in effect delete anyway, so that is said beside its verdict.
+fn by_then(view: &TopicView) -> Markup {
+    let later_ms = view.question.later_ms;
+    let positions = view.positions();
+    let mut losing = positions
+        .iter()
+        .filter(|(_, on)| on.headroom_ms.is_some_and(|ms| ms <= later_ms));
+    let first = losing.next();
+    let others = losing.count();
+    html! {
+        p {
+            "Seen at " (figures::time(view.now_ms.saturating_add(later_ms), MOMENT))
+            " UTC, as if no record came and no reader moved. "
+            @if let Some((reader, _)) = first {
+                strong {
+                    "By then the settings in effect " (if view.is_exact { "delete" } else { "may delete" })
+                    " unread records of " (figures::name(&reader.name))
+                    @if others > 0 { " and " (plural(others, "other reader")) } "."
+                }
+            }
+        }
+    }
+}
+
+/// A safe limit as one would write it. An age is rounded up, so that it is still safe a minute later.
+fn rounded(limit: &SafeLimit) -> i64 {
+    let step = if limit.value < 6 * HOUR_MS {
+        MINUTE_MS
+    } else {
+        HOUR_MS
+    };
+    match limit.value {
+        ms @ 0.. if limit.key == "retention.ms" => ms.saturating_add(MINUTE_MS + step - 1) / step * step,
+        value => value,
+    }
+}
+
+fn lowest_safe(view: &TopicView, limits: &[SafeLimit]) -> Markup {
+    let mut link = view.address.clone();
+    let mut texts = Vec::new();
+    for limit in limits
+        .iter()
+        .filter(|limit| limit.partition.is_none_or(|own| own == view.partition.partition))
+    {
+        let (key, safe) = (&limit.key, rounded(limit));
+        let value = keys::shown(key, &safe.to_string());
+        let about = if key == "retention.ms" {
+            units::about_duration_ms(safe)
+        } else {
+            units::about_bytes(safe)
+        };
+        let about = if safe < 0 || about == value {
+            String::new()
+        } else {
+            format!(" ({about})")
+        };
+        let (prefix, scope) = limit
+            .partition
+            .map_or(("", ""), |_| ("partition.", " on this partition"));
+        link = link.with(&format!("{prefix}{key}"), &value);
+        texts.push(format!("{key} {value}{about}{scope}"));
+    }
+    html! {
+        p {
+            @if !texts.is_empty() {
+                "Lowest safe " (if view.question.later_ms > 0 { "then" } else { "now" }) ": "
+                a #lowest-safe href=(link) { (texts.join(", ")) }
+            }
+            @if texts.len() < limits.len() { " Overrides of other partitions are too low." }
+        }
+    }
+}
+
+fn readers_at_risk(view: &TopicView, verdict: &Verdict) -> Markup {
+    let address = &view.address;
+    html! {
+        div.scroll tabindex="0" { table {
+            thead { tr {
+                th { "Reader at risk" } th.number { "Partition" } th.number { "Position" }
+                (figures::column("Would lose", "tidemark_reader_at_risk_records")) th.number { "Behind by" }
+            } }
+            tbody { @for reader in &verdict.readers_at_risk {
+                @let link = address.topic(&view.topic.name, Some(&reader.partition));
+                tr {
+                    th.name scope="row" {
+                        a href=(link.keeping(address, &["retention.ms", "retention.bytes", "at"])) {
+                            (figures::name(&reader.name))
+                        }
+                    }
+                    td.number { (reader.partition) }
+                    td.number { (figures::count(reader.position)) }
+                    td.number { @if !view.is_exact { "up to " } (plural(reader.records_at_risk, "record")) }
+                    td.number {
+                        @if let Some(behind) = reader.behind_ms { (units::about_duration_ms(behind)) }
+                    }
+                }
+            } }
+        } }
+        @if verdict.more_readers_at_risk > 0 { p.note { "and " (verdict.more_readers_at_risk) " more" } }
+    }
+}
+
+/// The lines for the manifest, and the command that checks it in a pipeline.
+fn next_steps(view: &TopicView) -> Markup {
+    let name = view
+        .topic
+        .owner
+        .as_ref()
+        .map_or(&view.topic.name, |owner| &owner.name);
+    // It is pasted into a shell.
+    let file = name.replace(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c), "_");
+    let cluster = if view.is_exact { "" } else { " --kafka HOST:PORT" };
+    let texts = [
+        ("YAML", view.question.yaml(view.partition.partition)),
+        ("command", format!("tidemark plan -f {file}.yaml{cluster}")),
+    ];
+    html! {
+        div #copies .columns { @for (what, text) in texts {
+            div.copy { pre { (text) } button.scripted type="button" data-copy { "Copy " (what) } }
+        } }
+    }
+}

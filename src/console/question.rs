@@ -1,0 +1,166 @@
+//! The what-if question: other limits, at another time.
+use super::address::PageAddress;
+use crate::resource::contract::{DesiredTopic, EffectiveConfig, ObservedTopic, PartitionConfig, ValueSource};
+use crate::resource::settings::Overrides;
+use crate::resource::{keys, units};
+
+/// A limit that can be asked about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LimitField {
+    /// The name of its query parameter.
+    pub parameter: &'static str,
+}
+
+impl LimitField {
+    pub const ALL: [Self; 4] = [
+        Self {
+            parameter: "retention.ms",
+        },
+        Self {
+            parameter: "retention.bytes",
+        },
+        Self {
+            parameter: "partition.retention.ms",
+        },
+        Self {
+            parameter: "partition.retention.bytes",
+        },
+    ];
+
+    /// Kafka's key.
+    pub fn key(self) -> &'static str {
+        self.parameter.trim_start_matches("partition.")
+    }
+
+    /// Whether it overrides the topic's value on the partition that is shown.
+    pub fn is_override(self) -> bool {
+        self.key() != self.parameter
+    }
+
+    /// Whether it is a duration, and not a size.
+    pub fn is_age(self) -> bool {
+        self.key() == "retention.ms"
+    }
+
+    /// Its value in a desired state of a topic, ms or bytes; the value in effect where none is declared.
+    pub fn value(self, desired: &DesiredTopic, topic: &ObservedTopic, partition: i32) -> i64 {
+        let mut overrides = desired.partition_config.iter().filter(|_| self.is_override());
+        let own = overrides.find(|own| own.partition == partition);
+        let layers = own.map(|own| &own.config).into_iter().chain([&desired.config]);
+        let effective = topic.in_force.config.get(self.key()).map(|value| &value.value);
+        let value = layers
+            .filter_map(|layer| layer.get(self.key()))
+            .chain(effective)
+            .next();
+        value.and_then(|value| value.parse().ok()).unwrap_or(-1)
+    }
+}
+
+/// What the form asks.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct WhatIf {
+    /// The limits that are filled in, with canonical values.
+    pub limits: Vec<(LimitField, String)>,
+    /// How much later than now the check is made, ms.
+    pub later_ms: i64,
+}
+
+impl WhatIf {
+    /// Reads the query of a page.
+    ///
+    /// # Errors
+    /// The field that is invalid, with its value and bound.
+    pub fn read(address: &PageAddress) -> Result<Self, String> {
+        let mut question = Self::default();
+        for field in LimitField::ALL {
+            let text = address.get(field.parameter);
+            if !text.is_empty() {
+                let value = keys::parse_with_units(field.key(), text).map_err(|error| error.to_string())?;
+                question.limits.push((field, value));
+            }
+        }
+        question.later_ms = match address.get("at").trim_start_matches('+') {
+            "" | "now" => 0,
+            text => match units::parse_duration_ms(text) {
+                Ok(later_ms @ 0..) => later_ms,
+                Ok(_) => return Err(format!("seen at “{text}” is in the past; write now, or +2d")),
+                Err(error) => return Err(format!("seen at “{text}” {error}")),
+            },
+        };
+        Ok(question)
+    }
+
+    /// The topic as its manifest would declare it with these limits.
+    pub fn desired(&self, topic: &ObservedTopic, partition: i32) -> DesiredTopic {
+        let mut desired = declared(topic);
+        for (field, value) in &self.limits {
+            let entry = (field.key().to_owned(), value.clone());
+            let overrides = &mut desired.partition_config;
+            match overrides.iter_mut().find(|own| own.partition == partition) {
+                _ if !field.is_override() => desired.config.extend([entry]),
+                Some(own) => own.config.extend([entry]),
+                None => overrides.push(PartitionConfig {
+                    partition,
+                    config: [entry].into(),
+                }),
+            }
+        }
+        desired
+    }
+
+    /// The lines to change in the manifest.
+    pub fn yaml(&self, partition: i32) -> String {
+        let block = |is_override: bool, head: &str, indent: usize| {
+            let limits = self
+                .limits
+                .iter()
+                .filter(|(field, _)| field.is_override() == is_override);
+            let line = |(field, value): &(LimitField, String)| {
+                format!(
+                    "\n{:indent$}{}: {}",
+                    "",
+                    field.key(),
+                    keys::shown(field.key(), value)
+                )
+            };
+            let lines: String = limits.map(line).collect();
+            if lines.is_empty() {
+                lines
+            } else {
+                format!("{head}{lines}")
+            }
+        };
+        let own = format!("\n  partitionConfig:\n    - partition: {partition}\n      config:");
+        format!(
+            "spec:{}{}\n",
+            block(false, "\n  config:", 4),
+            block(true, &own, 8)
+        )
+    }
+}
+
+/// What the manifest declares now. Under a clamp that is the pending change, not what is in effect.
+fn declared(topic: &ObservedTopic) -> DesiredTopic {
+    let own = |config: &EffectiveConfig| -> Overrides {
+        let is_own = |source| matches!(source, ValueSource::Topic | ValueSource::Partition);
+        let own = config.iter().filter(|(_, value)| is_own(value.source));
+        own.map(|(key, value)| (key.clone(), value.value.clone()))
+            .collect()
+    };
+    let overrides = topic.in_force.partition_config.iter().map(|one| PartitionConfig {
+        partition: one.partition,
+        config: own(&one.config),
+    });
+    let (config, partition_config) = match &topic.pending {
+        Some(pending) if !pending.deletion => (pending.config.clone(), pending.partition_config.clone()),
+        _ => (own(&topic.in_force.config), overrides.collect()),
+    };
+    DesiredTopic {
+        owner: topic.owner.clone(),
+        config,
+        partition_config,
+        readers: topic.readers_policy.clone(),
+        deletion_policy: topic.deletion_policy,
+        ..DesiredTopic::default()
+    }
+}

@@ -1,0 +1,34 @@
+//! The manual clock of the sandbox.
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use crate::telemetry::clock::{Clock, SystemClock, Uptime};
+
+/// Stands still between two clicks. Wall and monotonic time move together, so the engine sees no clock jump.
+#[derive(Debug)]
+pub(super) struct SandboxClock(AtomicI64);
+
+impl SandboxClock {
+    /// Stands at the present time.
+    pub fn now() -> Self {
+        Self(SystemClock::new().wall_ms().into())
+    }
+
+    pub fn advance(&self, ms: i64) {
+        self.0.fetch_add(ms, Ordering::SeqCst);
+    }
+}
+
+impl Clock for SandboxClock {
+    fn wall_ms(&self) -> i64 {
+        self.0.load(Ordering::SeqCst)
+    }
+
+    fn monotonic(&self) -> Duration {
+        Duration::from_millis(self.wall_ms().unsigned_abs())
+    }
+
+    fn uptime(&self) -> Option<Uptime> {
+        None
+    }
+}

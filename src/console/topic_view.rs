@@ -1,0 +1,81 @@
+//! What the page of a topic is made from.
+use super::address::PageAddress;
+use super::question::WhatIf;
+use super::timeline::{Axis, MOST_MARKS};
+use crate::resource::contract::{
+    ObservedPartition, ObservedReader, ObservedTopic, PartitionVerdict, ReaderList, ReaderPosition,
+    SegmentList, Verdict,
+};
+
+/// One partition of a topic, and the answer to the what-if question.
+#[derive(Debug)]
+pub struct TopicView {
+    pub address: PageAddress,
+    pub topic: ObservedTopic,
+    /// The partition that is drawn.
+    pub partition: ObservedPartition,
+    /// Whether the storage knows its segments.
+    pub is_exact: bool,
+    pub segments: SegmentList,
+    /// The readers with their positions on the partition.
+    pub readers: ReaderList,
+    pub question: WhatIf,
+    /// The verdict on the question or why there is none; `None` where nothing is asked.
+    pub answer: Option<Result<Verdict, String>>,
+    /// Wall time, ms.
+    pub now_ms: i64,
+}
+
+impl TopicView {
+    pub fn axis(&self) -> Axis {
+        let asked = Axis::ALL
+            .iter()
+            .find(|(_, name)| *name == self.address.get("axis"));
+        match asked {
+            _ if !self.is_exact => Axis::Offset,
+            Some((axis, _)) => *axis,
+            None => Axis::Time,
+        }
+    }
+
+    /// Whether a layer of the picture is on: `readers` or `pending`.
+    pub fn shows(&self, layer: &str) -> bool {
+        self.address.get(layer) != "off"
+    }
+
+    /// The verdict that the picture shows: on the question, else on the pending change.
+    pub fn verdict(&self) -> Option<&Verdict> {
+        match (&self.answer, &self.topic.pending) {
+            (Some(answer), _) => answer.as_ref().ok(),
+            (None, Some(pending)) if self.shows("pending") => Some(&pending.verdict),
+            (None, _) => None,
+        }
+    }
+
+    /// What that verdict does to the partition, if it moves its log start.
+    pub fn projected(&self) -> Option<&PartitionVerdict> {
+        let mut partitions = self.verdict()?.partitions.iter();
+        partitions.find(|one| one.partition == self.partition.partition && one.would_be_start > one.log_start)
+    }
+
+    /// The readers of the partition, the one furthest behind first.
+    pub fn positions(&self) -> Vec<(&ObservedReader, &ReaderPosition)> {
+        let readers = self.readers.readers.iter();
+        let mut positions: Vec<_> = readers
+            .filter_map(|reader| Some((reader, reader.positions.first()?)))
+            .collect();
+        positions.sort_by_key(|(reader, on)| (reader.ignored.is_some(), on.position));
+        positions
+    }
+
+    /// The readers that the picture marks, with their offsets.
+    pub fn marks(&self) -> Vec<(&ObservedReader, i64)> {
+        let known = self
+            .positions()
+            .into_iter()
+            .filter_map(|(reader, on)| Some((reader, on.position?)));
+        known
+            .take(if self.shows("readers") { MOST_MARKS } else { 0 })
+            .collect()
+    }
+}

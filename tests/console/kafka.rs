@@ -1,0 +1,86 @@
+//! The same pages for a topic of an Apache Kafka cluster, with bounds instead of segments.
+use tidemark::cluster::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark::wire::client::{Client, ClientRecord};
+
+use crate::scene::{DAY_MS, assert_shows, lowest_safe, serving};
+use crate::support::kafka::Kafka;
+use crate::support::ports::free_port;
+use crate::support::temp::TempDir;
+use crate::support::tidemark::{request, tidemark};
+use crate::support::wait::{PATIENCE, until};
+
+/// Ten records, one for each of the last days, of which `billing` has read two and `audit` eight.
+fn fill(kafka: &Kafka) {
+    kafka.topics([
+        "--create",
+        "--topic",
+        "orders",
+        "--config",
+        "retention.ms=2592000000",
+    ]);
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let mut wire = runtime
+        .block_on(Client::connect(kafka.bootstrap(), "test"))
+        .unwrap();
+    let now_ms = jiff::Timestamp::now().as_millisecond();
+    for day in (1..=10).rev() {
+        let record = [ClientRecord::new(now_ms - day * DAY_MS - DAY_MS / 2, "x")];
+        until("a leader", PATIENCE, || {
+            runtime.block_on(wire.produce("orders", 0, &record)).is_ok()
+        });
+    }
+    let client = KafkaClient::new(ConnectOptions::new([kafka.bootstrap()]));
+    for (group, offset) in [("billing", 2), ("audit", 8)] {
+        until("a coordinator", PATIENCE, || {
+            // The first question for a coordinator creates it.
+            let _offsets = runtime.block_on(client.committed_offsets(&[group.into()].into()));
+            runtime.block_on(wire.commit(group, "orders", 0, offset)).is_ok()
+        });
+    }
+}
+
+#[test]
+fn a_topic_of_a_cluster_is_shown_with_bounds() {
+    let (kafka, home) = (Kafka::start(&[]), TempDir::new("console-kafka"));
+    fill(&kafka);
+    let manifest = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: orders}\n\
+                    spec: {adopt: true, config: {retention.ms: 5d}}\n";
+    std::fs::write(home.join("orders.yaml"), manifest).unwrap();
+    let address = format!("127.0.0.1:{}", free_port());
+    let command = tidemark([
+        "run",
+        "--kafka",
+        kafka.bootstrap(),
+        "--topics=orders.yaml",
+        "--console",
+        &address,
+    ]);
+    let _tidemark = serving(&command.directory(home.path()), &address, home.path());
+    until("the blocked change", PATIENCE, || {
+        request(&address, "GET", "/", None, None)
+            .unwrap()
+            .body
+            .contains("SlowReader")
+    });
+    let bounds = "does not expose its segments";
+    let shows = |path: &str, texts: &[&str]| assert_shows(&address, path, 200, texts);
+    shows("/", &[bounds, "30d → 5d", "lag 8", "≥ 21d 11h"]);
+    shows("/readers", &[bounds, "billing", "≥ 27d 11h"]);
+    shows("/events", &["Refused"]);
+    shows(
+        "/topics/orders",
+        &[
+            bounds,
+            "billing (2)",
+            "would start at 8 at most",
+            "may be deleted",
+        ],
+    );
+    shows("/topics/orders/what-if?retention.ms=9d", &["applies safely"]);
+    let later = shows(
+        "/topics/orders/what-if?retention.ms=9d&at=2d",
+        &["would be blocked", "up to "],
+    );
+    shows(&lowest_safe(&later), &["applies safely"]);
+    assert_shows(&address, "/topics/order", 404, &["Did you mean"]);
+}
