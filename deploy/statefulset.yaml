@@ -89,7 +89,7 @@ spec:
             - {name: TIDEMARK_CONTROL, value: "http://127.0.0.1:9097"}
             - {name: TIDEMARK_PROBES, value: "0.0.0.0:9098"}
             # For `kubectl tidemark`, which forwards a port to it.
-            - {name: TIDEMARK_READ_API, value: "127.0.0.1:9099"}
+            - {name: TIDEMARK_READ_API, value: "127.0.0.1:9096"}
             # The lease is called like the Service; see names.yaml.
             - {name: TIDEMARK_LEASE, value: tidemark}
             # Topics of other engines in these namespaces have this label.

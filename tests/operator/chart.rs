@@ -62,6 +62,10 @@ fn the_chart_gives_the_objects_of_the_kustomizations() {
         "resources: [../deploy]\ncomponents: [../deploy/admission]\n",
         &["--set", "admission.enabled=true"],
     );
+    compare(
+        "resources: [../deploy]\ncomponents: [../deploy/console]\n",
+        &["--set=console.enabled=true"],
+    );
     // The namespace of these objects is that of the overlay.
     compare(
         "resources: [../deploy]\ncomponents: [../deploy/monitoring]\nnamespace: tidemark\n",
@@ -120,6 +124,7 @@ fn wrong_values_are_refused_with_their_place() {
         ),
         ("image.pullPolicy=Sometimes", "'/image/pullPolicy'"),
         ("service.nodePort=70000", "'/service/nodePort'"),
+        ("console.trustedHeader=X-User", "'/console/trustedFrom'"),
         ("storage.size=lots", "'/storage/size'"),
         ("engine.advertise=kafka.example.org", "'/engine/advertise'"),
         (

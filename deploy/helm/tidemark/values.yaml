@@ -67,6 +67,15 @@ admission:
   # Of the ValidatingWebhookConfiguration: {cert-manager.io/inject-ca-from: tidemark/tidemark-admission}
   annotations: {}
 
+# Segments, readers and what a change would delete, behind the Service NAME-console. It asks for the key `token` of the Secret NAME-console.
+console:
+  enabled: false
+  # Host names by which browsers reach it, besides localhost and the name of the Service.
+  hosts: []
+  # Behind a proxy that signs users in: the header that names the user, and the address ranges of the proxy.
+  trustedHeader: ""
+  trustedFrom: []
+
 monitoring:
   # For the Prometheus operator, whose definitions must be there.
   serviceMonitor: false

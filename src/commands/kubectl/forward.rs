@@ -8,7 +8,7 @@ use kube::{Client, Config, ResourceExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 /// The port of the read-only API, on the loopback address of the pod.
-const PORT: u16 = 9099;
+const PORT: u16 = 9096;
 /// The pods of engines.
 const ENGINES: &str = "app.kubernetes.io/name=tidemark,app.kubernetes.io/component=engine";
 

@@ -21,4 +21,10 @@ spec:
     - ports:
         - {protocol: TCP, port: 9443}
     {{- end }}
+    {{- if .Values.console.enabled }}
+    - from:
+        - namespaceSelector: {}
+      ports:
+        - {protocol: TCP, port: 9099}
+    {{- end }}
 {{- end }}

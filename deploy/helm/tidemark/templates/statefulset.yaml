@@ -95,7 +95,7 @@ spec:
           env:
             - {name: TIDEMARK_CONTROL, value: "http://127.0.0.1:9097"}
             - {name: TIDEMARK_PROBES, value: "0.0.0.0:9098"}
-            - {name: TIDEMARK_READ_API, value: "127.0.0.1:9099"}
+            - {name: TIDEMARK_READ_API, value: "127.0.0.1:9096"}
             - {name: TIDEMARK_LEASE, value: {{ $name }}}
             {{- with .Values.operator.selector }}
             - {name: TIDEMARK_SELECTOR, value: {{ quote . }}}
@@ -117,11 +117,23 @@ spec:
             - {name: TIDEMARK_ADMISSION_CERTIFICATE, value: /certificate}
             {{- end }}
             {{- end }}
+            {{- if .Values.console.enabled }}
+            - {name: TIDEMARK_CONSOLE, value: "0.0.0.0:9099"}
+            - {name: TIDEMARK_CONSOLE_HOST, value: {{ prepend .Values.console.hosts (print $name "-console") | join "," | quote }}}
+            - {name: TIDEMARK_CONSOLE_TOKEN_FILE, value: /console/token}
+            {{- if .Values.console.trustedHeader }}
+            - {name: TIDEMARK_CONSOLE_TRUSTED_HEADER, value: {{ quote .Values.console.trustedHeader }}}
+            - {name: TIDEMARK_CONSOLE_TRUSTED_FROM, value: {{ join "," .Values.console.trustedFrom | quote }}}
+            {{- end }}
+            {{- end }}
             {{- with .Values.operator.env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: metrics, containerPort: 9098}
             {{- if .Values.admission.enabled }}
             - {name: admission, containerPort: 9443}
+            {{- end }}
+            {{- if .Values.console.enabled }}
+            - {name: console, containerPort: 9099}
             {{- end }}
           livenessProbe:
             httpGet: {path: /healthz, port: metrics}
@@ -133,11 +145,18 @@ spec:
           resources: {{- toYaml .Values.operator.resources | nindent 12 }}
           securityContext: {{- include "tidemark.restricted" . | nindent 12 }}
           volumeMounts:
+            {{- if .Values.console.enabled }}
+            - {name: console, mountPath: /console, readOnly: true}
+            {{- end }}
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
             {{- if and .Values.admission.enabled (eq .Values.admission.certificate "mounted") }}
             - {name: certificate, mountPath: /certificate, readOnly: true}
             {{- end }}
       volumes:
+        {{- if .Values.console.enabled }}
+        - name: console
+          secret: {secretName: {{ $name }}-console, defaultMode: 288, optional: true}
+        {{- end }}
         {{- if and .Values.admission.enabled (eq .Values.admission.certificate "mounted") }}
         # Optional: the engine does not wait for it.
         - name: certificate
