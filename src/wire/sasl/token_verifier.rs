@@ -44,9 +44,16 @@ pub struct OauthConfig {
 pub struct TokenVerifier {
     config: OauthConfig,
     keys: ArcSwapOption<KeySet>,
-    /// When the last fetch began; held during one.
-    last_fetch: Mutex<Option<Instant>>,
+    /// Held during a fetch.
+    last_fetch: Mutex<Option<KeyFetch>>,
     status: ReloadStatus,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct KeyFetch {
+    began: Instant,
+    /// A fetch is dropped with the connection that started it, which must not cost others theirs.
+    is_finished: bool,
 }
 
 impl TokenVerifier {
@@ -108,12 +115,16 @@ impl TokenVerifier {
         let asked = Instant::now();
         let mut last_fetch = self.last_fetch.lock().await;
         match *last_fetch {
-            Some(began) if began > asked => return,
-            Some(began) => tokio::time::sleep_until(began + LEAST_INTERVAL).await,
+            Some(last) if last.is_finished && last.began > asked => return,
+            Some(last) => tokio::time::sleep_until(last.began + LEAST_INTERVAL).await,
             None => {}
         }
-        *last_fetch = Some(Instant::now());
+        let this = last_fetch.insert(KeyFetch {
+            began: Instant::now(),
+            is_finished: false,
+        });
         let fetched = tokio::time::timeout(DEADLINE, self.fetch()).await;
+        this.is_finished = true;
         let fetched = fetched.unwrap_or_else(|_| Err(format!("no answer within {DEADLINE:?}")));
         self.status
             .record(fetched.map_err(|problem| format!("--oauth-jwks {}: {problem}", self.config.jwks)));

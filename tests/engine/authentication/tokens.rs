@@ -8,6 +8,8 @@ use ring::hmac;
 use ring::signature::{Ed25519KeyPair, KeyPair, RsaKeyPair, RsaPublicKeyComponents};
 use serde_json::{Value, json};
 use tidemark::wire::http::serve_connection;
+use tidemark::wire::sasl::jwks_source::JwksSource;
+use tidemark::wire::sasl::token_verifier::{OauthConfig, TokenVerifier};
 use tidemark::wire::tls::server_tls::{ServerTls, ServerTlsConfig};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::PrivatePkcs8KeyDer;
@@ -187,4 +189,28 @@ async fn keys_and_issuer_come_from_a_server_that_starts_later() {
     assert_eq!(code(&secured, &valid).await, Some(0), "known keys stay");
     *keys.lock() = next.jwks();
     assert_eq!(code(&secured, &rotated).await, Some(0));
+}
+
+#[tokio::test]
+async fn a_fetch_that_is_dropped_is_made_again_for_those_who_wait() {
+    let server = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let tokens = TokenVerifier::new(OauthConfig {
+        jwks: JwksSource::parse(&format!("http://{}", server.local_addr().unwrap())).unwrap(),
+        jwks_authorities: None,
+        jwks_token_file: None,
+        issuer: Some(ISSUER.to_owned()),
+        audience: "tidemark".to_owned(),
+        principal_claim: "sub".to_owned(),
+    });
+    let mut queue = [(); 3].map(|()| Box::pin(tokens.refresh()));
+    for refresh in &mut queue {
+        assert!(futures::poll!(refresh).is_pending());
+    }
+    for refresh in queue {
+        tokio::select! {
+            biased;
+            _ = server.accept() => {}
+            () = refresh => panic!("it returns without a fetch"),
+        }
+    }
 }
