@@ -12,7 +12,7 @@ pub enum PrincipalField {
     /// The common name of the subject
     #[default]
     Cn,
-    /// The whole subject, such as CN=billing,O=Example
+    /// The whole subject, such as CN=billing,O=Shop
     Dn,
     /// The only URI among the alternative names, such as a SPIFFE ID
     SanUri,
