@@ -202,6 +202,12 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_challenge_with_a_short_attribute_is_an_error() {
+        let (mut exchange, _) = scram("SCRAM-SHA-256", "tidemark", "secret").unwrap();
+        assert!(exchange.next(b"r=nonce,s").is_err());
+    }
+
+    #[test]
     fn a_password_goes_as_it_is_to_this_machine_only() {
         let is_readable = |mechanism, peer: &str| {
             let credentials = Credentials::Password {
