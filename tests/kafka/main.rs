@@ -19,6 +19,7 @@ mod group_side;
 mod groups;
 mod pair;
 mod poison;
+mod sasl_states;
 mod script;
 mod script_side;
 mod scripts;
