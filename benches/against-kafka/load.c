@@ -4,6 +4,7 @@
  *   load consume BROKER TOPIC PARTITIONS RECORDS
  *   load latency BROKER TOPIC PARTITIONS RECORDS_PER_SECOND SECONDS ACKS
  *
+ * With LOAD_TLS_CA in the environment it connects with TLS and trusts that file.
  * Prints one line of `name value` pairs. Records are delivered or the exit code is 1.
  */
 #include <librdkafka/rdkafka.h>
@@ -47,6 +48,11 @@ static void set(rd_kafka_conf_t *conf, const char *key, const char *value) {
 
 static rd_kafka_t *client(rd_kafka_type_t kind, rd_kafka_conf_t *conf) {
     char why[512];
+    const char *authority = getenv("LOAD_TLS_CA");
+    if (authority) {
+        set(conf, "security.protocol", "SSL");
+        set(conf, "ssl.ca.location", authority);
+    }
     rd_kafka_t *made = rd_kafka_new(kind, conf, why, sizeof why);
     if (!made)
         fail("client", why);
