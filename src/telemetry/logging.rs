@@ -1,6 +1,8 @@
 //! Log lines: to standard error, filtered by target and level, as text or as one JSON object a line.
 //!
 //! Requests are not logged; they are counted and timed in [`crate::telemetry::metrics`].
+use std::collections::HashMap;
+use std::hash::Hash;
 use std::io;
 use std::time::Duration;
 
@@ -72,6 +74,30 @@ impl io::Write for EscapedLines {
     }
 }
 
+/// Lets a line be logged once a second for each peer, and for a hundred peers at most.
+#[derive(Debug)]
+pub struct PeerLineLimit<K>(Mutex<HashMap<K, Duration>>);
+
+impl<K> Default for PeerLineLimit<K> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<K: Eq + Hash> PeerLineLimit<K> {
+    /// Whether a line about the peer may be logged at this monotonic time.
+    pub fn pass(&self, peer: K, now: Duration) -> bool {
+        const MOST_PEERS: usize = 100;
+        let mut logged = self.0.lock();
+        logged.retain(|_, at| now.saturating_sub(*at) < Duration::from_secs(1));
+        let is_due = logged.len() < MOST_PEERS && !logged.contains_key(&peer);
+        if is_due {
+            logged.insert(peer, now);
+        }
+        is_due
+    }
+}
+
 /// Starts logging for the whole process; later calls change nothing.
 pub fn init(filter: &str, json: bool) -> Result<(), InvalidFilter> {
     // To the parser a word alone is a target, so a misspelt level would silence everything without a word.
@@ -113,6 +139,17 @@ mod tests {
         assert!((0..10).all(|_| at(119) == Some(0)));
         assert!((0..7).all(|_| at(119).is_none()));
         assert_eq!((at(120), at(121)), (Some(7), Some(0)));
+    }
+
+    #[test]
+    fn a_peer_is_logged_once_a_second() {
+        let limit = PeerLineLimit::default();
+        let at = |peer: u32, ms| limit.pass(peer, Duration::from_millis(ms));
+        assert_eq!(
+            [at(1, 500), at(1, 1_499), at(2, 1_499), at(1, 1_500)],
+            [true, false, true, true]
+        );
+        assert_eq!((0..1_000).filter(|peer| at(*peer, 9_000)).count(), 100);
     }
 
     #[test]

@@ -1,12 +1,9 @@
 //! Counts and logs authentications.
-use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
-
-use parking_lot::Mutex;
 
 use crate::telemetry::clock::Clock;
+use crate::telemetry::logging::PeerLineLimit;
 use crate::telemetry::metrics::Metrics;
 use crate::wire::authentication_error::AuthenticationError;
 use crate::wire::connection_limit::network_of;
@@ -18,18 +15,11 @@ pub(crate) const TLS: &str = "TLS";
 /// Stands for the mechanism until a client has chosen one that is enabled.
 pub(crate) const NO_MECHANISM: &str = "none";
 
-/// The failures of one address are logged once in this time.
-const INTERVAL: Duration = Duration::from_secs(1);
-
-/// The most addresses that are logged in that time.
-const MOST_ADDRESSES: usize = 100;
-
 #[derive(Debug)]
 pub(crate) struct AuthenticationLog {
     metrics: Metrics,
     clock: Arc<dyn Clock>,
-    /// When a failure of each address was last logged.
-    logged: Mutex<HashMap<IpAddr, Duration>>,
+    logged: PeerLineLimit<IpAddr>,
 }
 
 impl AuthenticationLog {
@@ -37,7 +27,7 @@ impl AuthenticationLog {
         Self {
             metrics,
             clock,
-            logged: Mutex::default(),
+            logged: PeerLineLimit::default(),
         }
     }
 
@@ -53,18 +43,8 @@ impl AuthenticationLog {
 
     pub(crate) fn failed(&self, peer: SocketAddr, mechanism: &'static str, reason: &AuthenticationError) {
         self.metrics.authentications(mechanism, 0, 1);
-        if self.is_due(network_of(peer.ip())) {
+        if self.logged.pass(network_of(peer.ip()), self.clock.monotonic()) {
             tracing::warn!(%peer, mechanism, %reason, "authentication failed");
         }
-    }
-
-    fn is_due(&self, address: IpAddr) -> bool {
-        let (now, mut logged) = (self.clock.monotonic(), self.logged.lock());
-        logged.retain(|_, at| now.saturating_sub(*at) < INTERVAL);
-        let is_due = logged.len() < MOST_ADDRESSES && !logged.contains_key(&address);
-        if is_due {
-            logged.insert(address, now);
-        }
-        is_due
     }
 }
