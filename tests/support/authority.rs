@@ -25,9 +25,14 @@ impl Authority {
         self.0.pem()
     }
 
-    /// `CN=name,O=Example` for this machine and `uris`, valid until the first day of `year`.
+    /// `CN=name,O=Example` for this machine, the Service and `uris`, valid until the first day of `year`.
     pub fn sign(&self, name: &str, uris: &[&str], year: i32) -> Signed {
-        let mut params = CertificateParams::new(["127.0.0.1".to_owned(), "localhost".to_owned()]).unwrap();
+        let mut params = CertificateParams::new([
+            "127.0.0.1".to_owned(),
+            "localhost".to_owned(),
+            "tidemark.tidemark.svc".to_owned(),
+        ])
+        .unwrap();
         params.distinguished_name = DistinguishedName::new();
         params
             .distinguished_name

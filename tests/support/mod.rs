@@ -13,6 +13,7 @@ pub mod kcat;
 pub mod kube;
 pub mod manual_clock;
 pub mod node;
+pub mod peer;
 pub mod peers;
 pub mod ports;
 pub mod process;

@@ -2,6 +2,7 @@
 mod limits;
 mod listeners;
 mod passwords;
-mod peer;
 mod tls;
 mod tokens;
+
+use crate::support::peer;

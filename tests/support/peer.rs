@@ -15,8 +15,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 
-use crate::support::authority::{Authority, Signed};
-use crate::support::wait::PATIENCE;
+use super::authority::{Authority, Signed};
+use super::wait::PATIENCE;
 
 pub const FAILED: i16 = 58;
 pub const FAILURES: &str = "tidemark_authentication_failures_total";
