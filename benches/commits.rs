@@ -42,6 +42,7 @@ async fn commit(positions: &Groups, reader: usize, offset: usize) {
         principal: tidemark::wire::principal::Principal::anonymous(),
     };
     let context = RequestContext {
+        permissions: Default::default(),
         version: 8,
         client: Arc::new(client),
     };

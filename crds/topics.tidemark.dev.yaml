@@ -55,6 +55,11 @@ spec:
       name: Rolls after
       priority: 1
       type: string
+    - description: Who may do what
+      jsonPath: .status.access
+      name: Access
+      priority: 1
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Message
       priority: 1
@@ -69,6 +74,57 @@ spec:
           spec:
             description: A Kafka topic, and how long and how much each of its partitions keeps.
             properties:
+              access:
+                description: |-
+                  Who may do what with the topic and its consumer groups. It is enforced by an engine that runs with
+                  --authorization declared: there, without a rule only super users may use the topic.
+                items:
+                  description: What a principal may do with the topic.
+                  properties:
+                    allow:
+                      description: |-
+                        Kafka's operations. Read, Write, Delete and Alter include Describe; AlterConfigs includes
+                        DescribeConfigs.
+                      items:
+                        description: An operation on a topic, as in Kafka's ACLs.
+                        enum:
+                        - Read
+                        - Write
+                        - Create
+                        - Delete
+                        - Alter
+                        - Describe
+                        - DescribeConfigs
+                        - AlterConfigs
+                        type: string
+                      maxItems: 8
+                      minItems: 1
+                      type: array
+                    groups:
+                      description: |-
+                        Consumer groups that the principal may use on this topic: names, or beginnings followed by *. It may
+                        describe them; with Read also join, commit and reset; with Delete also delete them and their offsets.
+                      items:
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      maxItems: 32
+                      type: array
+                    principal:
+                      description: |-
+                        User:NAME, or the beginning of one followed by *. A service account is
+                        User:system:serviceaccount:NAMESPACE:NAME.
+                      maxLength: 256
+                      minLength: 1
+                      pattern: ^User:([^*]+\*?|\*)$
+                      type: string
+                  required:
+                  - allow
+                  - principal
+                  type: object
+                maxItems: 128
+                nullable: true
+                type: array
               adopt:
                 description: |-
                   Whether to take over a topic that was kept with its data when the Topic that declared it was deleted. By default only a Topic of
@@ -1011,6 +1067,8 @@ spec:
               rule: "!has(self.partitions) || !has(self.partitionConfig) || self.partitionConfig.all(p, p.partition < self.partitions)"
             - message: "spec.partitionConfig is not possible on a Kafka cluster: its topics have one setting for all partitions"
               rule: "!has(self.partitionConfig) || !has(self.clusterRef)"
+            - message: "spec.access is not possible on a Kafka cluster: its own ACLs say who may do what"
+              rule: "!has(self.access) || !has(self.clusterRef)"
             - message: "spec.replicas is for topics of a Kafka cluster (spec.clusterRef): the engine keeps one copy"
               rule: "!has(self.replicas) || has(self.clusterRef)"
           status:
@@ -1019,6 +1077,12 @@ spec:
             description: Settings in force and the pending change, as observed in the engine.
             nullable: true
             properties:
+              access:
+                description: >-
+                  Who may do what, for people; it says so where the engine does not enforce
+                  spec.access.
+                nullable: true
+                type: string
               capacity:
                 description: The most bytes that the topic can take, and the size of the volume.
                 nullable: true

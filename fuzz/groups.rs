@@ -127,6 +127,7 @@ impl Groups {
             principal: tidemark::wire::principal::Principal::anonymous(),
         };
         let context = |version| RequestContext {
+            permissions: Default::default(),
             version,
             client: Arc::new(client.clone()),
         };

@@ -68,6 +68,8 @@ pub async fn observed(
         owner: managed.owner.clone(),
         retained_for: managed.retained_for.clone(),
         readers_policy: managed.readers.clone(),
+        access: Vec::new(),
+        access_enforced: false,
         deletion_policy: managed.deletion_policy,
         paused: managed.paused,
         in_force: InForce {

@@ -109,6 +109,7 @@ pub fn check_support(desired: &DesiredTopic) -> Result<(), PlanError> {
     let partitions = (!desired.partition_config.is_empty()).then(|| "partitionConfig".to_owned());
     partitions
         .or(own_key)
+        .or_else(|| (!desired.access.is_empty()).then(|| "access".to_owned()))
         .map_or(Ok(()), |field| Err(PlanError::Unsupported(field)))
 }
 

@@ -9,6 +9,7 @@ use anyhow::{Context, bail};
 use clap::Args;
 
 use super::authentication_flags::AuthenticationFlags;
+use super::authorization_flags::AuthorizationFlags;
 use super::output::Tip;
 use super::shared::DataFlag;
 use crate::engine::EngineError;
@@ -90,6 +91,8 @@ pub struct EngineFlags {
     /// Export metrics also under the names of earlier builds, without the prefix tidemark_; the next release drops those
     #[arg(long, env = "TIDEMARK_OLD_METRIC_NAMES")]
     old_metric_names: bool,
+    #[command(flatten)]
+    authorization: AuthorizationFlags,
 }
 
 impl EngineFlags {
@@ -129,6 +132,7 @@ impl EngineFlags {
         config.auto_create_topics = self.auto_create_topics;
         config.offsets_retention = self.offsets_retention;
         config.memory = self.memory;
+        config.authorization = self.authorization.config()?;
         config.headroom_alert = self.headroom_alert;
         config.old_metric_names = self.old_metric_names;
         Ok(config)

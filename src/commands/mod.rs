@@ -10,6 +10,7 @@ use clap::{Parser, Subcommand};
 
 pub mod admission_flags;
 mod authentication_flags;
+mod authorization_flags;
 pub mod complete;
 pub mod console;
 pub mod crd;

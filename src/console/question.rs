@@ -160,6 +160,7 @@ fn declared(topic: &ObservedTopic) -> DesiredTopic {
         config,
         partition_config,
         readers: topic.readers_policy.clone(),
+        access: topic.access.clone(),
         deletion_policy: topic.deletion_policy,
         ..DesiredTopic::default()
     }

@@ -9,6 +9,7 @@ use crate::engine::authentication_config::AuthenticationConfig;
 use crate::engine::listener_config::{Advertised, ListenerConfig};
 use crate::log::open_log::Durability;
 use crate::telemetry::clock::{Clock, SystemClock};
+use crate::wire::authorization::AuthorizationConfig;
 use crate::wire::secret::Secret;
 
 /// What an engine is started with.
@@ -62,6 +63,8 @@ pub struct EngineConfig {
     pub headroom_alert: Duration,
     /// Export metrics under the names of the last release too.
     pub old_metric_names: bool,
+    /// `None` lets every client do everything.
+    pub authorization: Option<AuthorizationConfig>,
     /// Free bytes below which produce is refused so that the rest keeps working.
     pub reserved_bytes: u64,
     /// Where time comes from.
@@ -97,6 +100,7 @@ impl EngineConfig {
             clock_jump_hold: Duration::from_secs(3600),
             headroom_alert: Duration::from_secs(3600),
             old_metric_names: false,
+            authorization: None,
             reserved_bytes: 1 << 20,
             clock: Arc::new(SystemClock::new()),
         }

@@ -24,6 +24,7 @@ use crate::resource::settings::Overrides;
 use crate::telemetry::clock::Clock;
 use crate::telemetry::metrics::Metrics;
 use crate::wire::api_error::ApiError;
+use crate::wire::authorization::Authorizer;
 use crate::wire::broker::{
     Broker, ConfigChange, ConfigEntry, ConfigResource, CreatedTopic, Endpoint, LogDirectory, NewTopic, Topic,
 };
@@ -59,6 +60,10 @@ impl Broker for KafkaBroker {
 
     fn groups(&self) -> &Arc<Groups> {
         &self.groups
+    }
+
+    fn authorizer(&self) -> Option<&Arc<Authorizer>> {
+        self.topics.authorizer.as_ref()
     }
 
     fn cluster_id(&self) -> &str {

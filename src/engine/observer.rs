@@ -17,9 +17,9 @@ use crate::engine::{findings, segment_list};
 use crate::log::checkpoints::format_id;
 use crate::log::phase::Phase;
 use crate::resource::contract::{
-    Health, ObservedPartition, ObservedReader, ObservedTopic, PendingChange, PositionQuery, ReaderKind,
-    ReaderList, ReaderOverviews, ReaderPosition, ReaderQuery, SegmentList, SegmentQuery, TopicFigures,
-    TopicList, TopicOverviews, TopicQuery,
+    Grant, Health, ObservedPartition, ObservedReader, ObservedTopic, PendingChange, PositionQuery,
+    ReaderKind, ReaderList, ReaderOverviews, ReaderPosition, ReaderQuery, SegmentList, SegmentQuery,
+    TopicFigures, TopicList, TopicOverviews, TopicQuery,
 };
 use crate::resource::reason::Reason;
 use crate::retention::{CountedReader, Role, Rules, counted_readers};
@@ -64,6 +64,22 @@ impl Observer {
             partitions.filter_map(|partition| headroom_of(topic, partition, &counted.reader, now_ms)?.ms)
         });
         headroom.min()
+    }
+
+    /// The topics whose resources grant access that is enforced.
+    pub fn grants(&self) -> Vec<Grant> {
+        let topics = self.catalog.snapshot();
+        let records = topics.iter().map(|topic| &topic.record);
+        let granting =
+            records.filter(|record| self.config.authorization.is_some() && !record.access.is_empty());
+        granting
+            .filter_map(|record| {
+                Some(Grant {
+                    topic: record.name.clone(),
+                    owner: record.owner.clone()?,
+                })
+            })
+            .collect()
     }
 
     /// Observes one of the topics, and the next one at the next turn.
@@ -111,6 +127,8 @@ impl Observer {
             retained_for: record.retained_for.clone(),
             unmanaged: std::collections::BTreeMap::new(),
             readers_policy: record.readers.clone(),
+            access: record.access.clone(),
+            access_enforced: self.config.authorization.is_some(),
             deletion_policy: record.deletion_policy,
             paused: record.paused,
             in_force: record.layers.in_force(),

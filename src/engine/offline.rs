@@ -187,7 +187,7 @@ impl AtRest {
             verdict.verdict = Outcome::Unchanged;
         }
         record.describe(&mut verdict);
-        verdict.changes = record.layers.changes_to(&proposed);
+        verdict.changes = record.changes_to(&proposed, &desired.access);
         if desired.partitions.is_some_and(|count| count < record.partitions) {
             verdict.not_applied.push(declare::partition_decrease(record));
         }

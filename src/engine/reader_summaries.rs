@@ -19,6 +19,7 @@ use crate::resource::contract::{ReaderKind, ReadersSummary, SlowestReader};
 use crate::retention::CountedReader;
 use crate::telemetry::clock::Clock;
 use crate::wire::partition::OpenedLog;
+use crate::wire::principal::Principal;
 
 /// How often the ends of a topic are sampled. Twice this is longer than the five seconds after which consumers commit by themselves, and
 /// three times, after which a reader that stopped is known, is less than ten seconds.
@@ -84,6 +85,10 @@ pub(crate) struct Listeners {
 }
 
 impl ReaderListener for Listeners {
+    fn moving(&self, topic: &str, reader: &str, by: &Principal) {
+        self.pending.moving(topic, reader, by);
+    }
+
     fn moved(&self, topic: &str, kind: ReaderKind, reader: &str, partition: i32, position: i64) {
         self.pending.moved(topic, kind, reader, partition, position);
         self.summaries.moved(topic, kind, reader, partition, position);

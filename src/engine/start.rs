@@ -54,6 +54,7 @@ use crate::retention::DeletionReason;
 use crate::store::{Store, Table};
 use crate::telemetry::clock::millis;
 use crate::telemetry::metrics::Metrics;
+use crate::wire::authorization::Authorizer;
 use crate::wire::listener;
 
 /// The file system that an engine works on.
@@ -321,7 +322,14 @@ impl Engine {
         let mut scan = TopicScan::take(&config, files.as_ref(), &store, &logs)?;
         let commit_lock = Arc::new(CommitLock::default());
         let pending = Arc::new(PendingChanges::default());
-        let groups = Arc::new(groups(&config, &resources, &store, &commit_lock, &scan)?);
+        let authorizer = authorizer(&config, control.metrics(), &scan);
+        let group_config = GroupConfig {
+            max_bytes: resources.group_bytes,
+            offsets_retention_ms: millis(config.offsets_retention),
+            authorizer: authorizer.clone(),
+            ..GroupConfig::default()
+        };
+        let groups = Arc::new(groups(&config, group_config, &store, &commit_lock, &scan)?);
         let summaries = Arc::new(ReaderSummaries::default());
         groups.listen(Arc::new(Listeners {
             pending: Arc::clone(&pending),
@@ -362,6 +370,7 @@ impl Engine {
                 producer_expiration_ms: millis(config.producer_id_expiration),
             },
             removals: Removals::default(),
+            authorizer,
             groups: Arc::clone(&groups),
             events: Arc::clone(&events),
             lock: Mutex::new(()),
@@ -506,9 +515,21 @@ fn producer_ids(
     Ok(ProducerIds::load(store.clone(), first)?)
 }
 
+/// With the rules of the topics that were found; `None` without authorization.
+fn authorizer(config: &EngineConfig, metrics: &Metrics, scan: &TopicScan) -> Option<Arc<Authorizer>> {
+    let authorizer = Authorizer::new(
+        config.authorization.clone()?,
+        Arc::clone(&config.clock),
+        metrics.clone(),
+    );
+    scan.records()
+        .for_each(|record| authorizer.set_rules(&record.name, &record.access));
+    Some(Arc::new(authorizer))
+}
+
 fn groups(
     config: &EngineConfig,
-    resources: &Resources,
+    group_config: GroupConfig,
     store: &Store,
     commit_lock: &Arc<CommitLock>,
     scan: &TopicScan,
@@ -518,11 +539,6 @@ fn groups(
         id: record.id,
         partitions: record.partitions,
     });
-    let group_config = GroupConfig {
-        max_bytes: resources.group_bytes,
-        offsets_retention_ms: millis(config.offsets_retention),
-        ..GroupConfig::default()
-    };
     let clock = Arc::clone(&config.clock);
     let commit_lock = Arc::clone(commit_lock);
     Groups::start(store.clone(), clock, group_config, commit_lock, topics.collect()).map_err(|error| {

@@ -1,7 +1,10 @@
 //! Limits and defaults of the coordinator, under the names of Kafka's broker settings.
+use std::sync::Arc;
+
+use crate::wire::authorization::Authorizer;
 
 /// Settings of the group coordinator. Durations are milliseconds.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct GroupConfig {
     /// `group.min.session.timeout.ms`
     pub min_session_timeout_ms: i32,
@@ -31,6 +34,8 @@ pub struct GroupConfig {
     pub consumer_heartbeat_interval_ms: i32,
     /// The most former positions that are kept for the guard.
     pub max_former_positions: usize,
+    /// Limits which topics a regular expression matches; `None` without authorization.
+    pub authorizer: Option<Arc<Authorizer>>,
 }
 
 impl Default for GroupConfig {
@@ -49,6 +54,7 @@ impl Default for GroupConfig {
             consumer_session_timeout_ms: 45_000,
             consumer_heartbeat_interval_ms: 5_000,
             max_former_positions: 100_000,
+            authorizer: None,
         }
     }
 }

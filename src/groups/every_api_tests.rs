@@ -29,6 +29,7 @@ use crate::groups::topics::TopicImage;
 use crate::groups::{Coordinator, GroupConfig};
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::group_apis;
+use crate::wire::authorization::GroupTopics;
 use crate::wire::codec::MessageCodec;
 use crate::wire::error_code::{self, ErrorCode};
 use crate::wire::group_coordinator::{ClientIdentity, FetchPosition, GroupCoordinator, RequestContext};
@@ -110,7 +111,15 @@ impl GroupCoordinator for Groups {
         self.now(|groups, _| groups.fetch_offsets(version, request))
     }
 
-    async fn delete_offsets(&self, request: OffsetDeleteRequest) -> OffsetDeleteResponse {
+    fn topics_of(&self, _: &str) -> GroupTopics {
+        GroupTopics::default()
+    }
+
+    fn topic_name(&self, _: Uuid) -> Option<Arc<str>> {
+        None
+    }
+
+    async fn delete_offsets(&self, _: RequestContext, request: OffsetDeleteRequest) -> OffsetDeleteResponse {
         self.now(|groups, step| groups.delete_offsets(request, step))
     }
 
@@ -122,7 +131,7 @@ impl GroupCoordinator for Groups {
         self.now(|groups, _| groups.list_groups(request))
     }
 
-    async fn delete_groups(&self, request: DeleteGroupsRequest) -> DeleteGroupsResponse {
+    async fn delete_groups(&self, _: RequestContext, request: DeleteGroupsRequest) -> DeleteGroupsResponse {
         let results = request.groups_names.into_iter().map(|id| {
             let error = self.now(|groups, step| groups.delete_group(&id, step)).err();
             DeletableGroupResult::default()
@@ -184,6 +193,7 @@ fn client() -> Arc<ClientIdentity> {
 
 fn context(version: i16) -> RequestContext {
     RequestContext {
+        permissions: Default::default(),
         version,
         client: client(),
     }
@@ -229,6 +239,7 @@ async fn call(entry: &ApiEntry<Groups>, groups: &Arc<Groups>, version: i16, body
         version,
         correlation_id: 0x0102_0304,
         client: client(),
+        permissions: Default::default(),
         charges: Vec::new(),
         answer: AnswerBudget::ordinary(&Arc::new(Budget::new(&Limits::default()))),
     };

@@ -16,6 +16,7 @@ use uuid::Uuid;
 
 use crate::groups::step::Now;
 use crate::wire::group_coordinator::{ClientIdentity, FetchPosition};
+use crate::wire::principal::Principal;
 
 /// How long a client counts as a reader after a fetch.
 pub const RETENTION_MS: i64 = 600_000;
@@ -46,7 +47,11 @@ struct FetchConnection {
 /// Group id and member id; the latter is empty for a commit without a member.
 type GroupMember = (Arc<str>, Arc<str>);
 
-/// All connections of one client id and address.
+/// Client id, address and principal. With the principal, no client replaces the positions of another by
+/// taking its client id.
+type SourceKey = (Arc<str>, Arc<str>, Principal);
+
+/// All connections of one [`SourceKey`].
 #[derive(Debug)]
 struct FetchSource {
     name: Arc<str>,
@@ -59,7 +64,7 @@ struct FetchSource {
 
 #[derive(Debug, Default)]
 struct Shard {
-    sources: HashMap<(Arc<str>, Arc<str>), FetchSource>,
+    sources: HashMap<SourceKey, FetchSource>,
     /// Bytes that the sources hold; each sweep corrects them.
     held_bytes: usize,
 }
@@ -97,6 +102,7 @@ pub struct Fetcher {
     pub client_id: Arc<str>,
     /// Address as the protocol prints it.
     pub host: Arc<str>,
+    pub principal: Principal,
     /// Members that committed on the topic from this client, or left a group that reads it.
     pub members: BTreeSet<GroupMember>,
     /// Partition -> offset and wall-clock time of each connection's last fetch, the lowest offset first.
@@ -125,18 +131,26 @@ impl Default for Fetchers {
     }
 }
 
-fn key(client: &ClientIdentity) -> (Arc<str>, Arc<str>) {
-    (Arc::clone(&client.id), Arc::clone(&client.host))
+fn key(client: &ClientIdentity) -> SourceKey {
+    (
+        Arc::clone(&client.id),
+        Arc::clone(&client.host),
+        client.principal.clone(),
+    )
 }
 
-/// How a fetcher is shown: client id and address, `id@address`.
-pub(super) fn name(client_id: &str, host: &str) -> Arc<str> {
-    Arc::from(format!("{client_id}@{}", host.trim_start_matches('/')))
+/// How a fetcher is shown: `id@address`, and `id@address (User:NAME)` if it authenticated.
+pub(super) fn name(client_id: &str, host: &str, principal: &Principal) -> Arc<str> {
+    let name = format!("{client_id}@{}", host.trim_start_matches('/'));
+    match principal.is_anonymous() {
+        true => name.into(),
+        false => format!("{name} ({principal})").into(),
+    }
 }
 
 fn source(client: &ClientIdentity) -> FetchSource {
     FetchSource {
-        name: name(&client.id, &client.host),
+        name: name(&client.id, &client.host, &client.principal),
         connections: HashMap::new(),
         restored: HashMap::new(),
         members: HashMap::new(),
@@ -352,7 +366,7 @@ impl Fetchers {
     /// The source of a client; `None` if another one would exceed the limit.
     fn source<'a>(
         &self,
-        sources: &'a mut HashMap<(Arc<str>, Arc<str>), FetchSource>,
+        sources: &'a mut HashMap<SourceKey, FetchSource>,
         held_bytes: &mut usize,
         client: &ClientIdentity,
     ) -> Option<&'a mut FetchSource> {
@@ -369,7 +383,7 @@ impl Fetchers {
         let mut found = Vec::new();
         for shard in &self.shards {
             let shard = shard.lock();
-            for ((client_id, host), source) in &shard.sources {
+            for ((client_id, host, principal), source) in &shard.sources {
                 let mut positions: BTreeMap<i32, Vec<(i64, i64)>> = BTreeMap::new();
                 for connection in source.connections.values() {
                     for (partition, last) in recent(connection.topics.get(&topic_id), since_ms) {
@@ -392,6 +406,7 @@ impl Fetchers {
                     name: Arc::clone(&source.name),
                     client_id: Arc::clone(client_id),
                     host: Arc::clone(host),
+                    principal: principal.clone(),
                     members: members.collect(),
                     positions,
                     restored,

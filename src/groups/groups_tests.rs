@@ -80,6 +80,7 @@ impl Node {
     ) -> impl Future<Output = JoinGroupResponse> + use<> {
         // Members of this version need not come back with an id.
         let context = RequestContext {
+            permissions: Default::default(),
             version: 3,
             client: Arc::new(client),
         };
@@ -98,7 +99,7 @@ impl Node {
 
     async fn delete(&self, group: &str) -> Option<ErrorCode> {
         let request = DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text(group))]);
-        let response = self.positions.delete_groups(request).await;
+        let response = self.positions.delete_groups(context(2), request).await;
         error_of(response.results[0].error_code)
     }
 
@@ -173,6 +174,7 @@ fn commit(group: &str, partition: i32, offset: i64) -> OffsetCommitRequest {
 
 fn context(version: i16) -> RequestContext {
     RequestContext {
+        permissions: Default::default(),
         version,
         client: Arc::new(client("committer", 1)),
     }

@@ -181,6 +181,7 @@ pub fn client(name: &str) -> ClientIdentity {
 
 pub fn context(version: i16) -> RequestContext {
     RequestContext {
+        permissions: Default::default(),
         version,
         client: Arc::new(client("client")),
     }

@@ -71,6 +71,7 @@ use crate::retention::Reader;
 use crate::store::Store;
 use crate::telemetry::clock::Clock;
 use crate::wire::api_error::ApiError;
+use crate::wire::authorization::GroupTopics;
 use crate::wire::error_code::{self, ErrorCode};
 use crate::wire::group_coordinator::{ClientIdentity, FetchPosition, GroupCoordinator, RequestContext};
 
@@ -326,6 +327,7 @@ impl GroupCoordinator for Groups {
         let (group_id, member_id) = (request.group_id.clone(), request.member_id.clone());
         let mut topics = BTreeSet::new();
         let (mut response, durable) = self.runtime.step(|coordinator, step| {
+            step.principal = Some(context.permissions.principal().clone());
             let response = coordinator.commit_offsets(&context, request, step);
             for record in &mut step.records {
                 if let CoordinatorRecord::Commit { key, value } = record {
@@ -352,10 +354,15 @@ impl GroupCoordinator for Groups {
         self.runtime.coordinator().fetch_offsets(version, request)
     }
 
-    async fn delete_offsets(&self, request: OffsetDeleteRequest) -> OffsetDeleteResponse {
-        let (mut response, durable) = self
-            .runtime
-            .step(|coordinator, step| coordinator.delete_offsets(request, step));
+    async fn delete_offsets(
+        &self,
+        context: RequestContext,
+        request: OffsetDeleteRequest,
+    ) -> OffsetDeleteResponse {
+        let (mut response, durable) = self.runtime.step(|coordinator, step| {
+            step.principal = Some(context.permissions.principal().clone());
+            coordinator.delete_offsets(request, step)
+        });
         if !durable.wait().await {
             let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
             set_not_durable(partitions.map(|partition| &mut partition.error_code));
@@ -371,10 +378,16 @@ impl GroupCoordinator for Groups {
         self.runtime.coordinator().list_groups(request)
     }
 
-    async fn delete_groups(&self, request: DeleteGroupsRequest) -> DeleteGroupsResponse {
+    async fn delete_groups(
+        &self,
+        context: RequestContext,
+        request: DeleteGroupsRequest,
+    ) -> DeleteGroupsResponse {
         let (mut results, durable) = self.runtime.step(|coordinator, step| {
+            step.principal = Some(context.permissions.principal().clone());
             let groups = request.groups_names.into_iter().map(|id| {
-                let error = coordinator.delete_group(&id, step).err();
+                let allowed = coordinator.authorize_deletion(&context.permissions, &id);
+                let error = allowed.and_then(|()| coordinator.delete_group(&id, step)).err();
                 DeletableGroupResult::default()
                     .with_group_id(id)
                     .with_error_code(error_code::number(error))
@@ -410,6 +423,14 @@ impl GroupCoordinator for Groups {
 
     fn describe_consumer_group(&self, group_id: &str) -> Result<DescribedConsumerGroup, ApiError> {
         self.runtime.coordinator().describe_consumer_group(group_id)
+    }
+
+    fn topics_of(&self, group_id: &str) -> GroupTopics {
+        self.runtime.coordinator().topics_of(group_id)
+    }
+
+    fn topic_name(&self, id: Uuid) -> Option<Arc<str>> {
+        self.standalone.topic_name(id)
     }
 
     fn fetched(&self, client: &ClientIdentity, positions: &[FetchPosition]) {

@@ -196,6 +196,15 @@ impl CommittedOffsets {
     }
 
     /// The former positions of one group on `topic`, by partition.
+    /// Topics on which the group has former positions.
+    pub fn former_topics(&self, group: &str) -> impl Iterator<Item = &Arc<str>> {
+        let topics = self
+            .former
+            .iter()
+            .filter(move |(_, groups)| groups.contains_key(group));
+        topics.map(|(topic, _)| topic)
+    }
+
     pub fn former_of(&self, group: &str, topic: &str) -> Option<&BTreeMap<i32, FormerPosition>> {
         self.former.get(topic)?.get(group)
     }

@@ -1,5 +1,6 @@
 //! What consumer groups need of the engine: the ends of logs, and a listener for readers that move.
 use crate::resource::contract::ReaderKind;
+use crate::wire::principal::Principal;
 
 /// Log end offsets. A position beyond the end of its log says nothing about the records that the log will
 /// hold there.
@@ -11,6 +12,9 @@ pub trait LogEnds: Send + Sync + 'static {
 /// Notified of everything that could change a verdict, after the inventory shows it. Calls are cheap, never
 /// block, and may come with locks held.
 pub trait ReaderListener: Send + Sync + 'static {
+    /// A request of this principal moves or removes a position. Of a group, it has not taken effect yet.
+    fn moving(&self, _topic: &str, _reader: &str, _by: &Principal) {}
+
     /// A group committed, or a consumer without a group fetched: `position` is the next offset it will read.
     fn moved(&self, topic: &str, kind: ReaderKind, reader: &str, partition: i32, position: i64);
 

@@ -17,6 +17,7 @@ use crate::groups::record::CoordinatorRecord;
 use crate::groups::step::{DelayedResponse, Token};
 use crate::resource::contract::ReaderKind;
 use crate::store::Store;
+use crate::wire::principal::Principal;
 
 /// The most records of one transaction, which limits how long it takes.
 const MAX_RECORDS: usize = 8_192;
@@ -24,6 +25,7 @@ const MAX_RECORDS: usize = 8_192;
 /// The records of one step, and what is sent once they are durable.
 #[derive(Debug)]
 pub(super) struct PendingWrite {
+    pub principal: Option<Principal>,
     pub records: Vec<CoordinatorRecord>,
     pub responses: Vec<(Token, DelayedResponse)>,
     pub changed: BTreeSet<(Arc<str>, Arc<str>)>,
@@ -53,6 +55,10 @@ impl PositionWriter {
                 batch.push(write);
             }
             let succeeded = self.write(&batch).await;
+            if succeeded {
+                batch.iter().for_each(|write| self.report_principal(write));
+            }
+
             for write in self.apply(batch, succeeded).await {
                 self.finish(write, succeeded);
             }
@@ -69,6 +75,23 @@ impl PositionWriter {
             tracing::error!(error, "cannot write positions and groups");
         }
         result.is_ok()
+    }
+
+    /// Before the records take effect, because any check after that may release a pending change.
+    fn report_principal(&self, write: &PendingWrite) {
+        let (Some(listener), Some(principal)) = (self.listener.get(), &write.principal) else {
+            return;
+        };
+        let moved = write.records.iter().filter_map(|record| match record {
+            CoordinatorRecord::Commit { key, .. }
+            | CoordinatorRecord::RemoveCommit { key, .. }
+            | CoordinatorRecord::RemoveFormer { key } => Some((&key.topic, &key.group)),
+            CoordinatorRecord::Interest { group, topic, .. } => Some((topic, group)),
+            CoordinatorRecord::Group { .. } | CoordinatorRecord::RemoveGroup { .. } => None,
+        });
+        for (topic, group) in moved.chain(write.changed.iter().map(|(topic, group)| (topic, group))) {
+            listener.moving(topic, group, principal);
+        }
     }
 
     /// Applies the records while no change of settings holds the commit lock. Such a change waits for the

@@ -11,6 +11,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use uuid::Uuid;
 
+use crate::wire::principal::Principal;
+
 /// A committed position. As JSON without what matters only while it is committed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -192,6 +194,11 @@ pub struct ClassicMemberSnapshot {
     pub instance_id: Option<String>,
     pub client_id: String,
     pub client_host: String,
+    #[serde(
+        default = "Principal::anonymous",
+        skip_serializing_if = "Principal::is_anonymous"
+    )]
+    pub principal: Principal,
     pub session_timeout_ms: i32,
     pub rebalance_timeout_ms: i32,
     /// Protocols with their metadata, in order of preference.
@@ -222,6 +229,11 @@ pub struct ConsumerMemberSnapshot {
     pub rack_id: Option<String>,
     pub client_id: String,
     pub client_host: String,
+    #[serde(
+        default = "Principal::anonymous",
+        skip_serializing_if = "Principal::is_anonymous"
+    )]
+    pub principal: Principal,
     /// Epoch; -2 for a static member that left temporarily.
     pub member_epoch: i32,
     pub previous_epoch: i32,

@@ -112,6 +112,7 @@ impl CoordinatorRuntime {
         }
         let (done, receiver) = oneshot::channel();
         let write = PendingWrite {
+            principal: step.principal,
             records: step.records,
             responses: step.responses,
             changed: step.changed,

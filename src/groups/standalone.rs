@@ -44,6 +44,11 @@ struct StandaloneConsumer {
     topic_id: Uuid,
     client_id: String,
     host: String,
+    #[serde(
+        default = "Principal::anonymous",
+        skip_serializing_if = "Principal::is_anonymous"
+    )]
+    principal: Principal,
     /// Partition -> offset and wall-clock time of the last fetch.
     positions: BTreeMap<i32, (i64, i64)>,
 }
@@ -53,7 +58,8 @@ impl StandaloneConsumer {
     /// lowest position of connections beyond one per member with the same client id and address. A restored
     /// position counts until the client fetches from the partition again.
     fn of(coordinator: &Coordinator, topic: &str, topic_id: Uuid, fetcher: Fetcher) -> Option<Self> {
-        let mut members = coordinator.members_at(topic, &fetcher.client_id, &fetcher.host);
+        let mut members =
+            coordinator.members_at(topic, &fetcher.client_id, &fetcher.host, &fetcher.principal);
         members.extend(fetcher.members);
         let mut positions = fetcher.restored;
         for (partition, connections) in &fetcher.positions {
@@ -67,6 +73,7 @@ impl StandaloneConsumer {
             topic_id,
             client_id: fetcher.client_id.to_string(),
             host: fetcher.host.to_string(),
+            principal: fetcher.principal,
             positions,
         })
     }
@@ -75,6 +82,10 @@ impl StandaloneConsumer {
         let mut key = self.topic_id.as_bytes().to_vec();
         put_name(&mut key, &self.client_id);
         put_name(&mut key, &self.host);
+        if !self.principal.is_anonymous() {
+            put_name(&mut key, self.principal.as_str());
+        }
+
         key
     }
 
@@ -88,7 +99,7 @@ impl StandaloneConsumer {
         };
         Reader {
             kind: ReaderKind::Fetcher,
-            name: fetchers::name(&self.client_id, &self.host),
+            name: fetchers::name(&self.client_id, &self.host, &self.principal),
             positions: (0..partitions).map(position).collect(),
         }
     }
@@ -123,7 +134,7 @@ impl StandaloneConsumers {
                     id: Arc::from(consumer.client_id),
                     host: Arc::from(consumer.host),
                     connection: 0,
-                    principal: Principal::anonymous(),
+                    principal: consumer.principal,
                 };
                 fetchers.restore(&client, consumer.topic_id, &consumer.positions, runtime.now());
             }
@@ -149,7 +160,7 @@ impl StandaloneConsumers {
         self.topic_names.write().remove(&id);
     }
 
-    fn topic_name(&self, id: Uuid) -> Option<Arc<str>> {
+    pub fn topic_name(&self, id: Uuid) -> Option<Arc<str>> {
         self.topic_names.read().get(&id).cloned()
     }
 
@@ -176,6 +187,7 @@ impl StandaloneConsumers {
         } in moved
         {
             if let Some(topic) = self.topic_name(topic_id) {
+                listener.moving(&topic, &name, &client.principal);
                 listener.moved(&topic, ReaderKind::Fetcher, &name, partition, offset);
             }
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use kafka_protocol::messages::{JoinGroupResponse, SyncGroupResponse};
 
 use crate::groups::record::CoordinatorRecord;
+use crate::wire::principal::Principal;
 
 /// Identifies a request whose response may come later. The caller chooses it and uses it once.
 pub type Token = u64;
@@ -30,6 +31,8 @@ pub enum DelayedResponse {
 pub struct CoordinatorStep {
     /// When it happens.
     pub now: Now,
+    /// Who moves or removes positions by it.
+    pub principal: Option<Principal>,
     /// Responses by request. They are sent once `records` are durable, and also if writing fails: members
     /// that a crash loses join again.
     pub responses: Vec<(Token, DelayedResponse)>,
@@ -45,6 +48,7 @@ impl CoordinatorStep {
     pub fn at(now: Now) -> Self {
         Self {
             now,
+            principal: None,
             responses: Vec::new(),
             records: Vec::new(),
             changed: BTreeSet::new(),

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use crate::wire::authorization::Authorizer;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::group_coordinator::TOPIC_IDS_SINCE;
+use crate::wire::principal::Principal;
 
 /// A topic as groups see it (Kafka's `TopicImage`).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,9 +31,29 @@ pub struct TopicImages {
     by_name: BTreeMap<Arc<str>, TopicImage>,
     names: BTreeMap<Uuid, Arc<str>>,
     version: u64,
+    authorizer: Option<Arc<Authorizer>>,
 }
 
 impl TopicImages {
+    pub fn new(authorizer: Option<Arc<Authorizer>>) -> Self {
+        Self {
+            authorizer,
+            ..Self::default()
+        }
+    }
+
+    /// Whether the regular expression of a member with this principal may match the topic.
+    pub fn may_subscribe(&self, principal: &Principal, group: &str, topic: &str) -> bool {
+        let authorizer = self.authorizer.as_ref();
+        authorizer.is_none_or(|authorizer| authorizer.may_subscribe(principal, group, topic))
+    }
+
+    /// The same for a group without members, whose principals are unknown.
+    pub fn admits(&self, group: &str, topic: &str) -> bool {
+        let authorizer = self.authorizer.as_ref();
+        authorizer.is_none_or(|authorizer| authorizer.names_group(topic, group))
+    }
+
     /// Adds or replaces a topic.
     pub fn set(&mut self, topic: TopicImage) {
         let old = self.by_name.insert(Arc::clone(&topic.name), topic.clone());
@@ -74,8 +96,9 @@ impl TopicImages {
         self.by_name.values()
     }
 
-    /// Changes whenever a topic does.
+    /// Changes whenever a topic or an access rule does.
     pub fn version(&self) -> u64 {
-        self.version
+        let of_rules = self.authorizer.as_deref().map_or(0, Authorizer::version);
+        self.version.wrapping_add(of_rules)
     }
 }

@@ -24,7 +24,9 @@ use tokio_util::io::StreamReader;
 
 use super::storage::{Storage, StorageError};
 use crate::resource::contract::ProblemCode;
-use crate::resource::contract::{DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Problem, Verdict};
+use crate::resource::contract::{
+    DeleteTopic, DesiredTopic, EngineEvent, Grant, ObservedTopic, Problem, Verdict,
+};
 
 /// The longest that a call may take.
 pub const DEADLINE: Duration = Duration::from_secs(10);
@@ -371,6 +373,10 @@ impl Storage for ControlClient {
             .map_err(|error| StorageError::InvalidAnswer(error.to_string()))?;
         let path = format!("/v1/topics/{}?{query}", segment(topic));
         self.call(Method::DELETE, &path, None::<&()>).await
+    }
+
+    async fn grants(&self) -> Result<Vec<Grant>, StorageError> {
+        self.get("/v1/grants").await
     }
 
     async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {

@@ -162,6 +162,7 @@ pub fn deleted(message: &str) -> TopicEvent {
 /// An event of the engine that no reconciliation would report.
 pub fn of_engine(event: &EngineEvent) -> Option<TopicEvent> {
     let (reason, action) = match event.kind {
+        EventKind::Released => ("Released", "Apply"),
         EventKind::HeadroomLow => ("ReaderInDanger", "Watch"),
         EventKind::RecordsLost => ("ReaderLostRecords", "Retain"),
         EventKind::DeletedBehindReader => ("DeletedBehindReader", "Delete"),
@@ -171,7 +172,12 @@ pub fn of_engine(event: &EngineEvent) -> Option<TopicEvent> {
         EventKind::LoweredBehindReader => ("LoweredBehindReader", "Watch"),
         _ => return None,
     };
-    Some(TopicEvent::warning(reason, action, &event.message))
+    Some(TopicEvent::new(
+        event.kind.is_warning(),
+        reason,
+        action,
+        &event.message,
+    ))
 }
 
 #[cfg(test)]

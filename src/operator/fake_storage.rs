@@ -184,6 +184,7 @@ impl Storage for FakeStorage {
         topic.owner.clone_from(&desired.owner);
         topic.retained_for = None;
         topic.readers_policy = desired.readers.clone();
+        topic.access.clone_from(&desired.access);
         topic.deletion_policy = desired.deletion_policy;
         topic.paused = desired.paused;
         if desired.paused {
@@ -274,6 +275,8 @@ fn observed(name: &str, id: &str, desired: &DesiredTopic) -> ObservedTopic {
         retained_for: None,
         unmanaged: BTreeMap::new(),
         readers_policy: desired.readers.clone(),
+        access: desired.access.clone(),
+        access_enforced: false,
         deletion_policy: desired.deletion_policy,
         paused: false,
         in_force: in_force(desired),

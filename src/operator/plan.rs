@@ -218,6 +218,7 @@ fn frozen(us: &Owner, found: &ObservedTopic) -> DesiredTopic {
         config,
         partition_config,
         readers: found.readers_policy.clone(),
+        access: found.access.clone(),
         deletion_policy: found.deletion_policy,
         paused: true,
         ..DesiredTopic::default()
@@ -460,6 +461,7 @@ fn needs_apply(
             .partitions
             .is_some_and(|count| count != found.partition_count())
         || desired.readers != found.readers_policy
+        || desired.access != found.access
         || desired.deletion_policy != found.deletion_policy
         || (!settings.is_empty() && !pending)
         || (found.pending.is_some() && !pending)

@@ -117,6 +117,7 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
     status.retention = limit(found, "retention.ms", duration);
     status.retention_size = limit(found, "retention.bytes", size);
     status.segment = limit(found, "segment.ms", duration);
+    status.access = found.access_summary();
     status.in_force = Some(in_force(&found.in_force));
     status.unmanaged_config.clone_from(&found.unmanaged);
     status.plan = found

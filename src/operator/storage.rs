@@ -8,7 +8,7 @@ use futures::stream::BoxStream;
 use thiserror::Error;
 
 use crate::resource::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, NotApplied, ObservedTopic, Problem, ProblemCode, Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, Grant, NotApplied, ObservedTopic, Problem, ProblemCode, Verdict,
 };
 use crate::resource::reason::Reason;
 
@@ -69,6 +69,11 @@ pub trait Storage: Debug + Send + Sync + 'static {
         topic: &str,
         request: &DeleteTopic,
     ) -> impl Future<Output = Result<Verdict, StorageError>> + Send;
+
+    /// The topics on which access rules are enforced; none in a storage without such rules.
+    fn grants(&self) -> impl Future<Output = Result<Vec<Grant>, StorageError>> + Send {
+        std::future::ready(Ok(Vec::new()))
+    }
 
     /// Events from now on. The stream ends with the connection; the caller then opens another one and observes everything again.
     fn watch(

@@ -13,6 +13,7 @@ pub fn topic(found: ObservedTopic) -> Topic {
         topic_name: Some(found.name.clone()),
         partitions: Some(found.partition_count()),
         config: Some(config.collect()),
+        access: Some(found.access.clone()).filter(|rules| !rules.is_empty()),
         deletion_policy: Some(found.deletion_policy),
         ..TopicSpec::default()
     };

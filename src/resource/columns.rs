@@ -86,6 +86,7 @@ mod tests {
             ("Slowest reader", false, "billing"),
             ("Topic", true, "Orders.v1"),
             ("Rolls after", true, "1h"),
+            ("Access", true, ""),
             ("Message", true, "billing would lose 7 records"),
         ];
         let wanted = wanted.map(|(name, wide, cell)| (name.to_owned(), wide, cell.to_owned()));

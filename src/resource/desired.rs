@@ -163,6 +163,17 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
     let config = overrides(topic.spec.config.as_ref(), &spec.key("config"), &mut errors);
     let partition_config = partition_overrides(topic, &spec.key("partitionConfig"), &mut errors);
     let mut readers = readers(topic.spec.readers.as_ref(), &spec.key("readers"), &mut errors);
+    let access = topic.spec.access.clone().unwrap_or_default();
+    for (index, rule) in access.iter().enumerate() {
+        if let Err(invalid) = rule.check() {
+            errors.add(|| {
+                Violation::of(
+                    spec.key("access").index(index).key(invalid.field),
+                    invalid.message,
+                )
+            });
+        }
+    }
     if errors.count() > 0 {
         return Err(errors);
     }
@@ -178,6 +189,7 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
         config,
         partition_config,
         readers,
+        access,
         deletion_policy: topic.deletion_policy(),
         ..DesiredTopic::default()
     })

@@ -56,6 +56,9 @@ pub struct TopicStatus {
     /// segment.ms in force, for people.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub segment: Option<String>,
+    /// Who may do what, for people; it says so where the engine does not enforce spec.access.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access: Option<String>,
     /// Settings in force and where each comes from: those that do not have Kafka's default, and the retention settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_force: Option<StatusInForce>,

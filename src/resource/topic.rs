@@ -8,6 +8,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::access::{self, AccessRule};
 pub use super::contract::{DeletionPolicy, OnLoss, WhenNone};
 use super::schema;
 use super::status::Condition;
@@ -50,6 +51,7 @@ pub const FINALIZER: &str = "tidemark.dev/topic-data";
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(name = "Topic", type_ = "string", json_path = ".status.topicName", description = "Name that Kafka clients use", priority = 1),
     printcolumn(name = "Rolls after", type_ = "string", json_path = ".status.segment", description = "Age at which a segment is closed and the next begun, in force", priority = 1),
+    printcolumn(name = "Access", type_ = "string", json_path = ".status.access", description = "Who may do what", priority = 1),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].message", priority = 1),
     validation = Rule::new("(has(self.spec.topicName) ? self.spec.topicName : self.metadata.name) == (has(oldSelf.spec.topicName) ? oldSelf.spec.topicName : oldSelf.metadata.name)")
         .message("spec.topicName is immutable (absent, it is metadata.name): a topic is not renamed, create another one"),
@@ -64,6 +66,8 @@ pub const FINALIZER: &str = "tidemark.dev/topic-data";
         .message("spec.partitionConfig names a partition that is not below spec.partitions; partitions are counted from 0"),
     validation = Rule::new("!has(self.partitionConfig) || !has(self.clusterRef)")
         .message("spec.partitionConfig is not possible on a Kafka cluster: its topics have one setting for all partitions"),
+    validation = Rule::new("!has(self.access) || !has(self.clusterRef)")
+        .message("spec.access is not possible on a Kafka cluster: its own ACLs say who may do what"),
     validation = Rule::new("!has(self.replicas) || has(self.clusterRef)")
         .message("spec.replicas is for topics of a Kafka cluster (spec.clusterRef): the engine keeps one copy")
 )]
@@ -105,6 +109,12 @@ pub struct TopicSpec {
     /// The guard: which readers count, and what happens to a change that would delete records they have not read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readers: Option<Readers>,
+
+    /// Who may do what with the topic and its consumer groups. It is enforced by an engine that runs with
+    /// --authorization declared: there, without a rule only super users may use the topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = access::MOST_RULES))]
+    pub access: Option<Vec<AccessRule>>,
 
     /// Whether to take over a topic that was kept with its data when the Topic that declared it was deleted. By default only a Topic of
     /// the same namespace and name does. A topic that another Topic declares is never taken over.

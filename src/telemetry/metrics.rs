@@ -210,6 +210,8 @@ metrics! {
     pub malformed_requests: Counter, "tidemark_malformed_requests", "Requests that could not be read";
     unsupported_requests: Family<ApiLabel, Counter>,
         "tidemark_unsupported_requests", "Requests of an API or version that is not served";
+    authorization_denied: Family<[(&'static str, &'static str); 2], Counter>,
+        "tidemark_authorization_denied", "Operations that no access rule allowed";
     pub bytes_in: Counter, "tidemark_produced_bytes", "Bytes of records taken from producers";
     pub bytes_out: Counter, "tidemark_fetched_bytes", "Bytes of records given to consumers";
     fetches_below_log_start: Family<TopicReader, Counter>,
@@ -270,6 +272,12 @@ impl Metrics {
     pub fn unsupported_request(&self, api: &'static str) {
         let label = ApiLabel { api: Fixed(api) };
         self.unsupported_requests.get_or_create(&label).inc();
+    }
+
+    /// Counts an operation that a request was not allowed.
+    pub fn authorization_denied(&self, api: &'static str, operation: &'static str) {
+        let labels = [("api", api), ("operation", operation)];
+        self.authorization_denied.get_or_create(&labels).inc();
     }
 
     /// Counts a fetch below the log start. Client ids are chosen by clients: the first thousand have a series each, the others share one.

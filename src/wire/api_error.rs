@@ -20,6 +20,15 @@ impl ApiError {
         }
     }
 
+    /// One of the `…_AUTHORIZATION_FAILED` codes. It does not reveal whether the resource exists.
+    pub fn denied(code: ErrorCode) -> Self {
+        let message = match code {
+            ErrorCode::ClusterAuthorizationFailed => "Authorization failed: only super users may do this.",
+            _ => "Authorization failed: no Topic allows this in its spec.access.",
+        };
+        Self::new(code, message)
+    }
+
     pub fn unknown_topic(name: &str) -> Self {
         Self::new(
             ErrorCode::UnknownTopicOrPartition,

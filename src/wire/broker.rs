@@ -9,6 +9,7 @@ use crate::resource::keys::ConfigType;
 use crate::telemetry::clock::Clock;
 use crate::telemetry::metrics::Metrics;
 use crate::wire::api_error::ApiError;
+use crate::wire::authorization::Authorizer;
 use crate::wire::creator::Creator;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::group_coordinator::GroupCoordinator;
@@ -163,6 +164,11 @@ pub trait Broker: Send + Sync + 'static {
     type Groups: GroupCoordinator;
 
     fn groups(&self) -> &Arc<Self::Groups>;
+
+    /// `None` where every client may do everything.
+    fn authorizer(&self) -> Option<&Arc<Authorizer>> {
+        None
+    }
 
     /// The id of the cluster, stable over restarts.
     fn cluster_id(&self) -> &str;

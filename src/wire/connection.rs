@@ -19,6 +19,7 @@ use zeroize::Zeroize;
 use crate::wire::apis::api_versions;
 use crate::wire::authentication_error::AuthenticationError;
 use crate::wire::authentication_log::{NO_MECHANISM, TLS};
+use crate::wire::authorization::Permissions;
 use crate::wire::broker::Broker;
 use crate::wire::byte_reader::ByteReader;
 use crate::wire::close_reason::CloseReason;
@@ -435,6 +436,7 @@ impl<S: Broker> Connection<S> {
             version: prefix.version,
             correlation_id: prefix.correlation_id,
             client: Arc::clone(&self.client),
+            permissions: Permissions::new(server.service.authorizer(), &self.client.principal, entry.name),
             charges: Vec::new(),
             answer: AnswerBudget::ordinary(&server.budget),
         };

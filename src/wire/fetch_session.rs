@@ -7,7 +7,7 @@
 //! 0.
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use kafka_protocol::indexmap::IndexMap;
@@ -155,7 +155,6 @@ struct Slot {
 #[derive(Debug)]
 pub(crate) struct FetchSessions {
     slots: usize,
-    next_id: AtomicI32,
     cache: Mutex<HashMap<i32, Slot>>,
     held: Arc<AtomicUsize>,
     /// Bytes that all sessions may hold.
@@ -165,12 +164,8 @@ pub(crate) struct FetchSessions {
 impl FetchSessions {
     /// A cache of at most `slots` sessions that hold at most `max_bytes`.
     pub(crate) fn new(slots: usize, max_bytes: usize) -> Self {
-        // Ids start anywhere, so that one of an earlier process is most likely unknown rather than another
-        // client's.
-        let seed = uuid::Uuid::new_v4().as_u128() as i32 & i32::MAX;
         Self {
             slots,
-            next_id: AtomicI32::new(seed.max(1)),
             cache: Mutex::new(HashMap::new()),
             held: Arc::default(),
             max_bytes,
@@ -212,7 +207,8 @@ impl FetchSessions {
             }
         }
         let id = loop {
-            let id = self.next_id.fetch_add(1, Ordering::Relaxed) & i32::MAX;
+            // Random, as in Kafka: a client that knows an id can end that session.
+            let id = uuid::Uuid::new_v4().as_u128() as i32 & i32::MAX;
             if id != 0 && !cache.contains_key(&id) {
                 break id;
             }

@@ -19,6 +19,7 @@ use kafka_protocol::messages::{
 use uuid::Uuid;
 
 use crate::wire::api_error::ApiError;
+use crate::wire::authorization::{GroupTopics, Permissions};
 use crate::wire::connection_limit::network_of;
 use crate::wire::creator::Creator;
 use crate::wire::error_code::ErrorCode;
@@ -52,6 +53,7 @@ impl ClientIdentity {
 pub struct RequestContext {
     pub version: i16,
     pub client: Arc<ClientIdentity>,
+    pub permissions: Permissions,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,7 +71,8 @@ pub const TOPIC_IDS_SINCE: i16 = 10;
 /// A group coordinator, with the operations of Kafka's `GroupCoordinator`. A response that confirms a change
 /// is given only once the change is durable.
 pub trait GroupCoordinator: Send + Sync + 'static {
-    /// JoinGroup; answered when the rebalance completes.
+    /// JoinGroup; answered when the rebalance completes. The coordinator checks the permissions itself, because
+    /// it reads the subscription.
     fn join_group(
         &self,
         context: RequestContext,
@@ -95,6 +98,7 @@ pub trait GroupCoordinator: Send + Sync + 'static {
 
     fn delete_offsets(
         &self,
+        context: RequestContext,
         request: OffsetDeleteRequest,
     ) -> impl Future<Output = OffsetDeleteResponse> + Send;
 
@@ -104,8 +108,11 @@ pub trait GroupCoordinator: Send + Sync + 'static {
     /// ListGroups; an empty filter lets everything through, names are compared without case.
     fn list_groups(&self, request: &ListGroupsRequest) -> Vec<ListedGroup>;
 
+    /// DeleteGroups. The coordinator checks the permissions itself, so that no commit comes between the check
+    /// and the deletion.
     fn delete_groups(
         &self,
+        context: RequestContext,
         request: DeleteGroupsRequest,
     ) -> impl Future<Output = DeleteGroupsResponse> + Send;
 
@@ -117,6 +124,12 @@ pub trait GroupCoordinator: Send + Sync + 'static {
     ) -> impl Future<Output = Result<ConsumerGroupHeartbeatResponse, ApiError>> + Send;
 
     fn describe_consumer_group(&self, group_id: &str) -> Result<DescribedConsumerGroup, ApiError>;
+
+    /// The topics that decide who may use a group.
+    fn topics_of(&self, group_id: &str) -> GroupTopics;
+
+    /// The name of the topic with this id.
+    fn topic_name(&self, id: Uuid) -> Option<Arc<str>>;
 
     /// A consumer fetched; consumers without a group are known by this alone. Cheap, and called for every
     /// Fetch that is not a replica's.

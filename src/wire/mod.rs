@@ -8,6 +8,7 @@ pub mod api_error;
 pub mod apis;
 pub mod authentication_error;
 mod authentication_log;
+pub mod authorization;
 pub mod broker;
 pub mod byte_reader;
 pub mod client;

@@ -3,7 +3,7 @@
 //! The tests compare this list and the table of APIs with what a real broker advertises.
 
 const TRANSACTIONS: &str = "transactions are not supported";
-const AUTHORIZATION: &str = "there is no authorizer, and no user but one";
+const CREDENTIALS: &str = "users are files, and delegation tokens are not supported";
 const ONE_NODE: &str = "there is one node, with one log directory";
 const SHARE_GROUPS: &str = "share groups are not supported";
 const STREAMS_GROUPS: &str = "streams groups are not supported";
@@ -15,16 +15,14 @@ pub const NOT_SERVED: &[(i16, &str, &str)] = &[
     (26, "EndTxn", TRANSACTIONS),
     (27, "WriteTxnMarkers", TRANSACTIONS),
     (28, "TxnOffsetCommit", TRANSACTIONS),
-    (30, "CreateAcls", AUTHORIZATION),
-    (31, "DeleteAcls", AUTHORIZATION),
     (34, "AlterReplicaLogDirs", ONE_NODE),
-    (38, "CreateDelegationToken", AUTHORIZATION),
-    (39, "RenewDelegationToken", AUTHORIZATION),
-    (40, "ExpireDelegationToken", AUTHORIZATION),
-    (41, "DescribeDelegationToken", AUTHORIZATION),
+    (38, "CreateDelegationToken", CREDENTIALS),
+    (39, "RenewDelegationToken", CREDENTIALS),
+    (40, "ExpireDelegationToken", CREDENTIALS),
+    (41, "DescribeDelegationToken", CREDENTIALS),
     (45, "AlterPartitionReassignments", ONE_NODE),
     (49, "AlterClientQuotas", "quotas are not supported"),
-    (51, "AlterUserScramCredentials", AUTHORIZATION),
+    (51, "AlterUserScramCredentials", CREDENTIALS),
     (55, "DescribeQuorum", ONE_NODE),
     (57, "UpdateFeatures", ONE_NODE),
     (64, "UnregisterBroker", ONE_NODE),

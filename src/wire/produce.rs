@@ -18,6 +18,7 @@ use crate::log::compression::Codec;
 use crate::log::error::{AppendError, LogError, RecordError};
 use crate::log::partition::PartitionLog;
 use crate::log::validate;
+use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
 use crate::wire::broker::{Broker, Topic};
 use crate::wire::byte_reader::{ByteReader, MalformedRequest};
@@ -199,6 +200,9 @@ pub(crate) async fn respond<S: Broker>(
             TopicKey::Name(name) => service.topic(name),
             TopicKey::Id(id) => service.topic_by_id(id),
         };
+        let denied = authorize(call, topic.key, known.as_deref())
+            .err()
+            .map(ApiError::denied);
         let partitions = envelope.partitions.get(topic.partitions.clone());
         for partition in partitions.unwrap_or_default() {
             let sent = PartitionRecords {
@@ -208,7 +212,7 @@ pub(crate) async fn respond<S: Broker>(
                 records: partition.records.clone().unwrap_or_default(),
             };
             let size = sent.records.len() as u64;
-            let outcome = match &rejection {
+            let outcome = match denied.as_ref().or(rejection.as_ref()) {
                 Some(error) => Err(error.clone().into()),
                 None => match find(topic.key, known.as_deref(), partition.index) {
                     Ok((topic, partition)) => append(&server.budget, topic, partition, sent).await,
@@ -245,6 +249,15 @@ pub(crate) async fn respond<S: Broker>(
         };
     }
     write(call, &envelope, &outcomes, failed).map_err(CloseReason::from)
+}
+
+/// An unknown id is answered as unknown to every client, as in Kafka.
+fn authorize(call: &Call, key: TopicKey<'_>, topic: Option<&Topic>) -> Result<(), ErrorCode> {
+    match (key, topic) {
+        (TopicKey::Name(name), _) => call.permissions.check_topic(Operation::Write, name),
+        (TopicKey::Id(_), Some(topic)) => call.permissions.check_topic(Operation::Write, &topic.name),
+        (TopicKey::Id(_), None) => Ok(()),
+    }
 }
 
 fn reject_all<S: Broker>(service: &S, envelope: &Envelope<'_>) -> Option<ApiError> {

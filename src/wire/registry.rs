@@ -10,10 +10,13 @@ use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
 use kafka_protocol::protocol::{HeaderVersion, Request};
 
+use crate::resource::access::Operation;
+use crate::wire::authorization::Permissions;
 use crate::wire::byte_reader::{MAX_ELEMENTS, MalformedRequest};
 use crate::wire::codec::{CallError, MessageCodec};
+use crate::wire::error_code::ErrorCode;
 use crate::wire::frame;
-use crate::wire::group_coordinator::{ClientIdentity, RequestContext};
+use crate::wire::group_coordinator::{ClientIdentity, GroupCoordinator, RequestContext, TOPIC_IDS_SINCE};
 use crate::wire::limits::{AnswerBudget, Charge};
 use crate::wire::not_served::NOT_SERVED;
 use crate::wire::schema::{self, RequestShape, Schema};
@@ -26,6 +29,7 @@ pub struct Call {
     /// Goes back in the response.
     pub correlation_id: i32,
     pub client: Arc<ClientIdentity>,
+    pub permissions: Permissions,
     /// What the request is charged with in the budget of all connections.
     pub charges: Vec<Charge>,
     /// What the response may take in memory.
@@ -39,7 +43,28 @@ impl Call {
         RequestContext {
             version: self.version,
             client: Arc::clone(&self.client),
+            permissions: self.permissions.clone(),
         }
+    }
+
+    /// [`Permissions::check_group`] with the topics that the group reads now.
+    pub fn check_group(
+        &self,
+        groups: &impl GroupCoordinator,
+        operation: Operation,
+        group: &str,
+    ) -> Result<(), ErrorCode> {
+        self.permissions
+            .check_group(operation, group, || groups.topics_of(group))
+    }
+
+    /// The name of a topic of OffsetCommit or OffsetFetch, see [`TOPIC_IDS_SINCE`].
+    pub fn topic_name(&self, groups: &impl GroupCoordinator, named: &str) -> Result<Arc<str>, ErrorCode> {
+        if self.version < TOPIC_IDS_SINCE {
+            return Ok(named.into());
+        }
+        let name = named.parse().ok().and_then(|id| groups.topic_name(id));
+        name.ok_or(ErrorCode::UnknownTopicId)
     }
 }
 
@@ -202,7 +227,7 @@ where
     let codec = MessageCodec::request::<R>(version);
     // The frame is needed to the end.
     let _frame = std::mem::take(&mut call.charges);
-    let client = Arc::clone(&call.client);
+    let (client, permissions) = (Arc::clone(&call.client), call.permissions.clone());
     let counted = call.answer.clone();
     let response = handle(Arc::clone(&service), call, codec.decode(&mut body.clone())?).await;
     if !counted.is_exceeded() {
@@ -214,6 +239,7 @@ where
         version,
         correlation_id,
         client,
+        permissions,
         charges: Vec::new(),
         answer: counted.clone(),
     };

@@ -32,6 +32,7 @@ use crate::telemetry::clock::Clock;
 use crate::telemetry::manual_clock::ManualClock;
 use crate::telemetry::metrics::Metrics;
 use crate::wire::api_error::ApiError;
+use crate::wire::authorization::GroupTopics;
 use crate::wire::broker::{
     Broker, ConfigChange, ConfigEntry, ConfigResource, ConfigSource, CreatedTopic, Endpoint, LogDirectory,
     NewTopic, Topic,
@@ -328,7 +329,15 @@ impl GroupCoordinator for TestGroups {
         unreachable!("no test asks for offsets")
     }
 
-    async fn delete_offsets(&self, _: OffsetDeleteRequest) -> OffsetDeleteResponse {
+    fn topics_of(&self, _: &str) -> GroupTopics {
+        GroupTopics::default()
+    }
+
+    fn topic_name(&self, _: Uuid) -> Option<Arc<str>> {
+        None
+    }
+
+    async fn delete_offsets(&self, _: RequestContext, _: OffsetDeleteRequest) -> OffsetDeleteResponse {
         unreachable!("no test deletes offsets")
     }
 
@@ -340,7 +349,7 @@ impl GroupCoordinator for TestGroups {
         Vec::new()
     }
 
-    async fn delete_groups(&self, _: DeleteGroupsRequest) -> DeleteGroupsResponse {
+    async fn delete_groups(&self, _: RequestContext, _: DeleteGroupsRequest) -> DeleteGroupsResponse {
         DeleteGroupsResponse::default()
     }
 

@@ -15,6 +15,7 @@ mod faulty_files;
 #[path = "../support/mod.rs"]
 mod support;
 
+mod access;
 mod agreement;
 mod authentication;
 mod away;

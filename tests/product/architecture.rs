@@ -179,6 +179,7 @@ const FILES: [(&str, &[&str]); 4] = [
             "byte_reader",
             "broker",
             "group_coordinator",
+            "authorization",
             "partition",
             "api_error",
             "creator",

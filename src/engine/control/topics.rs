@@ -10,7 +10,7 @@ use super::problem::Failure;
 use crate::engine::Engine;
 use crate::engine::refusal::Refusal;
 use crate::resource::contract::{
-    DeleteTopic, DesiredTopic, ObservedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
+    DeleteTopic, DesiredTopic, Grant, ObservedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
     ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, Verdict,
 };
 
@@ -121,4 +121,8 @@ pub(super) async fn confirm_clock(State(control): State<Control>) -> Answer<Pass
 /// The operator's word that the state store is to be used as it is; then the pass that had waited for it.
 pub(super) async fn confirm_state(State(control): State<Control>) -> Answer<PassReport> {
     ask(&control, |engine| engine.confirm_state()).await
+}
+
+pub(super) async fn grants(State(control): State<Control>) -> Answer<Vec<Grant>> {
+    ask(&control, |engine| Ok(engine.observer.grants())).await
 }

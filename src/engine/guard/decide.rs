@@ -5,6 +5,7 @@ use crate::engine::guard::layers;
 use crate::engine::guard::pending::{PendingRecord, Target};
 use crate::engine::topics::promises::PromiseRecord;
 use crate::engine::topics::record::{Layers, TopicRecord};
+use crate::resource::access::{self, AccessRule};
 use crate::resource::contract::{
     DeletionPolicy, EventKind, NotApplied, Outcome, Owner, ReadersPolicy, Verdict,
 };
@@ -36,6 +37,7 @@ pub(crate) enum Change {
 pub(crate) struct DeclaredTopic {
     pub owner: Option<Owner>,
     pub readers: ReadersPolicy,
+    pub access: Vec<AccessRule>,
     /// What becomes of the data when the resource is deleted.
     pub deletion_policy: DeletionPolicy,
     pub paused: bool,
@@ -173,6 +175,7 @@ pub(crate) fn release(record: &TopicRecord) -> Transition {
     let mut released = record.clone();
     released.retained_for = released.owner.take();
     released.paused = false;
+    released.access.clear();
     // Part of a change was in force only as long as its resource followed it.
     released.layers = record.baseline().clone();
     released.before = None;
@@ -263,6 +266,7 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     }
     record.owner = declaration.owner;
     record.readers = declaration.readers;
+    record.access = declaration.access;
     record.deletion_policy = declaration.deletion_policy;
     record.paused = declaration.paused;
     let Settled {
@@ -271,8 +275,14 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
         is_applied,
     } = settle(&mut record, &declaration.layers, facts);
     verdict.not_applied = declaration.not_applied;
+    let access_changed = (record.access != facts.record.access)
+        .then(|| format!("{}: access: {}", record.name, access::summary(&record.access)));
     if !is_pending && !is_applied {
         verdict.verdict = Outcome::Unchanged;
+        if let Some(message) = &access_changed {
+            verdict.verdict = Outcome::Applied;
+            verdict.message.clone_from(message);
+        }
     }
     let pending = match (facts.pending, is_pending) {
         (None, false) => PendingUpdate::Keep,
@@ -305,6 +315,7 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
         _ => None,
     };
     events.extend(kind.map(|kind| (kind, verdict.message.clone())));
+    events.extend(access_changed.map(|message| (EventKind::TopicChanged, message)));
     let accepted = match verdict.verdict {
         Outcome::Applied => facts.evaluation.accepted(&record.name),
         _ => AcceptedLosses::default(),

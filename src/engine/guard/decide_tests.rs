@@ -291,6 +291,7 @@ impl Model {
                 headroom_ms: Some(10 * HOUR),
                 ..ReadersPolicy::default()
             },
+            access: Vec::new(),
             deletion_policy: DeletionPolicy::Delete,
             paused,
             layers: target.layers(&self.defaults.engine_defaults),

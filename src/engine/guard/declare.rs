@@ -7,6 +7,7 @@ use crate::engine::refusal::Refusal;
 use crate::engine::topics::alter;
 use crate::engine::topics::record::TopicRecord;
 use crate::engine::topics::registry::partitions_of;
+use crate::resource::access::{self, AccessRule};
 use crate::resource::contract::{DesiredTopic, NotApplied, Outcome, Owner, PartitionConfig, Verdict};
 use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
@@ -24,9 +25,29 @@ pub(crate) fn target(desired: &DesiredTopic) -> Result<Target, Refusal> {
                     .to_owned(),
         });
     }
+    check_access(&desired.access)?;
     Ok(Target::Settings {
         config: alter::check(&desired.config, "config")?,
         partition_config: partition_overrides(&desired.partition_config)?,
+    })
+}
+
+fn check_access(rules: &[AccessRule]) -> Result<(), Refusal> {
+    if rules.len() > access::MOST_RULES {
+        return Err(Refusal::InvalidConfig {
+            field: "access".to_owned(),
+            message: format!(
+                "has {} entries; at most {} are allowed",
+                rules.len(),
+                access::MOST_RULES
+            ),
+        });
+    }
+    rules.iter().enumerate().try_for_each(|(index, rule)| {
+        rule.check().map_err(|invalid| Refusal::InvalidConfig {
+            field: format!("access[{index}].{}", invalid.field),
+            message: invalid.message,
+        })
     })
 }
 
@@ -125,6 +146,7 @@ impl DeclaredTopic {
         Self {
             owner: desired.owner.clone(),
             readers: desired.readers.clone(),
+            access: desired.access.clone(),
             deletion_policy: desired.deletion_policy,
             paused: desired.paused,
             layers: target.layers(defaults),

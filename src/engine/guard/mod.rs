@@ -16,6 +16,7 @@ pub(crate) mod decide;
 pub(crate) mod declare;
 pub(crate) mod evaluation;
 pub(crate) mod layers;
+mod movers;
 pub mod pending;
 pub(crate) mod pending_runner;
 pub(crate) mod planned;
@@ -135,7 +136,12 @@ impl Guard {
             now_ms: self.config.clock.wall_ms(),
             headroom_ms: self.checker.headroom_ms(policy),
         };
-        let transition = decide(change, &facts);
+        let mut transition = decide(change, &facts);
+        if let (Some(pending), PendingUpdate::Drop, Outcome::Applied) =
+            (&pending, &transition.pending, transition.verdict.verdict)
+        {
+            transition.events.extend(pending.movers.event(&topic.record.name));
+        }
         if plan.is_some() {
             return Ok(transition.verdict);
         }
@@ -167,7 +173,7 @@ impl Guard {
         let mut verdict = planned::verdict(self.declare(name, &desired, Some(query)))?;
         if let Some(topic) = topics.by_name(name) {
             let layers = declare::target(&desired)?.layers(&self.config.defaults);
-            verdict.changes = topic.record.layers.changes_to(&layers);
+            verdict.changes = topic.record.changes_to(&layers, &desired.access);
             if !verdict.readers_at_risk.is_empty() {
                 let policy = ReadersPolicy {
                     on_loss: OnLoss::Clamp,
@@ -220,6 +226,7 @@ impl Guard {
         let mut record = self.topics.new_record(name, partitions, declaration.layers);
         record.owner = declaration.owner;
         record.readers = declaration.readers;
+        record.access = declaration.access;
         record.deletion_policy = declaration.deletion_policy;
         record.paused = declaration.paused;
         if is_dry_run {

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::clock_guard::Times;
 use crate::engine::guard::evaluation::Evaluation;
+use crate::engine::guard::movers::Movers;
 use crate::engine::topics::catalog::TopicState;
 use crate::engine::topics::record::Layers;
 use crate::groups::ports::ReaderListener;
@@ -18,6 +19,7 @@ use crate::resource::contract::{ReaderKind, Verdict};
 use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
 use crate::retention::Watch;
+use crate::wire::principal::Principal;
 
 /// How long a topic whose deletion was blocked outlives the commit that releases it. A consumer leaves its group only after its last commit,
 /// and librdkafka for one may wait for ever for a partition that is deleted in between.
@@ -108,6 +110,7 @@ pub struct Pending {
     /// The same by the wall clock, ms.
     pub checked_ms: i64,
     pub outdated: Outdated,
+    pub movers: Movers,
 }
 
 /// What a roll, a deletion, a pass or an append changes of a partition.
@@ -157,6 +160,7 @@ impl Pending {
             checked: Instant::now(),
             checked_ms: now_ms,
             outdated: Outdated::Nothing,
+            movers: Movers::default(),
         }
     }
 
@@ -208,6 +212,17 @@ impl Pending {
 }
 
 impl ReaderListener for PendingChanges {
+    fn moving(&self, topic: &str, reader: &str, by: &Principal) {
+        if !by.is_anonymous()
+            && let Some(mut state) = self.lock_any()
+            && let Some(Pending { verdict, movers, .. }) = state.by_topic.get_mut(topic)
+            && (verdict.more_readers_at_risk > 0
+                || verdict.readers_at_risk.iter().any(|risk| risk.name == reader))
+        {
+            movers.add(reader, by);
+        }
+    }
+
     fn moved(&self, topic: &str, kind: ReaderKind, reader: &str, partition: i32, position: i64) {
         self.reader_moved(topic, kind, reader, partition, position);
     }
@@ -264,8 +279,13 @@ impl PendingChanges {
     }
 
     /// Replaces the pending change of a topic.
-    pub fn put(&self, topic: &str, pending: Pending) {
+    pub fn put(&self, topic: &str, mut pending: Pending) {
         let mut state = self.state.lock();
+        if let Some(before) = state.by_topic.remove(topic)
+            && before.record == pending.record
+        {
+            pending.movers = before.movers;
+        }
         state.by_topic.insert(topic.to_owned(), pending);
         self.count.store(state.by_topic.len(), Ordering::Release);
     }

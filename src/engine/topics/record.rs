@@ -6,6 +6,7 @@ use uuid::Uuid;
 
 use crate::engine::topics::promises::{self, PromiseRecord};
 use crate::log::checkpoints::format_id;
+use crate::resource::access::{self, AccessRule};
 use crate::resource::contract::{
     DeletionPolicy, InForce, Owner, PartitionConfig, PartitionInForce, ReadersPolicy, SettingChange,
     ValueSource, Verdict,
@@ -157,6 +158,9 @@ pub struct TopicRecord {
     pub made_by: Option<Creator>,
     #[serde(default)]
     pub readers: ReadersPolicy,
+    /// Who may do what.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub access: Vec<AccessRule>,
     /// What becomes of the data when the resource is deleted.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
@@ -199,6 +203,7 @@ impl TopicRecord {
             retained_for: None,
             made_by: None,
             readers: ReadersPolicy::default(),
+            access: Vec::new(),
             deletion_policy: DeletionPolicy::default(),
             paused: false,
             layers,
@@ -214,6 +219,18 @@ impl TopicRecord {
     /// with a limit that is as low as is safe now, each reconciliation would delete a little more.
     pub fn baseline(&self) -> &Layers {
         self.before.as_ref().unwrap_or(&self.layers)
+    }
+
+    /// What differs in a desired state with these settings and access rules.
+    pub fn changes_to(&self, layers: &Layers, rules: &[AccessRule]) -> Vec<SettingChange> {
+        let mut changes = self.layers.changes_to(layers);
+        changes.extend((self.access != rules).then(|| SettingChange {
+            key: "access".to_owned(),
+            partition: None,
+            from: access::summary(&self.access),
+            to: access::summary(rules),
+        }));
+        changes
     }
 
     /// The promises on a partition at `now_ms`. While part of a change is in force, the records that the settings before it keep are promised

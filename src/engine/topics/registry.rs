@@ -25,10 +25,12 @@ use crate::log::error::LogError;
 use crate::log::files::FileKind;
 use crate::log::names;
 use crate::log::phase::Phase;
+use crate::resource::access::AccessRule;
 use crate::resource::contract::EventKind;
 use crate::resource::names as topic_names;
 use crate::store::{Batch, Store, Table};
 use crate::telemetry::failpoints::fail_point;
+use crate::wire::authorization::Authorizer;
 use crate::wire::connection_limit;
 use crate::wire::creator::Creator;
 use crate::wire::partition::OpenedLog;
@@ -51,6 +53,7 @@ pub(crate) struct TopicRegistry {
     pub checkpoints: Checkpoints,
     pub removals: Removals,
     pub groups: Arc<Groups>,
+    pub authorizer: Option<Arc<Authorizer>>,
     pub events: Arc<Events>,
     /// One change of topics or settings at a time.
     pub lock: Mutex<()>,
@@ -331,6 +334,7 @@ impl TopicRegistry {
             topic: Arc::clone(&topic.topic),
             partitions: topic.partitions.clone(),
         });
+        self.set_access(&state.record.name, &state.record.access);
         self.catalog.put(Arc::clone(&state));
         Ok(state)
     }
@@ -372,6 +376,7 @@ impl TopicRegistry {
         }
         fail_point("topics::deletion-recorded");
         self.catalog.remove(&record.name);
+        self.set_access(&record.name, &[]);
         // Before a topic of the same name can be created; nothing has to wait until it is durable.
         drop(self.groups.remove_topic(&record.name));
         for (_, log) in topic.logs() {
@@ -493,8 +498,15 @@ impl TopicRegistry {
         batch.is_empty() || self.store.write_blocking(batch).is_ok()
     }
 
+    fn set_access(&self, topic: &str, rules: &[AccessRule]) {
+        if let Some(authorizer) = &self.authorizer {
+            authorizer.set_rules(topic, rules);
+        }
+    }
+
     fn publish(&self, topic: Arc<TopicState>) {
         let record = &topic.record;
+        self.set_access(&record.name, &record.access);
         self.groups.set_topic(&record.name, record.id, record.partitions);
         self.catalog.put(topic);
     }

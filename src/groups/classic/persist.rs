@@ -6,7 +6,6 @@ use crate::groups::config::GroupConfig;
 use crate::groups::record::{Blob, ClassicMemberSnapshot, ClassicSnapshot, CoordinatorRecord, GroupSnapshot};
 use crate::groups::step::Now;
 use crate::wire::group_coordinator::ClientIdentity;
-use crate::wire::principal::Principal;
 
 impl ClassicGroup {
     /// The record of a group that is Empty or Stable.
@@ -16,6 +15,7 @@ impl ClassicGroup {
             instance_id: member.instance_id.as_deref().map(str::to_owned),
             client_id: member.client.id.to_string(),
             client_host: member.client.host.to_string(),
+            principal: member.client.principal.clone(),
             session_timeout_ms: member.session_timeout_ms,
             rebalance_timeout_ms: member.rebalance_timeout_ms,
             protocols: member.protocols.clone(),
@@ -53,7 +53,7 @@ impl ClassicGroup {
                     id: Arc::from(stored.client_id),
                     host: Arc::from(stored.client_host),
                     connection: 0,
-                    principal: Principal::anonymous(),
+                    principal: stored.principal,
                 }),
                 session_timeout_ms: stored.session_timeout_ms,
                 rebalance_timeout_ms: stored.rebalance_timeout_ms,

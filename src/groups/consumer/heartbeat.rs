@@ -100,6 +100,13 @@ pub(in crate::groups) fn matching_topics(pattern: Option<&str>, topics: &TopicIm
         .collect()
 }
 
+/// The topics that the regular expression of a member matches and that it may read.
+pub(super) fn matched_by(member: &ConsumerMember, group: &str, topics: &TopicImages) -> BTreeSet<String> {
+    let mut matched = matching_topics(member.regex.as_deref(), topics);
+    matched.retain(|topic| topics.may_subscribe(&member.client.principal, group, topic));
+    matched
+}
+
 /// What a heartbeat does for its member.
 enum Admission {
     New,
@@ -308,6 +315,9 @@ impl ConsumerGroup {
             return false;
         };
         let request = &heartbeat.request;
+        if member.client.principal != heartbeat.context.client.principal {
+            self.topics_version = None;
+        }
         member.client = Arc::clone(&heartbeat.context.client);
         if request.rebalance_timeout_ms != -1 {
             member.rebalance_timeout_ms = request.rebalance_timeout_ms;
@@ -328,7 +338,7 @@ impl ConsumerGroup {
         }
         if let Some(regex) = &request.subscribed_topic_regex {
             member.regex = (!regex.is_empty()).then(|| regex.to_string());
-            member.matched = matching_topics(member.regex.as_deref(), topics);
+            member.matched = matched_by(member, &self.id, topics);
         }
         let changed = before.0 != member.topics || before.1 != member.regex || before.2 != member.assignor;
         if changed {
@@ -349,7 +359,7 @@ impl ConsumerGroup {
         }
         if is_outdated {
             for member in self.members.values_mut().filter(|member| member.regex.is_some()) {
-                member.matched = matching_topics(member.regex.as_deref(), topics);
+                member.matched = matched_by(member, &self.id, topics);
             }
         }
         self.topics_version = Some(topics.version());

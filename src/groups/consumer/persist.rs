@@ -2,14 +2,13 @@
 use std::sync::Arc;
 
 use super::ConsumerGroup;
-use super::heartbeat::matching_topics;
+use super::heartbeat::matched_by;
 use super::member::{ConsumerMember, MemberState};
 use crate::groups::config::GroupConfig;
 use crate::groups::record::{ConsumerMemberSnapshot, ConsumerSnapshot, CoordinatorRecord, GroupSnapshot};
 use crate::groups::step::Now;
 use crate::groups::topics::TopicImages;
 use crate::wire::group_coordinator::ClientIdentity;
-use crate::wire::principal::Principal;
 
 impl ConsumerGroup {
     pub(super) fn record(&self) -> CoordinatorRecord {
@@ -19,6 +18,7 @@ impl ConsumerGroup {
             rack_id: member.rack_id.clone(),
             client_id: member.client.id.to_string(),
             client_host: member.client.host.to_string(),
+            principal: member.client.principal.clone(),
             member_epoch: member.epoch,
             previous_epoch: member.previous_epoch,
             rebalance_timeout_ms: member.rebalance_timeout_ms,
@@ -66,7 +66,7 @@ impl ConsumerGroup {
                 MemberState::Stable
             };
             let rebalance_ms = i64::from(stored.rebalance_timeout_ms);
-            let member = ConsumerMember {
+            let mut member = ConsumerMember {
                 id: Arc::clone(&id),
                 instance_id: instance_id.clone(),
                 rack_id: stored.rack_id,
@@ -74,13 +74,13 @@ impl ConsumerGroup {
                     id: Arc::from(stored.client_id),
                     host: Arc::from(stored.client_host),
                     connection: 0,
-                    principal: Principal::anonymous(),
+                    principal: stored.principal,
                 }),
                 epoch: stored.member_epoch,
                 previous_epoch: stored.previous_epoch,
                 rebalance_timeout_ms: stored.rebalance_timeout_ms,
                 topics: stored.subscribed_topics.into_iter().collect(),
-                matched: matching_topics(stored.subscribed_regex.as_deref(), topics),
+                matched: Default::default(),
                 regex: stored.subscribed_regex,
                 assignor: stored.server_assignor,
                 assigned: stored.assigned,
@@ -90,6 +90,7 @@ impl ConsumerGroup {
                 revoke_deadline_ms: (state == MemberState::Unrevoked)
                     .then(|| now.monotonic_ms.saturating_add(rebalance_ms)),
             };
+            member.matched = matched_by(&member, &group.id, topics);
             for partition in member.owned() {
                 group.owners.insert(partition, Arc::clone(&id));
             }

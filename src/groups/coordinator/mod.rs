@@ -3,6 +3,7 @@
 //! Every request is a [`CoordinatorStep`]: it brings the time and collects responses and records. The caller
 //! writes the records in order and reports the result to [`Coordinator::written`]. [`Coordinator::tick`] has
 //! work when [`Coordinator::next_deadline`] has passed.
+mod access;
 mod commits;
 pub mod patterns;
 pub mod readers;
@@ -52,7 +53,7 @@ impl Coordinator {
         Self {
             groups: BTreeMap::new(),
             offsets: CommittedOffsets::default(),
-            topics: TopicImages::default(),
+            topics: TopicImages::new(config.authorizer.clone()),
             deadlines: Deadlines::default(),
             budget: MemoryBudget::new(Arc::clone(&config)),
             config,
@@ -198,6 +199,10 @@ impl Coordinator {
 
     pub fn join_group(&mut self, join: Join, step: &mut CoordinatorStep) {
         let (request, client) = (&join.request, &join.context.client);
+        if let Err(code) = self.authorize_join(&join.context.permissions, request) {
+            return join.reject(code, step);
+        }
+
         if request.group_id.is_empty() {
             return join.reject(ErrorCode::InvalidGroupId, step);
         }

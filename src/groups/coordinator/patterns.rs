@@ -46,7 +46,9 @@ impl Coordinator {
             for topic in topics {
                 let topic = Arc::from(topic.as_str());
                 for (group, left_ms) in &groups {
-                    self.offsets.left(group, &topic, *left_ms);
+                    if self.topics.admits(group, &topic) {
+                        self.offsets.left(group, &topic, *left_ms);
+                    }
                 }
             }
         }

@@ -12,6 +12,7 @@ use crate::groups::record::{CommittedOffset, CoordinatorRecord, FormerPosition, 
 use crate::resource::contract::ReaderKind;
 use crate::retention::{Known, Position, Reader};
 use crate::wire::group_coordinator::ClientIdentity;
+use crate::wire::principal::Principal;
 
 /// A group that has, had or will have a position on a topic.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -174,12 +175,21 @@ impl Coordinator {
         before.difference(&self.subscribed(id)).map(record).collect()
     }
 
-    /// Members whose client has this id and address, of groups that read the topic, as group and member id.
-    pub fn members_at(&self, topic: &str, client_id: &str, host: &str) -> BTreeSet<(Arc<str>, Arc<str>)> {
+    /// Members whose client has this id, address and principal, of groups that read the topic, as group and
+    /// member id.
+    pub fn members_at(
+        &self,
+        topic: &str,
+        client_id: &str,
+        host: &str,
+        principal: &Principal,
+    ) -> BTreeSet<(Arc<str>, Arc<str>)> {
         let groups = self.groups.iter().filter(|(_, group)| group.reads(topic));
         let members = groups.flat_map(|(id, group)| {
             let members = group.members().into_iter();
-            let members = members.filter(|(_, client)| &*client.id == client_id && &*client.host == host);
+            let members = members.filter(|(_, client)| {
+                &*client.id == client_id && &*client.host == host && client.principal == *principal
+            });
             members.map(|(member, _)| (Arc::clone(id), Arc::clone(member)))
         });
         members.collect()

@@ -5,8 +5,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::resource::access::AccessRule;
+
 /// The resource that a topic belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Owner {
     /// `metadata.uid` of the resource.
@@ -123,6 +126,9 @@ pub struct DesiredTopic {
     pub config: BTreeMap<String, String>,
     pub partition_config: Vec<PartitionConfig>,
     pub readers: ReadersPolicy,
+    /// Who may do what.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub access: Vec<AccessRule>,
     /// What becomes of the data when the resource is deleted.
     pub deletion_policy: DeletionPolicy,
     /// Nothing is applied: changed settings stay pending until an apply without this field.

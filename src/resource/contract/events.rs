@@ -13,6 +13,8 @@ pub enum EventKind {
     Applied,
     Refused,
     Resumed,
+    /// Names the principals that moved or removed the positions that blocked a change which is now applied.
+    Released,
     /// A lower step of a clamped change was applied.
     Clamped,
     /// Records were given up with `onLoss: Allow`.

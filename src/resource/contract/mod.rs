@@ -18,8 +18,9 @@ pub use self::desired::{
 };
 pub use self::events::{EngineEvent, EventKind, EventList};
 pub use self::observed::{
-    Health, ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, ReaderList, ReaderOverview,
-    ReaderOverviews, ReaderPosition, ReadersSummary, SegmentList, SlowestReader, TopicList, Volume,
+    Grant, Health, ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, ReaderList,
+    ReaderOverview, ReaderOverviews, ReaderPosition, ReadersSummary, SegmentList, SlowestReader, TopicList,
+    Volume,
 };
 pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews, TopicQuery};
 pub use self::pass::{PartitionPass, PassReport};

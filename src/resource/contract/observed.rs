@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 
 use super::desired::{DeletionPolicy, Owner, ReadersPolicy};
 use super::verdict::{InForce, PendingChange, ReaderKind};
+use crate::resource::access::{self, AccessRule};
 use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
 
@@ -91,6 +92,14 @@ pub struct Volume {
     pub free_bytes: i64,
 }
 
+/// A topic whose resource grants access that the engine enforces: `GET /v1/grants` lists them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub struct Grant {
+    pub topic: String,
+    pub owner: Owner,
+}
+
 /// A topic as it is: `GET /v1/topics/{topic}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -104,6 +113,12 @@ pub struct ObservedTopic {
     pub retained_for: Option<Owner>,
     #[serde(default)]
     pub readers_policy: ReadersPolicy,
+    /// Who may do what.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub access: Vec<AccessRule>,
+    /// Whether the engine denies what `access` does not allow.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub access_enforced: bool,
     /// What becomes of the data when the resource is deleted.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
@@ -132,6 +147,15 @@ pub struct ObservedTopic {
 }
 
 impl ObservedTopic {
+    /// Who may do what, in one line; `None` where access is neither declared nor enforced.
+    pub fn access_summary(&self) -> Option<String> {
+        if self.access_enforced {
+            return Some(access::summary(&self.access));
+        }
+        let open = "not enforced: the engine runs without --authorization declared";
+        (!self.access.is_empty()).then(|| open.to_owned())
+    }
+
     pub fn partition_count(&self) -> i32 {
         i32::try_from(self.partitions.len()).unwrap_or(i32::MAX)
     }

@@ -10,8 +10,9 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
+use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
-use crate::wire::apis::config_resources::{resource, setting};
+use crate::wire::apis::config_resources::{authorize, resource, setting};
 use crate::wire::apis::{repeated, text};
 use crate::wire::broker::{Broker, ConfigChange, ConfigEdit, ConfigOperation};
 use crate::wire::error_code::ErrorCode;
@@ -37,7 +38,7 @@ macro_rules! response {
 
 pub(super) async fn replace<S: Broker>(
     broker: Arc<S>,
-    _call: Call,
+    call: Call,
     request: AlterConfigsRequest,
 ) -> AlterConfigsResponse {
     let asked = request.resources.into_iter().map(|asked| {
@@ -51,20 +52,20 @@ pub(super) async fn replace<S: Broker>(
             Ok(ConfigChange::Replace(settings.collect())),
         )
     });
-    let outcomes = alter(&*broker, asked.collect(), request.validate_only).await;
+    let outcomes = alter(&*broker, &call, asked.collect(), request.validate_only).await;
     response!(outcomes, alter_configs_response, AlterConfigsResponse)
 }
 
 pub(super) async fn edit<S: Broker>(
     broker: Arc<S>,
-    _call: Call,
+    call: Call,
     request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
     let asked = request.resources.into_iter().map(|asked| {
         let change = edits(asked.configs).map(ConfigChange::Edit);
         (asked.resource_type, asked.resource_name, change)
     });
-    let outcomes = alter(&*broker, asked.collect(), request.validate_only).await;
+    let outcomes = alter(&*broker, &call, asked.collect(), request.validate_only).await;
     response!(
         outcomes,
         incremental_alter_configs_response,
@@ -78,6 +79,7 @@ type OfResource<T> = (i8, StrBytes, Result<T, ApiError>);
 /// Alters the resources one by one. One that is named twice is an error; an error does not affect the others.
 async fn alter<S: Broker>(
     broker: &S,
+    call: &Call,
     asked: Vec<OfResource<ConfigChange>>,
     validate_only: bool,
 ) -> Vec<OfResource<()>> {
@@ -90,7 +92,8 @@ async fn alter<S: Broker>(
                 "Each resource must appear at most once.",
             ))
         } else {
-            match (resource(broker, kind, &name), change) {
+            let allowed = authorize(&call.permissions, Operation::AlterConfigs, kind, &name);
+            match (allowed.and_then(|()| resource(broker, kind, &name)), change) {
                 (Ok(resource), Ok(change)) => broker.alter_config(resource, change, validate_only).await,
                 (Err(error), _) | (_, Err(error)) => Err(error),
             }

@@ -1,7 +1,10 @@
 //! What the configuration APIs have in common: resource types, names and settings.
 use kafka_protocol::protocol::StrBytes;
 
+use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
+use crate::wire::authorization::GroupTopics;
+use crate::wire::authorization::Permissions;
 use crate::wire::broker::{Broker, ConfigResource};
 use crate::wire::error_code::ErrorCode;
 
@@ -11,6 +14,21 @@ pub(crate) const BROKER: i8 = 4;
 pub(crate) const BROKER_LOGGER: i8 = 8;
 pub(crate) const CLIENT_METRICS: i8 = 16;
 pub(crate) const GROUP: i8 = 32;
+
+/// Checks `DescribeConfigs` or `AlterConfigs` on a resource, whether it exists or not.
+pub(crate) fn authorize(
+    permissions: &Permissions,
+    operation: Operation,
+    kind: i8,
+    name: &str,
+) -> Result<(), ApiError> {
+    let checked = match kind {
+        TOPIC => permissions.check_topic(operation, name),
+        GROUP => permissions.check_group(operation, name, GroupTopics::default),
+        _ => permissions.check_cluster(operation),
+    };
+    checked.map_err(ApiError::denied)
+}
 
 /// What a type and a name mean here.
 pub(crate) fn resource<S: Broker>(broker: &S, kind: i8, name: &str) -> Result<ConfigResource, ApiError> {

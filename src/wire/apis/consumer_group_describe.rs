@@ -4,7 +4,8 @@ use std::sync::Arc;
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse};
 
-use crate::wire::apis::{GROUP_OPERATIONS, once, operations, text, weight};
+use crate::resource::access::Operation;
+use crate::wire::apis::{once, operations, text, weight};
 use crate::wire::group_coordinator::GroupCoordinator;
 use crate::wire::registry::Call;
 
@@ -13,10 +14,20 @@ pub(super) async fn handle<G: GroupCoordinator>(
     call: Call,
     request: ConsumerGroupDescribeRequest,
 ) -> ConsumerGroupDescribeResponse {
-    let allowed = operations(request.include_authorized_operations, GROUP_OPERATIONS);
     let described = once(request.group_ids, Clone::clone).into_iter().map(|group_id| {
+        if let Err(code) = call.check_group(&*groups, Operation::Describe, &group_id) {
+            return DescribedGroup::default()
+                .with_group_id(group_id)
+                .with_error_code(code.code());
+        }
+        let allowed = || {
+            operations(request.include_authorized_operations, || {
+                call.permissions
+                    .group_operations(&group_id, || groups.topics_of(&group_id))
+            })
+        };
         let group = match groups.describe_consumer_group(&group_id) {
-            Ok(group) => group.with_authorized_operations(allowed),
+            Ok(group) => group.with_authorized_operations(allowed()),
             Err(error) => DescribedGroup::default()
                 .with_error_code(error.code.code())
                 .with_error_message(Some(text(error.message)))

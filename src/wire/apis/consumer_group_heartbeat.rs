@@ -3,7 +3,10 @@ use std::sync::Arc;
 
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 
+use crate::resource::access::Operation;
+use crate::wire::api_error::ApiError;
 use crate::wire::apis::text;
+use crate::wire::error_code::ErrorCode;
 use crate::wire::group_coordinator::GroupCoordinator;
 use crate::wire::registry::Call;
 
@@ -12,10 +15,31 @@ pub(super) async fn handle<G: GroupCoordinator>(
     call: Call,
     request: ConsumerGroupHeartbeatRequest,
 ) -> ConsumerGroupHeartbeatResponse {
-    let response = groups.consumer_group_heartbeat(call.context(), request).await;
+    let response = match authorize(&*groups, &call, &request) {
+        Ok(()) => groups.consumer_group_heartbeat(call.context(), request).await,
+        Err(code) => Err(ApiError::denied(code)),
+    };
     response.unwrap_or_else(|error| {
         ConsumerGroupHeartbeatResponse::default()
             .with_error_code(error.code.code())
             .with_error_message(Some(text(error.message)))
     })
+}
+
+/// A regular expression needs no check: it matches only topics that the member may read.
+fn authorize(
+    groups: &impl GroupCoordinator,
+    call: &Call,
+    request: &ConsumerGroupHeartbeatRequest,
+) -> Result<(), ErrorCode> {
+    call.check_group(groups, Operation::Read, &request.group_id)?;
+    request
+        .subscribed_topic_names
+        .iter()
+        .flatten()
+        .try_for_each(|topic| {
+            call.permissions.check_topic(Operation::Describe, topic)?;
+            call.permissions
+                .check_reader(Operation::Read, &request.group_id, topic)
+        })
 }

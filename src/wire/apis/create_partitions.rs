@@ -5,6 +5,7 @@ use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
 
+use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::{once, repeated, text};
 use crate::wire::broker::Broker;
@@ -22,6 +23,8 @@ pub(super) async fn handle<S: Broker>(
     for topic in once(request.topics, |topic| topic.name.clone()) {
         let outcome = if repeated.contains(&topic.name) {
             Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+        } else if let Err(code) = call.permissions.check_topic(Operation::Alter, &topic.name) {
+            Err(ApiError::denied(code))
         } else {
             grow(&*broker, &topic, call.client.creator(), request.validate_only).await
         };

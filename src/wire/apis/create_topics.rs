@@ -9,6 +9,7 @@ use kafka_protocol::messages::create_topics_request::{
 use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, TopicName};
 
+use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::config_resources::setting;
 use crate::wire::apis::{once, repeated, text, weight};
@@ -35,6 +36,10 @@ pub(super) async fn handle<S: Broker>(
         if repeated.contains(&name) {
             let error = ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name.");
             results.push(rejected(name, error));
+            continue;
+        }
+        if let Err(code) = call.permissions.check_topic(Operation::Create, &name) {
+            results.push(rejected(name, ApiError::denied(code)));
             continue;
         }
         let asked = topic.configs.clone();

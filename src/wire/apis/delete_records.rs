@@ -6,6 +6,7 @@ use kafka_protocol::messages::delete_records_response::{
 };
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
+use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
 use crate::wire::broker::Broker;
 use crate::wire::error_code::{self, ErrorCode};
@@ -13,15 +14,20 @@ use crate::wire::registry::Call;
 
 pub(super) async fn handle<S: Broker>(
     broker: Arc<S>,
-    _call: Call,
+    call: Call,
     request: DeleteRecordsRequest,
 ) -> DeleteRecordsResponse {
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
+        let allowed = call.permissions.check_topic(Operation::Delete, &topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in topic.partitions {
-            let outcome = delete(&*broker, &topic.name, asked.partition_index, asked.offset).await;
             let result = DeleteRecordsPartitionResult::default().with_partition_index(asked.partition_index);
+            if let Err(code) = allowed {
+                partitions.push(result.with_low_watermark(-1).with_error_code(code.code()));
+                continue;
+            }
+            let outcome = delete(&*broker, &topic.name, asked.partition_index, asked.offset).await;
             partitions.push(match outcome {
                 Ok(log_start) => result.with_low_watermark(log_start),
                 Err(error) => {

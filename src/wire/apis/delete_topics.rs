@@ -5,8 +5,10 @@ use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse};
 
+use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::{text, topic_name};
+use crate::wire::authorization::Permissions;
 use crate::wire::broker::Broker;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::registry::Call;
@@ -29,13 +31,19 @@ pub(super) async fn handle<S: Broker>(
     };
     let mut results = Vec::with_capacity(asked.len());
     for topic in asked {
-        results.push(delete(&*broker, topic).await);
+        results.push(delete(&*broker, &call.permissions, topic).await);
     }
     DeleteTopicsResponse::default().with_responses(results)
 }
 
-async fn delete<S: Broker>(broker: &S, asked: DeleteTopicState) -> DeletableTopicResult {
-    let result = DeletableTopicResult::default()
+async fn delete<S: Broker>(
+    broker: &S,
+    permissions: &Permissions,
+    asked: DeleteTopicState,
+) -> DeletableTopicResult {
+    let authorize =
+        |operation, name: &str| permissions.check_topic(operation, name).map_err(ApiError::denied);
+    let mut result = DeletableTopicResult::default()
         .with_name(asked.name.clone())
         .with_topic_id(asked.topic_id);
     let known = match (&asked.name, asked.topic_id.is_nil()) {
@@ -47,7 +55,8 @@ async fn delete<S: Broker>(broker: &S, asked: DeleteTopicState) -> DeletableTopi
             ErrorCode::InvalidRequest,
             "Neither topic name nor id were specified.",
         )),
-        (Some(name), true) => broker.topic(name).ok_or_else(|| ApiError::unknown_topic(name)),
+        (Some(name), true) => authorize(Operation::Describe, name)
+            .and_then(|()| broker.topic(name).ok_or_else(|| ApiError::unknown_topic(name))),
         (None, false) => broker.topic_by_id(asked.topic_id).ok_or_else(|| {
             ApiError::new(
                 ErrorCode::UnknownTopicId,
@@ -55,15 +64,18 @@ async fn delete<S: Broker>(broker: &S, asked: DeleteTopicState) -> DeletableTopi
             )
         }),
     };
+    let known = known.and_then(|topic| {
+        if permissions.may_topic(Operation::Describe, &topic.name) {
+            result.name = Some(topic_name(&topic.name));
+        }
+        authorize(Operation::Delete, &topic.name).map(|()| topic)
+    });
     let outcome = match known {
         Ok(topic) => broker.delete_topic(&topic.name).await.map(|()| topic),
         Err(error) => Err(error),
     };
     match outcome {
-        Ok(topic) => result
-            .with_name(Some(topic_name(&topic.name)))
-            .with_topic_id(topic.id)
-            .with_error_message(None),
+        Ok(topic) => result.with_topic_id(topic.id).with_error_message(None),
         Err(error) => result
             .with_error_code(error.code.code())
             .with_error_message(Some(text(error.message))),

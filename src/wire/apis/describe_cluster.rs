@@ -4,7 +4,7 @@ use std::sync::Arc;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
 
-use crate::wire::apis::{CLUSTER_OPERATIONS, operations, text};
+use crate::wire::apis::{operations, text};
 use crate::wire::broker::Broker;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::registry::Call;
@@ -15,7 +15,7 @@ const CONTROLLERS: i8 = 2;
 
 pub(super) async fn handle<S: Broker>(
     broker: Arc<S>,
-    _call: Call,
+    call: Call,
     request: DescribeClusterRequest,
 ) -> DescribeClusterResponse {
     let response = DescribeClusterResponse::default().with_cluster_id(text(broker.cluster_id()));
@@ -40,10 +40,9 @@ pub(super) async fn handle<S: Broker>(
     response
         .with_error_message(None)
         .with_controller_id(node)
-        .with_cluster_authorized_operations(operations(
-            request.include_cluster_authorized_operations,
-            CLUSTER_OPERATIONS,
-        ))
+        .with_cluster_authorized_operations(operations(request.include_cluster_authorized_operations, || {
+            call.permissions.cluster_operations()
+        }))
         .with_brokers(vec![
             DescribeClusterBroker::default()
                 .with_broker_id(node)

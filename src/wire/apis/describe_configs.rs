@@ -8,8 +8,9 @@ use kafka_protocol::messages::describe_configs_response::{
 };
 use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 
+use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
-use crate::wire::apis::config_resources::resource;
+use crate::wire::apis::config_resources::{authorize, resource};
 use crate::wire::apis::{once, text, weight};
 use crate::wire::broker::{Broker, ConfigEntry};
 use crate::wire::registry::Call;
@@ -27,7 +28,7 @@ pub(super) async fn handle<S: Broker>(
         let result = DescribeConfigsResult::default()
             .with_resource_type(asked.resource_type)
             .with_resource_name(asked.resource_name.clone());
-        match describe(&*broker, &asked) {
+        match describe(&*broker, &call, &asked) {
             Ok(entries) => result.with_error_message(None).with_configs(
                 entries
                     .into_iter()
@@ -43,7 +44,17 @@ pub(super) async fn handle<S: Broker>(
     DescribeConfigsResponse::default().with_results(results.collect())
 }
 
-fn describe<S: Broker>(broker: &S, asked: &DescribeConfigsResource) -> Result<Vec<ConfigEntry>, ApiError> {
+fn describe<S: Broker>(
+    broker: &S,
+    call: &Call,
+    asked: &DescribeConfigsResource,
+) -> Result<Vec<ConfigEntry>, ApiError> {
+    authorize(
+        &call.permissions,
+        Operation::DescribeConfigs,
+        asked.resource_type,
+        &asked.resource_name,
+    )?;
     let resource = resource(broker, asked.resource_type, &asked.resource_name)?;
     let mut entries = broker.describe_config(&resource)?;
     // No list and an empty one both mean all.

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use kafka_protocol::messages::describe_groups_response::DescribedGroup;
 use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
 
-use crate::wire::apis::{GROUP_OPERATIONS, OPERATIONS_NOT_ASKED, once, operations, text, weight};
+use crate::resource::access::Operation;
+use crate::wire::apis::{OPERATIONS_NOT_ASKED, once, operations, text, weight};
 use crate::wire::group_coordinator::GroupCoordinator;
 use crate::wire::registry::Call;
 
@@ -16,10 +17,20 @@ pub(super) async fn handle<G: GroupCoordinator>(
     call: Call,
     request: DescribeGroupsRequest,
 ) -> DescribeGroupsResponse {
-    let allowed = operations(request.include_authorized_operations, GROUP_OPERATIONS);
     let described = once(request.groups, Clone::clone).into_iter().map(|group_id| {
+        if let Err(code) = call.check_group(&*groups, Operation::Describe, &group_id) {
+            return DescribedGroup::default()
+                .with_group_id(group_id)
+                .with_error_code(code.code());
+        }
+        let allowed = || {
+            operations(request.include_authorized_operations, || {
+                call.permissions
+                    .group_operations(&group_id, || groups.topics_of(&group_id))
+            })
+        };
         let group = match groups.describe_group(&group_id) {
-            Ok(group) => group.with_authorized_operations(allowed),
+            Ok(group) => group.with_authorized_operations(allowed()),
             Err(error) => {
                 let dead = DescribedGroup::default().with_group_state(text("Dead"));
                 if call.version >= NOT_FOUND_SINCE {
@@ -27,7 +38,7 @@ pub(super) async fn handle<G: GroupCoordinator>(
                         .with_error_code(error.code.code())
                         .with_error_message(Some(text(error.message)))
                 } else {
-                    dead.with_authorized_operations(allowed)
+                    dead.with_authorized_operations(allowed())
                 }
             }
         };

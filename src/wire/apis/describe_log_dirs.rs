@@ -6,6 +6,7 @@ use kafka_protocol::messages::describe_log_dirs_response::{
 };
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 
+use crate::resource::access::Operation;
 use crate::wire::apis::{once, text, topic_name, weight};
 use crate::wire::broker::{Broker, Topic};
 use crate::wire::partition::Partition;
@@ -16,6 +17,9 @@ pub(super) async fn handle<S: Broker>(
     call: Call,
     request: DescribeLogDirsRequest,
 ) -> DescribeLogDirsResponse {
+    if let Err(code) = call.permissions.check_cluster(Operation::Describe) {
+        return DescribeLogDirsResponse::default().with_error_code(code.code());
+    }
     let fits = |topic: &DescribeLogDirsTopic| call.answer.take(weight(topic, call.version));
     let topics = match request.topics {
         None => {

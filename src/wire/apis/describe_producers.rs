@@ -7,6 +7,7 @@ use kafka_protocol::messages::describe_producers_response::{
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, ProducerId};
 
 use crate::log::partition::PartitionLog;
+use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::{once, text, weight};
 use crate::wire::broker::Broker;
@@ -20,13 +21,15 @@ pub(super) async fn handle<S: Broker>(
 ) -> DescribeProducersResponse {
     let topics = once(request.topics, |asked| asked.name.clone());
     let topics = topics.into_iter().map(|asked| {
+        let denied = call.permissions.check_topic(Operation::Read, &asked.name).err();
         let topic = broker.topic(&asked.name);
         let partitions = once(asked.partition_indexes, |index| *index);
         let partitions = partitions.into_iter().map(|index| {
             let partition = topic.as_ref().and_then(|topic| topic.partition(index));
-            let log = match partition {
-                None => Err(ApiError::unknown_partition(&asked.name, index)),
-                Some(partition) => partition.log().ok_or_else(|| {
+            let log = match (denied, partition) {
+                (Some(code), _) => Err(ApiError::denied(code)),
+                (None, None) => Err(ApiError::unknown_partition(&asked.name, index)),
+                (None, Some(partition)) => partition.log().ok_or_else(|| {
                     let reason = partition.offline_reason().unwrap_or_default();
                     ApiError::new(ErrorCode::KafkaStorageError, reason)
                 }),

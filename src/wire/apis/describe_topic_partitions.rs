@@ -10,7 +10,8 @@ use kafka_protocol::messages::{
     BrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, TopicName,
 };
 
-use crate::wire::apis::{TOPIC_OPERATIONS, topic_name};
+use crate::resource::access::Operation;
+use crate::wire::apis::topic_name;
 use crate::wire::broker::{Broker, Topic};
 use crate::wire::error_code::ErrorCode;
 use crate::wire::partition::Partition;
@@ -21,7 +22,7 @@ const LARGEST_PAGE: usize = 2_000;
 
 pub(super) async fn handle<S: Broker>(
     broker: Arc<S>,
-    _call: Call,
+    call: Call,
     request: DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let node = BrokerId(broker.node_id());
@@ -29,6 +30,7 @@ pub(super) async fn handle<S: Broker>(
         broker
             .topics()
             .iter()
+            .filter(|topic| call.permissions.may_topic(Operation::Describe, &topic.name))
             .map(|topic| topic_name(&topic.name))
             .collect()
     } else {
@@ -49,8 +51,13 @@ pub(super) async fn handle<S: Broker>(
     let mut next = None;
     for name in names.into_iter().filter(|name| *name >= first_topic) {
         let skip = if name == first_topic { first_partition } else { 0 };
+        if let Err(code) = call.permissions.check_topic(Operation::Describe, &name) {
+            topics.push(missing(name).with_error_code(code.code()));
+            continue;
+        }
+        let operations = call.permissions.topic_operations(&name);
         let Some(topic) = broker.topic(&name) else {
-            topics.push(missing(name));
+            topics.push(missing(name).with_topic_authorized_operations(operations));
             continue;
         };
         if left == 0 {
@@ -59,7 +66,7 @@ pub(super) async fn handle<S: Broker>(
         }
         let rest = topic.partitions.get(skip..).unwrap_or_default();
         let page = rest.get(..left.min(rest.len())).unwrap_or_default();
-        topics.push(describe(&topic, page, node));
+        topics.push(describe(&topic, page, node).with_topic_authorized_operations(operations));
         left -= page.len();
         if page.len() < rest.len() {
             next = Some(cursor(name, skip + page.len()));
@@ -85,7 +92,6 @@ fn missing(name: TopicName) -> DescribeTopicPartitionsResponseTopic {
     DescribeTopicPartitionsResponseTopic::default()
         .with_error_code(code.code())
         .with_name(Some(name))
-        .with_topic_authorized_operations(TOPIC_OPERATIONS)
 }
 
 fn describe(topic: &Topic, page: &[Arc<Partition>], node: BrokerId) -> DescribeTopicPartitionsResponseTopic {
@@ -110,5 +116,4 @@ fn describe(topic: &Topic, page: &[Arc<Partition>], node: BrokerId) -> DescribeT
         .with_topic_id(topic.id)
         .with_is_internal(topic.internal)
         .with_partitions(partitions.collect())
-        .with_topic_authorized_operations(TOPIC_OPERATIONS)
 }

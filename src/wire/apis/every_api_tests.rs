@@ -39,6 +39,7 @@ async fn an_answer_can_be_written_at_every_version() {
                     version,
                     correlation_id: 0x0102_0304,
                     client: Arc::clone(&client),
+                    permissions: Default::default(),
                     charges: Vec::new(),
                     answer: AnswerBudget::ordinary(&Arc::new(Budget::new(&Limits::default()))),
                 };

@@ -8,6 +8,7 @@ use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
 
+use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::text;
 use crate::wire::broker::{Broker, Endpoint};
@@ -26,17 +27,22 @@ pub(super) async fn handle<S: Broker>(
     call: Call,
     request: FindCoordinatorRequest,
 ) -> FindCoordinatorResponse {
-    let rejection = rejection(request.key_type, call.version);
     let endpoint = broker.advertised();
+    let answer = |key: StrBytes| {
+        let denied = || {
+            call.check_group(&**broker.groups(), Operation::Describe, &key)
+                .err()
+                .map(ApiError::denied)
+        };
+        let rejection = rejection(request.key_type, call.version).or_else(denied);
+        answer(key, &rejection, broker.node_id(), &endpoint)
+    };
     let response = FindCoordinatorResponse::default();
     if call.version >= BATCHED_SINCE {
-        let answers = request
-            .coordinator_keys
-            .into_iter()
-            .map(|key| answer(key, &rejection, broker.node_id(), &endpoint));
+        let answers = request.coordinator_keys.into_iter().map(answer);
         return response.with_coordinators(answers.collect());
     }
-    let answer = answer(request.key, &rejection, broker.node_id(), &endpoint);
+    let answer = answer(request.key);
     let response = response
         .with_error_code(answer.error_code)
         .with_node_id(answer.node_id)

@@ -27,6 +27,9 @@ pub(super) async fn handle<S: Broker>(
             "transactions are not supported by this server; the producer is rejected");
         return rejected(ErrorCode::TransactionalIdAuthorizationFailed);
     }
+    if let Err(code) = call.permissions.check_idempotent_write() {
+        return rejected(code);
+    }
     match broker.next_producer_id().await {
         Ok(id) => InitProducerIdResponse::default()
             .with_producer_id(ProducerId(id))

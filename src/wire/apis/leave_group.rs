@@ -4,6 +4,7 @@ use std::sync::Arc;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 
+use crate::resource::access::Operation;
 use crate::wire::group_coordinator::GroupCoordinator;
 use crate::wire::registry::Call;
 
@@ -15,6 +16,9 @@ pub(super) async fn handle<G: GroupCoordinator>(
     call: Call,
     mut request: LeaveGroupRequest,
 ) -> LeaveGroupResponse {
+    if let Err(code) = call.check_group(&*groups, Operation::Read, &request.group_id) {
+        return LeaveGroupResponse::default().with_error_code(code.code());
+    }
     let is_batched = call.version >= BATCHED_SINCE;
     if !is_batched {
         let member = MemberIdentity::default().with_member_id(std::mem::take(&mut request.member_id));

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use kafka_protocol::messages::list_config_resources_response::ConfigResource;
 use kafka_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 
+use crate::resource::access::Operation;
 use crate::wire::apis::config_resources::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
-use crate::wire::apis::text;
+use crate::wire::apis::{once, text};
 use crate::wire::broker::Broker;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::registry::Call;
@@ -15,11 +16,14 @@ pub(super) async fn handle<S: Broker>(
     call: Call,
     request: ListConfigResourcesRequest,
 ) -> ListConfigResourcesResponse {
+    if let Err(code) = call.permissions.check_cluster(Operation::DescribeConfigs) {
+        return ListConfigResourcesResponse::default().with_error_code(code.code());
+    }
     // Version 0 knew client metrics alone; from version 1 on no type means all of them.
     let kinds = match (call.version, request.resource_types.as_slice()) {
         (0, _) => vec![CLIENT_METRICS],
         (_, []) => vec![TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP],
-        (_, kinds) => kinds.to_vec(),
+        (_, kinds) => once(kinds.iter().copied(), |kind| *kind),
     };
     let mut resources = Vec::new();
     for kind in kinds {

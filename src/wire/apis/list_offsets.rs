@@ -14,6 +14,7 @@ use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use crate::log::partition::PartitionLog;
 use crate::log::read::Isolation;
 use crate::log::timestamp_lookup::FoundOffset;
+use crate::resource::access::Operation;
 use crate::wire::api_error;
 use crate::wire::apis::repeated;
 use crate::wire::broker::{Broker, Topic};
@@ -57,11 +58,14 @@ pub(super) async fn handle<S: Broker>(
     let repeated = repeated(partitions);
     let mut topics = Vec::with_capacity(request.topics.len());
     for requested in request.topics {
+        let allowed = call.permissions.check_topic(Operation::Describe, &requested.name);
         let topic = broker.topic(&requested.name);
         let mut partitions = Vec::with_capacity(requested.partitions.len());
         for partition in requested.partitions {
             let index = partition.partition_index;
-            let found = if repeated.contains(&(requested.name.clone(), index)) {
+            let found = if let Err(code) = allowed {
+                Err(code)
+            } else if repeated.contains(&(requested.name.clone(), index)) {
                 Err(ErrorCode::InvalidRequest)
             } else if partition.timestamp >= 0 || partition.timestamp == MAX_TIMESTAMP {
                 let permit = call.answer.permit().await;

@@ -11,7 +11,9 @@ use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, Topi
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
-use crate::wire::apis::{CLUSTER_OPERATIONS, TOPIC_OPERATIONS, once, operations, text};
+use crate::resource::access::Operation;
+use crate::wire::apis::{once, operations, text};
+use crate::wire::authorization::Permissions;
 use crate::wire::broker::{Broker, NewTopic, Topic};
 use crate::wire::error_code::ErrorCode;
 use crate::wire::group_coordinator::ClientIdentity;
@@ -19,6 +21,7 @@ use crate::wire::registry::Call;
 
 /// The first version whose empty topic list means none instead of all.
 const EMPTY_MEANS_NONE: i16 = 1;
+const DENIED: ErrorCode = ErrorCode::TopicAuthorizationFailed;
 
 /// About what a topic without partitions takes in an answer, and what a partition does.
 const TOPIC_BYTES: usize = 512;
@@ -30,6 +33,7 @@ pub(super) async fn handle<S: Broker>(
     request: MetadataRequest,
 ) -> MetadataResponse {
     let node = BrokerId(broker.node_id());
+    let permissions = &call.permissions;
     let mut topics = Vec::new();
     let fits = |topic: &MetadataResponseTopic| {
         call.answer
@@ -41,16 +45,24 @@ pub(super) async fn handle<S: Broker>(
     match asked {
         None => {
             let all = broker.topics();
-            topics.extend(all.iter().map(|topic| describe(topic, node)).take_while(fits));
+            let visible = all
+                .iter()
+                .filter(|topic| permissions.may_topic(Operation::Describe, &topic.name));
+            topics.extend(visible.map(|topic| describe(topic, node)).take_while(fits));
         }
         Some(asked) => {
             for topic in once(asked, |topic| (topic.name.clone(), topic.topic_id)) {
                 let answer = match &topic.name {
+                    Some(name) if permissions.check_topic(Operation::Describe, name).is_err() => {
+                        missing(DENIED).with_name(topic.name)
+                    }
                     Some(name) => {
-                        let may_create = request.allow_auto_topic_creation && broker.auto_create_topics();
+                        let may_create = request.allow_auto_topic_creation
+                            && broker.auto_create_topics()
+                            && permissions.may_topic(Operation::Create, name);
                         by_name(&*broker, name, may_create.then_some(&*call.client), node).await
                     }
-                    None => by_id(&*broker, topic.topic_id, node),
+                    None => by_id(&*broker, permissions, topic.topic_id, node),
                 };
                 if !fits(&answer) {
                     break;
@@ -59,11 +71,17 @@ pub(super) async fn handle<S: Broker>(
             }
         }
     }
-    let of_topic = operations(request.include_topic_authorized_operations, TOPIC_OPERATIONS);
-    for topic in &mut topics {
-        topic.topic_authorized_operations = of_topic;
+    for topic in topics
+        .iter_mut()
+        .filter(|topic| topic.error_code != DENIED.code())
+    {
+        let authorized = || permissions.topic_operations(topic.name.as_ref().map_or("", |name| name));
+        topic.topic_authorized_operations =
+            operations(request.include_topic_authorized_operations, authorized);
     }
-    let of_cluster = operations(request.include_cluster_authorized_operations, CLUSTER_OPERATIONS);
+    let of_cluster = operations(request.include_cluster_authorized_operations, || {
+        permissions.cluster_operations()
+    });
     let endpoint = broker.advertised();
     MetadataResponse::default()
         .with_brokers(vec![
@@ -108,13 +126,20 @@ async fn by_name<S: Broker>(
     missing(code).with_name(Some(name.clone()))
 }
 
-fn by_id<S: Broker>(broker: &S, id: Uuid, node: BrokerId) -> MetadataResponseTopic {
-    match broker.topic_by_id(id) {
-        Some(topic) => describe(&topic, node),
-        None => missing(ErrorCode::UnknownTopicId)
-            .with_name(None)
-            .with_topic_id(id),
-    }
+fn by_id<S: Broker>(
+    broker: &S,
+    permissions: &Permissions,
+    id: Uuid,
+    node: BrokerId,
+) -> MetadataResponseTopic {
+    let code = match broker.topic_by_id(id) {
+        Some(topic) if permissions.check_topic(Operation::Describe, &topic.name).is_ok() => {
+            return describe(&topic, node);
+        }
+        Some(_) => DENIED,
+        None => ErrorCode::UnknownTopicId,
+    };
+    missing(code).with_name(None).with_topic_id(id)
 }
 
 fn missing(code: ErrorCode) -> MetadataResponseTopic {

@@ -1,4 +1,5 @@
 //! The APIs: a row each in a table here, and a file where one takes more than a few lines.
+mod acls;
 mod alter_configs;
 pub(crate) mod api_versions;
 mod config_resources;
@@ -16,6 +17,7 @@ mod describe_producers;
 mod describe_topic_partitions;
 mod find_coordinator;
 mod fixed;
+mod heartbeat;
 mod init_producer_id;
 mod join_group;
 mod leave_group;
@@ -23,6 +25,8 @@ mod list_config_resources;
 mod list_groups;
 mod list_offsets;
 mod metadata;
+mod offset_commit;
+mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
 mod sasl;
@@ -32,11 +36,11 @@ use std::collections::HashSet;
 use std::hash::Hash;
 use std::sync::Arc;
 
-use kafka_protocol::messages::{HeartbeatResponse, TopicName};
+use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::{Encodable, Message, StrBytes};
 
 use crate::wire::broker::Broker;
-use crate::wire::error_code;
+use crate::wire::error_code::ErrorCode;
 use crate::wire::fetch;
 use crate::wire::group_coordinator::GroupCoordinator;
 use crate::wire::produce;
@@ -45,14 +49,27 @@ use crate::wire::schema::requests;
 
 /// What an authorized-operations field holds when it was not asked for.
 const OPERATIONS_NOT_ASKED: i32 = i32::MIN;
-/// Every operation on a topic, a bit for each of Kafka's `AclOperation`: without an authorizer every client
-/// may do all of them.
-const TOPIC_OPERATIONS: i32 = 0b0_1101_1111_1000;
-const GROUP_OPERATIONS: i32 = 0b0_1101_0100_1000;
-const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
 
-const fn operations(asked: bool, all: i32) -> i32 {
-    if asked { all } else { OPERATIONS_NOT_ASKED }
+fn operations(asked: bool, authorized: impl FnOnce() -> i32) -> i32 {
+    if asked { authorized() } else { OPERATIONS_NOT_ASKED }
+}
+
+/// Takes the items that `check` denies out of a request, and returns them with their error.
+fn take_denied<T>(
+    call: &Call,
+    items: &mut Vec<T>,
+    check: impl Fn(&T) -> Result<(), ErrorCode>,
+) -> Vec<(T, ErrorCode)> {
+    let mut denied = Vec::new();
+    if call.permissions.is_restricted() {
+        for item in std::mem::take(items) {
+            match check(&item) {
+                Ok(()) => items.push(item),
+                Err(code) => denied.push((item, code)),
+            }
+        }
+    }
+    denied
 }
 
 /// Text as the protocol crate holds it.
@@ -123,7 +140,9 @@ pub fn broker_apis<S: Broker>() -> Vec<ApiEntry<S>> {
         "DeleteRecords" 0..=2 DELETE_RECORDS delete_records::handle;
         "InitProducerId" 0..=5 INIT_PRODUCER_ID init_producer_id::handle;
         "OffsetForLeaderEpoch" 2..=4 OFFSET_FOR_LEADER_EPOCH offset_for_leader_epoch::handle;
-        "DescribeAcls" 1..=3 DESCRIBE_ACLS fixed::acls;
+        "DescribeAcls" 1..=3 DESCRIBE_ACLS acls::describe, counted;
+        "CreateAcls" 1..=3 CREATE_ACLS acls::create;
+        "DeleteAcls" 1..=3 DELETE_ACLS acls::delete;
         "DescribeConfigs" 1..=4 DESCRIBE_CONFIGS describe_configs::handle, counted;
         "AlterConfigs" 0..=2 ALTER_CONFIGS alter_configs::replace;
         "DescribeLogDirs" 1..=5 DESCRIBE_LOG_DIRS describe_log_dirs::handle, counted;
@@ -145,22 +164,17 @@ pub fn broker_apis<S: Broker>() -> Vec<ApiEntry<S>> {
 /// The APIs that a [`GroupCoordinator`] answers.
 pub fn group_apis<G: GroupCoordinator>() -> Vec<ApiEntry<G>> {
     entries! {
-        "OffsetCommit" 2..=10 OFFSET_COMMIT
-            |groups: Arc<G>, call: Call, request| async move { groups.commit_offsets(call.context(), request).await };
+        "OffsetCommit" 2..=10 OFFSET_COMMIT offset_commit::handle;
         "OffsetFetch" 1..=10 OFFSET_FETCH offset_fetch::handle, counted;
         "JoinGroup" 0..=9 JOIN_GROUP join_group::handle;
-        "Heartbeat" 0..=4 HEARTBEAT |groups: Arc<G>, _: Call, request| async move {
-            let error = groups.heartbeat(&request).err();
-            HeartbeatResponse::default().with_error_code(error_code::number(error))
-        };
+        "Heartbeat" 0..=4 HEARTBEAT heartbeat::handle;
         "LeaveGroup" 0..=5 LEAVE_GROUP leave_group::handle;
         "SyncGroup" 0..=5 SYNC_GROUP sync_group::handle;
         "DescribeGroups" 0..=6 DESCRIBE_GROUPS describe_groups::handle, counted;
         "ListGroups" 0..=5 LIST_GROUPS list_groups::handle, counted;
         "DeleteGroups" 0..=3 DELETE_GROUPS
-            |groups: Arc<G>, _: Call, request| async move { groups.delete_groups(request).await };
-        "OffsetDelete" 0..=0 OFFSET_DELETE
-            |groups: Arc<G>, _: Call, request| async move { groups.delete_offsets(request).await };
+            |groups: Arc<G>, call: Call, request| async move { groups.delete_groups(call.context(), request).await };
+        "OffsetDelete" 0..=0 OFFSET_DELETE offset_delete::handle;
         "ConsumerGroupHeartbeat" 0..=1 CONSUMER_GROUP_HEARTBEAT consumer_group_heartbeat::handle;
         "ConsumerGroupDescribe" 0..=1 CONSUMER_GROUP_DESCRIBE consumer_group_describe::handle, counted;
     }

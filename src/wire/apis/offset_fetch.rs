@@ -4,16 +4,20 @@ use std::sync::Arc;
 
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use kafka_protocol::messages::offset_fetch_response::{
-    OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponseTopic,
+    OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
+    OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 use kafka_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
 
-use crate::wire::apis::{once, weight};
+use crate::resource::access::Operation;
+use crate::wire::apis::{once, take_denied, weight};
 use crate::wire::group_coordinator::GroupCoordinator;
 use crate::wire::registry::Call;
 
 /// The first version that asks for several groups.
 const BATCHED_SINCE: i16 = 8;
+/// The first version with an error of the whole group.
+const GROUP_ERROR_SINCE: i16 = 2;
 
 pub(super) async fn handle<G: GroupCoordinator>(
     groups: Arc<G>,
@@ -23,7 +27,7 @@ pub(super) async fn handle<G: GroupCoordinator>(
     let version = call.version;
     let fetch = |mut group: OffsetFetchRequestGroup| {
         group.topics = group.topics.map(each_partition_once);
-        groups.fetch_offsets(version, group)
+        fetch_allowed(&*groups, &call, group)
     };
     if version >= BATCHED_SINCE {
         let asked = once(request.groups, |group| group.group_id.clone());
@@ -44,6 +48,56 @@ pub(super) async fn handle<G: GroupCoordinator>(
         .with_topics(topics);
     let response = single_group(fetch(group));
     call.answer.take(weight(&response, version));
+    response
+}
+
+/// A topic that the client may not describe has an error where it was named, and is left out otherwise.
+fn fetch_allowed(
+    groups: &impl GroupCoordinator,
+    call: &Call,
+    mut request: OffsetFetchRequestGroup,
+) -> OffsetFetchResponseGroup {
+    let (id, permissions) = (request.group_id.clone(), &call.permissions);
+    let of_group = call.check_group(groups, Operation::Describe, &id);
+    if let Err(code) = of_group
+        && call.version >= GROUP_ERROR_SINCE
+    {
+        return OffsetFetchResponseGroup::default()
+            .with_group_id(id)
+            .with_error_code(code.code());
+    }
+    let Some(topics) = &mut request.topics else {
+        let mut response = groups.fetch_offsets(call.version, request);
+        if permissions.is_restricted() {
+            let is_visible = |topic: Arc<str>| {
+                permissions.may_topic(Operation::Describe, &topic)
+                    && permissions.may_reader(Operation::Describe, &id, &topic)
+            };
+            response
+                .topics
+                .retain(|topic| call.topic_name(groups, &topic.name).is_ok_and(is_visible));
+        }
+        return response;
+    };
+    let denied = take_denied(call, topics, |topic| {
+        of_group?;
+        let topic = call.topic_name(groups, &topic.name)?;
+        permissions.check_topic(Operation::Describe, &topic)?;
+        permissions.check_reader(Operation::Describe, &id, &topic)
+    });
+    let mut response = groups.fetch_offsets(call.version, request);
+    response.topics.extend(denied.into_iter().map(|(topic, code)| {
+        let failed = OffsetFetchResponsePartitions::default()
+            .with_committed_offset(-1)
+            .with_error_code(code.code());
+        let partitions = topic
+            .partition_indexes
+            .iter()
+            .map(|index| failed.clone().with_partition_index(*index));
+        OffsetFetchResponseTopics::default()
+            .with_partitions(partitions.collect())
+            .with_name(topic.name)
+    }));
     response
 }
 

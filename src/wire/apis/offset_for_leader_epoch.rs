@@ -8,20 +8,22 @@ use kafka_protocol::messages::offset_for_leader_epoch_response::{
 };
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
+use crate::resource::access::Operation;
 use crate::wire::broker::{Broker, Topic};
 use crate::wire::error_code::ErrorCode;
 use crate::wire::registry::Call;
 
 pub(super) async fn handle<S: Broker>(
     broker: Arc<S>,
-    _call: Call,
+    call: Call,
     request: OffsetForLeaderEpochRequest,
 ) -> OffsetForLeaderEpochResponse {
     let topics = request.topics.into_iter().map(|asked| {
+        let allowed = call.permissions.check_topic(Operation::Describe, &asked.topic);
         let topic = broker.topic(&asked.topic);
         let partitions = asked.partitions.iter().map(|partition| {
             let result = EpochEndOffset::default().with_partition(partition.partition);
-            match end_of(topic.as_deref(), partition) {
+            match allowed.and_then(|()| end_of(topic.as_deref(), partition)) {
                 Ok((epoch, end)) => result.with_leader_epoch(epoch).with_end_offset(end),
                 Err(code) => result
                     .with_error_code(code.code())

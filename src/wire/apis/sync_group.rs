@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use kafka_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 
+use crate::resource::access::Operation;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::group_coordinator::GroupCoordinator;
 use crate::wire::registry::Call;
@@ -18,6 +19,9 @@ pub(super) async fn handle<G: GroupCoordinator>(
     let names_both = request.protocol_type.is_some() && request.protocol_name.is_some();
     if call.version >= PROTOCOL_SINCE && !names_both {
         return SyncGroupResponse::default().with_error_code(ErrorCode::InconsistentGroupProtocol.code());
+    }
+    if let Err(code) = call.check_group(&*groups, Operation::Read, &request.group_id) {
+        return SyncGroupResponse::default().with_error_code(code.code());
     }
     // The leader may take long.
     drop(call);

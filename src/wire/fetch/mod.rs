@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use crate::log::partition::PartitionLog;
 use crate::log::phase::Phase;
 use crate::log::read::{ByteLimit, Isolation, ReadError};
+use crate::resource::access::Operation;
 use crate::wire::api_error;
 use crate::wire::broker::{Broker, Topic};
 use crate::wire::byte_reader::MAX_ELEMENTS;
@@ -71,6 +72,8 @@ struct FetchTarget {
     last_response: Option<LastResponse>,
     /// Answered even if nothing is new.
     always: bool,
+    /// The client may not read it; `topic` is `None` then.
+    is_denied: bool,
 }
 
 impl FetchTarget {
@@ -164,7 +167,7 @@ pub(crate) async fn respond<S: Broker>(
     } else {
         FetchContext::Sessionless
     };
-    let (targets, session) = match scope {
+    let (mut targets, session) = match scope {
         FetchContext::Rejected(code) => return response::rejected(call, code).map_err(CloseReason::from),
         FetchContext::Sessionless => (targets_of_request(&*server.service, &request), None),
         FetchContext::Session { session, full } => {
@@ -172,16 +175,49 @@ pub(crate) async fn respond<S: Broker>(
             (targets, Some(session))
         }
     };
+    authorize(call, &request, &mut targets);
     if request.replica_id < 0 {
         report(&*server.service, call, &targets);
     }
-    let found = find_or_wait(server, state, &request, &targets, charge).await;
+    let mut found = find_or_wait(server, state, &request, &targets, charge).await;
+    // The client chooses how long it waits, and its access may have been revoked meanwhile.
+    if authorize(call, &request, &mut targets) {
+        found = find(&request, &targets, server.limits.max_fetch_bytes).partitions;
+    }
     let session_id = session.as_ref().map_or(0, |session| session.lock().id);
     if let Some(session) = &session {
         remember(session, &targets, &found);
     }
     count(server, call, &targets, &found);
     response::write(call, session_id, &targets, found).map_err(CloseReason::from)
+}
+
+/// Marks the targets that the client may not read; returns whether it marked any. Only super users may fetch
+/// as a replica, whose position the guard does not count.
+fn authorize(call: &Call, request: &FetchRequest, targets: &mut [FetchTarget]) -> bool {
+    let permissions = &call.permissions;
+    if !permissions.is_restricted() {
+        return false;
+    }
+    let is_denied = |target: &FetchTarget| match (&target.key, &target.topic) {
+        _ if request.replica_id >= 0 => permissions.check_cluster(Operation::Read).is_err(),
+        (TopicReference::Name(name), _) => permissions.check_topic(Operation::Read, name).is_err(),
+        (_, Some(topic)) => permissions.check_topic(Operation::Read, &topic.name).is_err(),
+        (_, None) => false,
+    };
+    let mut has_marked = false;
+    for of_topic in targets.chunk_by_mut(|one, next| one.key == next.key) {
+        if of_topic
+            .first()
+            .is_some_and(|first| !first.is_denied && is_denied(first))
+        {
+            has_marked = true;
+            for target in of_topic {
+                (target.topic, target.is_denied) = (None, true);
+            }
+        }
+    }
+    has_marked
 }
 
 fn targets_of_request<S: Broker>(broker: &S, request: &FetchRequest) -> Vec<FetchTarget> {
@@ -194,6 +230,7 @@ fn targets_of_request<S: Broker>(broker: &S, request: &FetchRequest) -> Vec<Fetc
             topic: known.clone(),
             last_response: None,
             always: true,
+            is_denied: false,
         }));
     }
     targets
@@ -219,6 +256,7 @@ fn targets_of_session<S: Broker>(broker: &S, session: &Session, full: bool) -> V
             topic,
             last_response: followed.last_response,
             always: full || followed.last_response.is_none(),
+            is_denied: false,
         });
     }
     targets
@@ -310,11 +348,12 @@ fn find(request: &FetchRequest, targets: &[FetchTarget], limit: i32) -> FetchRes
 fn find_one(request: &FetchRequest, target: &FetchTarget, left: i32, first: bool) -> FetchedPartition {
     let position = &target.position;
     let Some(partition) = target.partition() else {
-        let unknown = match target.key {
+        let code = match target.key {
+            _ if target.is_denied => ErrorCode::TopicAuthorizationFailed,
             TopicReference::Id(_) if target.topic.is_none() => ErrorCode::UnknownTopicId,
             _ => ErrorCode::UnknownTopicOrPartition,
         };
-        return FetchedPartition::failed(unknown);
+        return FetchedPartition::failed(code);
     };
     if let Err(code) = partition.check_leader_epoch(position.current_leader_epoch) {
         return FetchedPartition::failed(code);

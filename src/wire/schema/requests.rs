@@ -90,6 +90,18 @@ schemas! {
     }
     SASL_AUTHENTICATE { auth_bytes: BYTES }
     SASL_HANDSHAKE { mechanism: STRING }
+    CREATE_ACLS {
+        creations: [{
+            resource_type: INT8, resource_name: STRING, resource_pattern_type: INT8,
+            principal: STRING, host: STRING, operation: INT8, permission_type: INT8,
+        }],
+    }
+    DELETE_ACLS {
+        filters: [{
+            resource_type_filter: INT8, resource_name_filter: STRING, pattern_type_filter: INT8,
+            principal_filter: STRING, host_filter: STRING, operation: INT8, permission_type: INT8,
+        }],
+    }
     DESCRIBE_ACLS {
         resource_type_filter: INT8, resource_name_filter: STRING, pattern_type_filter: INT8,
         principal_filter: STRING, host_filter: STRING, operation: INT8, permission_type: INT8,

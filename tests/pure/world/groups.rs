@@ -96,6 +96,7 @@ fn context(version: i16) -> RequestContext {
         principal: tidemark::wire::principal::Principal::anonymous(),
     };
     RequestContext {
+        permissions: Default::default(),
         version,
         client: Arc::new(client),
     }

@@ -5,6 +5,7 @@
 //! Kafka cluster are reconciled side by side: whatever waits for one of them waits alone.
 mod listen;
 mod owners;
+mod revoke;
 mod topic_index;
 
 use std::collections::{BTreeMap, HashMap};
@@ -21,7 +22,7 @@ use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::runtime::{Controller, WatchStreamExt as _, predicates, watcher};
 use kube::{Client, ResourceExt as _};
 use parking_lot::Mutex;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use self::listen::{listen, listen_to_clusters, wake_blocked};
@@ -138,6 +139,8 @@ struct Context<S> {
     metrics: OperatorMetrics,
     last_writes: Mutex<HashMap<String, LastWrite>>,
     wake: UnboundedSender<ObjectRef<Topic>>,
+    /// A Topic may have been deleted.
+    deleted: Notify,
 }
 
 impl<S> Context<S> {
@@ -282,6 +285,7 @@ async fn lead<S: Storage>(
         client: client.clone(),
         settings: settings.clone(),
         wake,
+        deleted: Notify::new(),
     });
     let mut stores = Vec::new();
     let mut controllers = Vec::new();
@@ -310,7 +314,8 @@ async fn lead<S: Storage>(
     let listed = async {
         future::join_all(stores.iter().map(Store::wait_until_ready)).await;
         readiness.set_ready(true);
-        future::join(
+        future::join3(
+            revoke::revoke_access(&context),
             count(&stores, &context, stop.clone()),
             watch_clusters(&stores, &context),
         )
@@ -390,6 +395,7 @@ fn controller<S: Storage>(
             watcher::Event::Delete(_) => wake_blocked(&shared, &known),
             _ => shared.index.update(event, &known),
         })
+        .inspect_ok(revoke::on_deletions(Arc::clone(&context)))
         .applied_objects()
         // The operator's own status writes change none of these.
         .predicate_filter(

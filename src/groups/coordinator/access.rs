@@ -1,0 +1,62 @@
+//! The checks of access that depend on what a group reads.
+use std::sync::Arc;
+
+use kafka_protocol::messages::JoinGroupRequest;
+
+use super::Coordinator;
+use crate::groups::group::Group;
+use crate::groups::member_protocol;
+use crate::resource::access::Operation;
+use crate::wire::authorization::{GroupTopics, Permissions};
+use crate::wire::error_code::ErrorCode;
+
+impl Coordinator {
+    /// The existing topics that a group reads.
+    pub fn topics_of(&self, id: &str) -> GroupTopics {
+        let exists = |topic: &str| self.topics.by_name(topic).is_some();
+        let mut subscribed = self.groups.get(id).map(Group::subscribed).unwrap_or_default();
+        subscribed.retain(|topic| exists(topic));
+        let offsets = self.offsets.group(id).into_iter();
+        let positioned =
+            offsets.flat_map(|offsets| offsets.topics().keys().chain(offsets.interests().keys()));
+        GroupTopics {
+            subscribed,
+            positioned: positioned.filter(|topic| exists(topic)).cloned().collect(),
+        }
+    }
+
+    /// A subscription makes the group a reader that blocks changes, so each of its topics must allow it.
+    pub(super) fn authorize_join(
+        &self,
+        permissions: &Permissions,
+        request: &JoinGroupRequest,
+    ) -> Result<(), ErrorCode> {
+        let id = request.group_id.as_str();
+        permissions.check_group(Operation::Read, id, || self.topics_of(id))?;
+        if !permissions.is_restricted() || *request.protocol_type != *member_protocol::CONSUMER {
+            return Ok(());
+        }
+        let subscriptions = request
+            .protocols
+            .iter()
+            .filter_map(|protocol| member_protocol::subscribed_topics(&protocol.metadata));
+        subscriptions
+            .flatten()
+            .try_for_each(|topic| permissions.check_reader(Operation::Read, id, &topic))
+    }
+
+    /// Deleting a group removes its protection on every topic, also on one that does not name it.
+    pub fn authorize_deletion(&self, permissions: &Permissions, id: &str) -> Result<(), ErrorCode> {
+        permissions.check_group(Operation::Delete, id, || self.topics_of(id))?;
+        if !permissions.is_restricted() || !(self.groups.contains_key(id) || self.offsets.group(id).is_some())
+        {
+            return Ok(());
+        }
+        let exists = |topic: &&Arc<str>| self.topics.by_name(topic).is_some();
+        let mut topics = self.topics_of(id).positioned;
+        topics.extend(self.offsets.former_topics(id).filter(exists).cloned());
+        topics
+            .iter()
+            .try_for_each(|topic| permissions.check_reader(Operation::Delete, id, topic))
+    }
+}

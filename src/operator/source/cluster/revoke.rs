@@ -1,0 +1,83 @@
+//! Revokes the access that deleted Topics declared.
+//!
+//! A Topic with `deletionPolicy: Retain` has no finalizer, so no reconciliation follows its deletion, and it
+//! can be deleted while no operator runs.
+use std::sync::Arc;
+use std::time::Duration;
+
+use kube::runtime::watcher::Event;
+
+use super::Context;
+use crate::operator::reconcile::{Existence, Owners as _};
+use crate::operator::storage::Storage;
+use crate::resource::contract::{DeleteTopic, DeletionPolicy, Grant, Owner};
+use crate::resource::topic::Topic;
+
+/// Between two lists, so that many deletions share one.
+const PAUSE: Duration = Duration::from_millis(500);
+const LONGEST_BACKOFF: Duration = Duration::from_secs(30);
+
+/// Wakes [`revoke_access`] on the events of a watch whose cache shows them already.
+pub(super) fn on_deletions<S>(context: Arc<Context<S>>) -> impl Fn(&Event<Topic>) {
+    let may_grant = |topic: &Topic| {
+        topic.spec.access.is_some() || topic.status.as_ref().is_none_or(|status| status.access.is_some())
+    };
+    move |event| match event {
+        Event::Delete(topic) if may_grant(topic) => context.deleted.notify_one(),
+        Event::InitDone => context.deleted.notify_one(),
+        _ => {}
+    }
+}
+
+/// Runs for ever, whenever a Topic may have been deleted.
+pub(super) async fn revoke_access<S: Storage>(context: &Context<S>) {
+    loop {
+        context.deleted.notified().await;
+        let mut backoff = PAUSE;
+        while !release_orphans(context).await {
+            tokio::select! {
+                () = tokio::time::sleep(backoff) => backoff = LONGEST_BACKOFF.min(backoff * 2),
+                () = context.deleted.notified() => tokio::time::sleep(PAUSE).await,
+            }
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Returns whether no deleted Topic grants anything any more.
+async fn release_orphans<S: Storage>(context: &Context<S>) -> bool {
+    // Every Topic reports an engine that does not answer.
+    let Ok(grants) = context.reconciler.storage().grants().await else {
+        return false;
+    };
+    let mut is_done = true;
+    for Grant { topic, owner } in grants {
+        if !context.is_cached(&owner)
+            && let Err(error) = release(context, &topic, owner).await
+        {
+            tracing::warn!(
+                topic,
+                error,
+                "cannot revoke the access of a Topic that may be deleted"
+            );
+            is_done = false;
+        }
+    }
+    is_done
+}
+
+/// Takes owner and access off the topic if the API server confirms that the owner is gone. Deletes no data.
+async fn release<S: Storage>(context: &Context<S>, topic: &str, owner: Owner) -> Result<(), String> {
+    match context.exists(&owner).await {
+        Existence::Exists => return Ok(()),
+        Existence::Unknown(error) => return Err(error),
+        Existence::Gone => {}
+    }
+    let request = DeleteTopic {
+        owner: owner.uid,
+        policy: Some(DeletionPolicy::Retain),
+        ..DeleteTopic::default()
+    };
+    let released = context.reconciler.storage().delete(topic, &request).await;
+    released.map(drop).map_err(|error| error.to_string())
+}
