@@ -9,6 +9,7 @@
 mod support;
 
 mod asked;
+mod authorization;
 mod broker;
 mod committed;
 mod deleted_topic;
