@@ -207,6 +207,17 @@ fn a_failure_is_named_and_ends_with_an_exit_code() {
 }
 
 #[test]
+fn a_tier_that_runs_beside_the_others_fails_the_run() {
+    // The outline has no script that checks licences.
+    let clone = Clone::new("pass");
+    let output = clone.start().arg("lint").output();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{printed}");
+    assert!(printed.contains("FAILED   lint: licences\n"), "{printed}");
+    assert!(!printed.contains("FAILED   unit"), "{printed}");
+}
+
+#[test]
 fn an_unknown_tier_or_option_is_told_with_those_there_are() {
     let clone = Clone::new("pass");
     for (argument, wanted) in [
