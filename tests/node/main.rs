@@ -12,6 +12,7 @@ mod client;
 mod images;
 mod outages;
 mod policy;
+mod secure;
 mod slow_reader;
 mod uninstall;
 mod upgrade;
@@ -54,6 +55,8 @@ fn a_life_on_a_node() {
     upgrade::there_and_back(&node, &mut client);
     assert_eq!(client.read("Orders.v1", 0, 3), kept);
     drop(client);
+
+    secure::only_who_is_allowed(&node);
 
     uninstall::a_foreground_deletion_ends(&node);
     uninstall::all_but_the_namespace(&node);

@@ -49,6 +49,11 @@ fn objects(manifests: &str) -> BTreeMap<String, Value> {
     let parse = |text: &str| -> Option<(String, Value)> {
         let mut object: Value = serde_yaml::from_str(text).expect("YAML");
         with_plain_numbers(&mut object);
+        // A patch puts its variables first.
+        if let Some(Value::Array(variables)) = object.pointer_mut("/spec/template/spec/initContainers/0/env")
+        {
+            variables.sort_by_key(|variable| variable["name"].to_string());
+        }
         let name = format!("{} {}", object.get("kind")?, object["metadata"]["name"]);
         Some((name, object))
     };
@@ -74,6 +79,10 @@ fn the_chart_gives_the_objects_of_the_kustomizations() {
     compare(
         "resources: [../deploy]\ncomponents: [../deploy/existing-claim]\n",
         &["--set=storage.existingClaim=tidemark-data"],
+    );
+    compare(
+        "resources: [../deploy]\ncomponents: [../deploy/secure, ../deploy/cert-manager]\nnamespace: tidemark\n",
+        &["--set=secure.enabled=true,secure.issuerRef.name=tidemark"],
     );
 }
 

@@ -53,6 +53,18 @@ service:
   # A fixed port on the nodes, with type NodePort or LoadBalancer; Kubernetes chooses one when it is null.
   nodePort: null
 
+secure:
+  # TLS, service-account tokens and spec.access of Topics on port 9093, instead of the open port 9092.
+  enabled: false
+  # The Secret with tls.crt and tls.key; NAME-tls when empty.
+  tlsSecret: ""
+  # The issuer with which cert-manager fills that Secret: {name: internal, kind: ClusterIssuer}
+  issuerRef: {}
+  # A Secret with a key for each user and its password as the value; enables SCRAM and PLAIN.
+  usersSecret: ""
+  # Principals that may do everything: ["User:admin"]
+  superUsers: []
+
 networkPolicy:
   # Let nothing in but Kafka clients and scrapes of the cluster. Clients outside the cluster need it off, or a policy of their own.
   enabled: true

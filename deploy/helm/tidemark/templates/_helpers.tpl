@@ -16,6 +16,11 @@ app.kubernetes.io/instance: {{ include "tidemark.name" . }}
 app.kubernetes.io/part-of: tidemark
 {{- end }}
 
+{{/* The port for Kafka clients. */}}
+{{- define "tidemark.port" -}}
+{{ ternary 9093 9092 .Values.secure.enabled }}
+{{- end }}
+
 {{- define "tidemark.image" -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}

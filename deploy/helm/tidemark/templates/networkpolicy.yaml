@@ -14,7 +14,7 @@ spec:
     - from:
         - namespaceSelector: {}
       ports:
-        - {protocol: TCP, port: 9092}
+        - {protocol: TCP, port: {{ include "tidemark.port" . }}}
         - {protocol: TCP, port: 9098}
     {{- if .Values.admission.enabled }}
     # From anywhere: API servers have no namespace, and no address that is known here.

@@ -17,7 +17,7 @@ spec:
   selector: {{- include "tidemark.selector" . | nindent 4 }}
   ports:
     - name: kafka
-      port: 9092
+      port: {{ include "tidemark.port" . }}
       targetPort: kafka
       {{- with .Values.service.nodePort }}
       nodePort: {{ . }}
@@ -34,7 +34,7 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "tidemark.selector" . | nindent 4 }}
   ports:
-    - {name: kafka, port: 9092, targetPort: kafka}
+    - {name: kafka, port: {{ include "tidemark.port" . }}, targetPort: kafka}
 ---
 apiVersion: v1
 kind: Service

@@ -53,12 +53,29 @@ spec:
           args: {{ prepend .Values.engine.args "engine" | toJson }}
           env:
             - {name: TIDEMARK_DATA, value: /data}
-            - {name: TIDEMARK_LISTEN, value: "0.0.0.0:9092"}
             - {name: TIDEMARK_CONTROL, value: "127.0.0.1:9097"}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: SERVICE, value: {{ $name }}}
+            {{- if .Values.secure.enabled }}
+            - name: TIDEMARK_LISTENER
+              value: "clients=SASL_SSL://0.0.0.0:9093,advertise={{ .Values.engine.advertise | default "$(SERVICE).$(NAMESPACE).svc:9093" }}"
+            - {name: TIDEMARK_TLS_CERT, value: /tls/tls.crt}
+            - {name: TIDEMARK_TLS_KEY, value: /tls/tls.key}
+            - {name: TIDEMARK_OAUTH_JWKS, value: "https://kubernetes.default.svc/openid/v1/jwks"}
+            - {name: TIDEMARK_OAUTH_JWKS_CA, value: /issuer/ca.crt}
+            - {name: TIDEMARK_OAUTH_JWKS_TOKEN_FILE, value: /issuer/token}
+            - {name: TIDEMARK_AUTHORIZATION, value: declared}
+            {{- with .Values.secure.superUsers }}
+            - {name: TIDEMARK_SUPER_USER, value: {{ join ";" . | quote }}}
+            {{- end }}
+            {{- if .Values.secure.usersSecret }}
+            - {name: TIDEMARK_USERS, value: /users}
+            {{- end }}
+            {{- else }}
+            - {name: TIDEMARK_LISTEN, value: "0.0.0.0:9092"}
             - {name: TIDEMARK_ADVERTISE, value: {{ .Values.engine.advertise | default "$(SERVICE).$(NAMESPACE).svc:9092" | quote }}}
+            {{- end }}
             - {name: TIDEMARK_DURABILITY, value: {{ .Values.engine.durability | quote }}}
             {{- with .Values.engine.defaults }}
             {{- $pairs := list }}
@@ -67,7 +84,7 @@ spec:
             {{- end }}
             {{- with .Values.engine.env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
-            - {name: kafka, containerPort: 9092}
+            - {name: kafka, containerPort: {{ include "tidemark.port" . }}}
           startupProbe:
             exec: {command: [/tidemark, probe, live]}
             periodSeconds: 2
@@ -86,6 +103,13 @@ spec:
           resources: {{- toYaml .Values.engine.resources | nindent 12 }}
           securityContext: {{- include "tidemark.restricted" . | nindent 12 }}
           volumeMounts:
+            {{- if .Values.secure.enabled }}
+            - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: issuer, mountPath: /issuer, readOnly: true}
+            {{- if .Values.secure.usersSecret }}
+            - {name: users, mountPath: /users, readOnly: true}
+            {{- end }}
+            {{- end }}
             - {name: data, mountPath: /data}
       containers:
         - name: operator
@@ -153,6 +177,19 @@ spec:
             - {name: certificate, mountPath: /certificate, readOnly: true}
             {{- end }}
       volumes:
+        {{- if .Values.secure.enabled }}
+        - name: tls
+          secret: {secretName: {{ .Values.secure.tlsSecret | default (printf "%s-tls" $name) }}, defaultMode: 288}
+        - name: issuer
+          secret:
+            secretName: {{ $name }}-engine
+            defaultMode: 288
+            items: [{key: ca.crt, path: ca.crt}, {key: token, path: token}]
+        {{- with .Values.secure.usersSecret }}
+        - name: users
+          secret: {secretName: {{ . }}, defaultMode: 288}
+        {{- end }}
+        {{- end }}
         {{- if .Values.console.enabled }}
         - name: console
           secret: {secretName: {{ $name }}-console, defaultMode: 288, optional: true}

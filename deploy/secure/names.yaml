@@ -1,0 +1,6 @@
+# Where an overlay renames the engine's account, its token follows.
+nameReference:
+  - kind: ServiceAccount
+    version: v1
+    fieldSpecs:
+      - {kind: Secret, path: 'metadata/annotations/kubernetes.io\/service-account.name'}
