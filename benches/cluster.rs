@@ -16,10 +16,13 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt, stream};
 use kafka_protocol::messages::FindCoordinatorRequest;
 use kafka_protocol::protocol::StrBytes;
-use tidemark::cluster::client::{ClusterClient, ConnectOptions, KafkaClient};
-use tidemark::cluster::exporter::{ClusterMetrics, Exporter};
+use tidemark::cluster::client::{ClusterClient, ConnectOptions, KafkaClient, Traffic};
+use tidemark::cluster::exporter::Exporter;
+use tidemark::cluster::managed::{ManagedTopic, ManagedTopics};
+use tidemark::cluster::metrics::ClusterMetrics;
 use tidemark::cluster::{ClusterState, plan};
-use tidemark::resource::contract::DesiredTopic;
+use tidemark::operator::cluster_storage::ClusterStorage;
+use tidemark::resource::contract::{DesiredTopic, Owner};
 use tidemark::telemetry::clock::{Clock, SystemClock};
 use tidemark::telemetry::exposition::Exposition;
 use tidemark::wire::broker::NewTopic;
@@ -29,6 +32,7 @@ use tidemark::wire::client::{Client, ClientRecord};
 mod support;
 
 use support::kafka::Kafka;
+use support::temp::TempDir;
 
 const PARTITIONS: i32 = 12;
 /// Requests of a poll besides fetches.
@@ -60,29 +64,14 @@ async fn measure(topics: usize) {
     let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
     let traffic = client.traffic();
     let metrics = ClusterMetrics::new("bench", Arc::clone(&traffic));
-    let mut exporter = Exporter::new(client, metrics.clone(), Arc::new(SystemClock::new()));
+    let mut exporter = Exporter::new(client, Arc::clone(&metrics), Arc::new(SystemClock::new()));
     println!(
         "{topics} topics with {PARTITIONS} partitions, {} groups, 3 brokers",
         topics / 2
     );
-    for poll in 1..=POLLS {
-        let (requests, fetches, began) = (traffic.requests(), traffic.fetches(), Instant::now());
-        exporter.poll().await;
-        let (took, fetches) = (began.elapsed(), traffic.fetches() - fetches);
-        let requests = traffic.requests() - requests - fetches;
-        println!(
-            "poll {poll}: {requests} requests, {fetches} fetches, {} ms",
-            took.as_millis()
-        );
-        assert!(poll == 1 || (requests <= MOST_REQUESTS && fetches == 0));
-    }
-    let text = metrics.encode(Exposition::Text);
-    assert!(
-        text.contains("tidemark_readers_complete{cluster=\"bench\"} 1"),
-        "{}",
-        text.len()
-    );
-    println!("resident memory: {}", resident());
+    polls("exporter", &traffic, &metrics, async || exporter.poll().await).await;
+    drop((exporter, metrics));
+    as_the_operator(KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
 
     let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
     let mut times = Vec::new();
@@ -95,6 +84,48 @@ async fn measure(topics: usize) {
         times[VERDICTS / 2].as_millis(),
         times[VERDICTS - 1].as_millis()
     );
+}
+
+/// Polls with a Topic for every topic.
+async fn as_the_operator(client: KafkaClient, names: &[String]) {
+    let home = TempDir::new("managed");
+    let topics = ManagedTopics::open(&home.join("cluster.store")).unwrap();
+    for name in names {
+        let owner = Owner {
+            uid: name.clone(),
+            namespace: "default".to_owned(),
+            name: name.clone(),
+        };
+        topics.recall(
+            name,
+            ManagedTopic {
+                owner: Some(owner),
+                ..ManagedTopic::default()
+            },
+        );
+    }
+    let traffic = client.traffic();
+    let metrics = ClusterMetrics::new("bench", Arc::clone(&traffic));
+    let storage =
+        ClusterStorage::new(client, topics, Arc::new(SystemClock::new())).with_metrics(Arc::clone(&metrics));
+    polls("operator", &traffic, &metrics, async || {
+        drop(storage.poll().await.unwrap())
+    })
+    .await;
+}
+
+async fn polls(who: &str, traffic: &Traffic, metrics: &Arc<ClusterMetrics>, mut poll: impl AsyncFnMut()) {
+    for number in 1..=POLLS {
+        let (requests, fetches, began) = (traffic.requests(), traffic.fetches(), Instant::now());
+        poll().await;
+        let (took_ms, fetches) = (began.elapsed().as_millis(), traffic.fetches() - fetches);
+        let requests = traffic.requests() - requests - fetches;
+        println!("{who}, poll {number}: {requests} requests, {fetches} fetches, {took_ms} ms");
+        assert!(requests <= MOST_REQUESTS && (number == 1 || fetches == 0));
+    }
+    let text = metrics.encode(Exposition::Text);
+    assert!(text.contains("tidemark_readers_complete{cluster=\"bench\"} 1"));
+    println!("{who}, resident memory: {}", resident());
 }
 
 async fn create(client: &KafkaClient, names: &[String]) {

@@ -253,6 +253,14 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              topicOwners:
+                additionalProperties:
+                  type: string
+                description: >-
+                  By topic, namespace/name of the Topic that owns it or owned it last. Another
+                  Topic needs spec.adopt to take it over.
+                type: object
+                x-kubernetes-map-type: atomic
             type: object
         required:
         - spec

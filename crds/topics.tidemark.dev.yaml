@@ -1225,6 +1225,24 @@ spec:
                       type: string
                     description: Every override of the topic before it.
                     type: object
+                  logs:
+                    description: The logs when it was checked, in the order of their partitions.
+                    items:
+                      description: A log when a change was checked.
+                      properties:
+                        logStart:
+                          description: Log start offset.
+                          format: int64
+                          type: integer
+                        safeFrom:
+                          description: The least position that was proved safe.
+                          format: int64
+                          type: integer
+                      required:
+                      - logStart
+                      - safeFrom
+                      type: object
+                    type: array
                   requestId:
                     description: Identifies the change.
                     type: string

@@ -23,6 +23,10 @@ rules:
   - apiGroups: [tidemark.dev]
     resources: [kafkaclusters/status]
     verbs: [patch]
+  # A topic that Strimzi manages is a conflict.
+  - apiGroups: [kafka.strimzi.io]
+    resources: [kafkatopics]
+    verbs: [list]
   # Credentials and certificates that a KafkaCluster of this namespace names.
   - apiGroups: [""]
     resources: [secrets]

@@ -1,8 +1,9 @@
-//! Applies a lowering to a cluster, where check and change are not atomic: check, note, alter, verify, and roll back where a reader moved in
-//! between.
+//! Applies a lowering to a cluster, where check and change are not atomic: check, note, alter, verify, and
+//! roll back where a reader moved in between.
 //!
-//! Pure: [`Apply::next`] names the step to take, [`Apply::report`] takes its result. The [`Note`] is stored before the cluster is altered and
-//! dropped after the last step, so that a restart at any point continues where the change may be in force ([`Apply::resume`]).
+//! Pure: [`Apply::next`] names the step to take, [`Apply::report`] takes its result. The [`Note`] is stored
+//! before the cluster is altered and dropped after the last step, so that a restart at any point continues
+//! where the change may be in force ([`Apply::resume`]).
 use crate::resource::settings::Overrides;
 pub use crate::resource::status::Note;
 use crate::wire::broker::{ConfigEdit, ConfigOperation};
@@ -85,9 +86,15 @@ enum State {
     Checking,
     Storing,
     Altering,
-    Verifying { again: bool },
+    Verifying {
+        again: bool,
+    },
     Waiting,
-    RollingBack { from: Overrides },
+    RollingBack {
+        from: Overrides,
+    },
+    /// No broker shows the change, but they may lag behind the controller: it is overwritten.
+    Withdrawing(Vec<ConfigEdit>),
     ConfirmingRollback,
     Dropping(ApplyOutcome),
     Finished(ApplyOutcome),
@@ -130,6 +137,7 @@ impl Apply {
             State::Verifying { .. } | State::ConfirmingRollback => Step::Verify,
             State::Waiting => Step::Wait(VERIFY_AGAIN_MS),
             State::RollingBack { from } => Step::RollBack(self.edits_back(from)),
+            State::Withdrawing(edits) => Step::RollBack(edits.clone()),
             State::Dropping(_) => Step::DropNote,
             State::Finished(outcome) => Step::Finish(*outcome),
         }
@@ -154,7 +162,8 @@ impl Apply {
             (State::Altering, _) => State::Verifying { again: false },
             (State::Verifying { again }, StepResult::Verified(found)) => self.verified(*again, found),
             (State::Waiting, _) => State::Verifying { again: true },
-            (State::RollingBack { .. }, _) => State::ConfirmingRollback,
+            (State::RollingBack { .. }, StepResult::Done) => State::ConfirmingRollback,
+            (State::Withdrawing(_), StepResult::Done) => State::Dropping(ApplyOutcome::NotApplied),
             (State::ConfirmingRollback, StepResult::Verified(found)) => self.rolled_back(found),
             (State::Dropping(outcome), StepResult::Done) => State::Finished(*outcome),
             // Whatever failed is repeated.
@@ -165,13 +174,19 @@ impl Apply {
 
     fn verified(&self, again: bool, found: &Verification) -> State {
         let Some(overrides) = &found.overrides else {
-            // A check that cannot be made is as bad as a reader at risk: the settings from before cost nobody anything.
+            // A check that cannot be made is as bad as a reader at risk: the settings from before cost nobody
+            // anything.
             return State::RollingBack {
                 from: self.note.after.clone(),
             };
         };
         if self.edits_back(overrides).is_empty() {
-            return State::Dropping(ApplyOutcome::NotApplied);
+            let mut undo = self.undo();
+            undo.retain(|edit| overrides.get(&edit.name) == edit.value.as_ref());
+            return match undo.is_empty() {
+                true => State::Dropping(ApplyOutcome::NotApplied),
+                false => State::Withdrawing(undo),
+            };
         }
         match (found.readers_are_safe, again) {
             (false, _) => State::RollingBack {
@@ -194,7 +209,8 @@ impl Apply {
         }
     }
 
-    /// The edits that take this change back, and nothing that others changed since: a key whose value is not ours any more stays.
+    /// The edits that take this change back, and nothing that others changed since: a key whose value is not
+    /// ours any more stays.
     fn edits_back(&self, now: &Overrides) -> Vec<ConfigEdit> {
         let mut back = self.undo();
         back.retain(|edit| now.get(&edit.name) == self.note.after.get(&edit.name));

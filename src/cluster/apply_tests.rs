@@ -1,5 +1,5 @@
-//! A cluster in miniature: one topic, one reader that may move back at any moment, replies that get lost, and a process that is killed between
-//! any two steps.
+//! A cluster in miniature: one topic, one reader that may move back at any moment, replies that get lost, and
+//! a process that is killed between any two steps.
 use proptest::prelude::*;
 
 use super::*;
@@ -22,6 +22,8 @@ enum Fault {
     OthersEdit,
     /// The reader is reset to the beginning first.
     Reset,
+    /// The brokers still answer with the settings from before.
+    BrokersLag,
 }
 
 fn fault() -> impl Strategy<Value = Fault> {
@@ -33,6 +35,7 @@ fn fault() -> impl Strategy<Value = Fault> {
         1 => Just(Fault::RequestLost),
         1 => Just(Fault::OthersEdit),
         1 => Just(Fault::Reset),
+        1 => Just(Fault::BrokersLag),
     ]
 }
 
@@ -122,6 +125,10 @@ proptest! {
             };
             let result = match fault {
                 Fault::KilledBefore | Fault::RequestLost => StepResult::Failed,
+                Fault::BrokersLag if step == Step::Verify => {
+                    cluster.is_reset = false;
+                    StepResult::Verified(Verification { overrides: Some(before.clone()), readers_are_safe: true })
+                }
                 _ => cluster.take(&step, &after),
             };
             if is_killed || matches!(fault, Fault::KilledAfter) {
@@ -150,6 +157,7 @@ fn only_our_own_keys_are_set_back() {
     let note = Note {
         request_id: String::new(),
         at_ms: 0,
+        logs: Vec::new(),
         before: overrides(&[("retention.ms", "1000")]),
         after: overrides(&[("retention.ms", "100"), ("retention.bytes", "5")]),
     };
@@ -164,6 +172,7 @@ fn a_reader_that_moved_back_in_between_gets_the_old_limit_again() {
     let note = Note {
         request_id: String::new(),
         at_ms: 0,
+        logs: Vec::new(),
         before: Overrides::new(),
         after: overrides(&[("retention.ms", "100")]),
     };

@@ -1,15 +1,18 @@
-//! How far a pass may go on a partition of which only the protocol's answers are known: no segments, no files.
+//! How far a pass may go on a partition of which only the protocol's answers are known: no segments, no
+//! files.
 //!
-//! The exact log start after a change cannot be computed from outside a broker. What can be shown is that a pass leaves a
-//! certain record where it is, on every replica and however that replica has divided the log into segments. Both rules
-//! must leave it, so a [`Proof`] has a part for each.
+//! The exact log start after a change cannot be computed from outside a broker. What can be shown is that a
+//! pass leaves a certain record where it is, on every replica and however that replica has divided the log
+//! into segments. Both rules must leave it, so a [`Proof`] has a part for each.
 use super::lowering::Lowering;
 
 const MINUTE_MS: i64 = 60_000;
-/// How much later a surviving record of a compacted topic may be stamped than the one that a proof leans on, ms.
+/// How much later a surviving record of a compacted topic may be stamped than the one that a proof leans on,
+/// ms.
 const COMPACTION_MARGIN_MS: i64 = MINUTE_MS;
 
-/// What is known of a partition without reading a record. Readers' positions were read before it, so both err to the safe side.
+/// What is known of a partition without reading a record. Readers' positions were read before it, so both err
+/// to the safe side.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClusterLog {
     /// Partition number.
@@ -20,18 +23,21 @@ pub struct ClusterLog {
     pub high_watermark: i64,
     /// Bytes of the largest replica; `None` where a broker did not say.
     pub largest_replica_bytes: Option<i64>,
-    /// Bytes that may lie beyond the high watermark, which no fetch shows, or arrive until the headroom has passed: see [`arrivals_bytes`].
+    /// Bytes that may lie beyond the high watermark, which no fetch shows, or arrive until the headroom has
+    /// passed: see [`arrivals_bytes`].
     pub arrivals_bytes: i64,
-    /// What `ListOffsets` answers for [`ReaderCheck::oldest_kept_ms`]; `None` where it finds no record or was not asked.
+    /// What `ListOffsets` answers for [`ReaderCheck::oldest_kept_ms`]; `None` where it finds no record or was
+    /// not asked.
     pub first_kept: Option<i64>,
-    /// The first offset that is not in remote storage only (`ListOffsets` for −4); the log start without remote storage.
+    /// The first offset that is not in remote storage only (`ListOffsets` for −4); the log start without
+    /// remote storage.
     pub local_start: i64,
 }
 
 /// Bytes that may arrive within the headroom: twice what the rate lately makes of it.
 ///
-/// That covers what followers have yet to copy, as long as enough replicas are in sync: it came within `replica.lag.time.max.ms` (30 s),
-/// and the headroom is longer.
+/// That covers what followers have yet to copy, as long as enough replicas are in sync: it came within
+/// `replica.lag.time.max.ms` (30 s), and the headroom is longer.
 pub fn arrivals_bytes(bytes_per_second: i64, headroom_ms: i64) -> i64 {
     let seconds = headroom_ms.max(0).saturating_add(999) / 1_000;
     bytes_per_second.max(0).saturating_mul(2).saturating_mul(seconds)
@@ -46,7 +52,8 @@ pub enum Unread {
     Data {
         /// Largest timestamp of the batch that holds the first one, ms; negative where it has none.
         max_timestamp: i64,
-        /// Bytes of all batches from the position to the high watermark; `None` where they were not all counted.
+        /// Bytes of all batches from the position to the high watermark; `None` where they were not all
+        /// counted.
         bytes: Option<i64>,
         /// Where the position's segment ends on the leader, if the fetch showed it.
         segment_end: Option<i64>,
@@ -58,7 +65,8 @@ pub enum Unread {
 pub enum SizeProof {
     /// Z1: there is no size limit, or no replica exceeds it. A pass leaves at least that many bytes.
     LogFits,
-    /// Z2: the bytes from the position on are within the limit. Its segment goes only if the bytes *after* it reach the limit.
+    /// Z2: the bytes from the position on are within the limit. Its segment goes only if the bytes *after* it
+    /// reach the limit.
     UnreadFits,
 }
 
@@ -67,9 +75,11 @@ pub enum SizeProof {
 pub enum TimeProof {
     /// T1: there is no time limit, or all of time is within it.
     NoLimit,
-    /// T2: the next record's batch is young enough. It lies in one segment, whose largest timestamp is no smaller.
+    /// T2: the next record's batch is young enough. It lies in one segment, whose largest timestamp is no
+    /// smaller.
     NextIsKept,
-    /// T3: the position is not below the first record that is young enough, and the size rule takes nothing at all.
+    /// T3: the position is not below the first record that is young enough, and the size rule takes nothing
+    /// at all.
     AfterFirstKept,
 }
 
@@ -102,7 +112,8 @@ impl Proof {
 pub enum ReaderVerdict {
     /// It loses nothing.
     Safe(Proof),
-    /// It loses at least the records below this offset. For the wording only: the guard refuses as with `MayLose`.
+    /// It loses at least the records below this offset. For the wording only: the guard refuses as with
+    /// `MayLose`.
     Loses(i64),
     /// Neither can be shown.
     MayLose,
@@ -127,8 +138,9 @@ pub struct ReaderCheck {
 }
 
 impl ReaderCheck {
-    /// The oldest timestamp that keeps a segment until the headroom has passed, ms: what to ask `ListOffsets` for. `None` where the time
-    /// rule takes nothing; a timestamp of 0 or less is never asked for, because negative ones mean other things (KIP-79).
+    /// The oldest timestamp that keeps a segment until the headroom has passed, ms: what to ask `ListOffsets`
+    /// for. `None` where the time rule takes nothing; a timestamp of 0 or less is never asked for, because
+    /// negative ones mean other things (KIP-79).
     pub fn oldest_kept_ms(&self) -> Option<i64> {
         let later_ms = self.now_ms.saturating_add(self.headroom_ms.max(0));
         self.lowering
@@ -137,17 +149,19 @@ impl ReaderCheck {
             .filter(|oldest| *oldest > 0)
     }
 
-    /// How many bytes from a position on still prove that the size rule leaves it; `None` where there is nothing to prove by counting.
+    /// How many bytes from a position on still prove that the size rule leaves it; `None` where there is
+    /// nothing to prove by counting.
     pub fn countable_bytes(&self, log: &ClusterLog) -> Option<i64> {
         let limit = self.lowering.size_limit_bytes?;
         let countable = limit.saturating_sub(log.arrivals_bytes);
         (countable > 0 && !self.lowering.remote && self.size_proof(log, None).is_none()).then_some(countable)
     }
 
-    /// What the lowering does to a reader that will next read `position`. `unread` is what a fetch from there shows; `None` where there
-    /// was none, which leaves the proofs that need no record.
+    /// What the lowering does to a reader that will next read `position`. `unread` is what a fetch from there
+    /// shows; `None` where there was none, which leaves the proofs that need no record.
     ///
-    /// The least position that is safe bounds the log start that any pass leaves: see [`log_start_bound`](Self::log_start_bound).
+    /// The least position that is safe bounds the log start that any pass leaves: see
+    /// [`log_start_bound`](Self::log_start_bound).
     pub fn verdict(&self, log: &ClusterLog, position: i64, unread: Option<Unread>) -> ReaderVerdict {
         let position = position.max(log.log_start);
         if position >= log.high_watermark || unread == Some(Unread::Nothing) {
@@ -166,15 +180,15 @@ impl ReaderCheck {
         }
     }
 
-    /// The upper bound of the log start that a pass within the headroom leaves: the least of the `safe` positions, the high watermark
-    /// where there is none.
+    /// The upper bound of the log start that a pass within the headroom leaves: the least of the `safe`
+    /// positions, the high watermark where there is none.
     pub fn log_start_bound(log: &ClusterLog, safe: impl IntoIterator<Item = i64>) -> i64 {
         let least = safe.into_iter().min().unwrap_or(log.high_watermark);
         least.clamp(log.log_start, log.high_watermark.max(log.log_start))
     }
 
-    /// The least `retention.ms` that leaves a reader a next record whose batch is stamped `max_timestamp` at most, ms: its age and the
-    /// headroom, rounded up to a minute.
+    /// The least `retention.ms` that leaves a reader a next record whose batch is stamped `max_timestamp` at
+    /// most, ms: its age and the headroom, rounded up to a minute.
     pub fn least_retention_ms(&self, max_timestamp: i64) -> i64 {
         let age_ms = self.now_ms.saturating_sub(max_timestamp).max(0);
         let needed_ms = age_ms.saturating_add(self.headroom_ms.max(0));
@@ -186,7 +200,8 @@ impl ReaderCheck {
             return Some(SizeProof::LogFits);
         };
         if self.lowering.remote {
-            // Kafka adds up remote segments of several leader epochs, so bytes may count twice (`RemoteLogManager.buildRetentionSizeData`).
+            // Kafka adds up remote segments of several leader epochs, so bytes may count twice
+            // (`RemoteLogManager.buildRetentionSizeData`).
             return None;
         }
         let fits = |bytes: i64| bytes.saturating_add(log.arrivals_bytes) <= limit;
@@ -216,7 +231,8 @@ impl ReaderCheck {
             _ => None,
         };
         if self.lowering.compact {
-            // The next record itself may be compacted away. Where brokers stamp, the ones after it are no older.
+            // The next record itself may be compacted away. Where brokers stamp, the ones after it are no
+            // older.
             let oldest_kept_ms = oldest_kept_ms.saturating_add(COMPACTION_MARGIN_MS);
             return (self.lowering.log_append_time && next_ms? >= oldest_kept_ms)
                 .then_some(TimeProof::NextIsKept);
@@ -224,7 +240,8 @@ impl ReaderCheck {
         if next_ms.is_some_and(|next_ms| next_ms >= oldest_kept_ms) {
             return Some(TimeProof::NextIsKept);
         }
-        // Where the size rule takes the segment of the first record that is kept, the time rule goes on behind it.
+        // Where the size rule takes the segment of the first record that is kept, the time rule goes on
+        // behind it.
         let after_first_kept = log.first_kept.is_some_and(|first_kept| position >= first_kept);
         (size == SizeProof::LogFits && after_first_kept).then_some(TimeProof::AfterFirstKept)
     }

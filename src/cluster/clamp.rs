@@ -1,5 +1,4 @@
 //! How far a lowering can go without a reader losing a record (`onLoss: Clamp`).
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _};
@@ -18,10 +17,11 @@ use crate::wire::error_code::ErrorCode;
 /// Partitions that are looked at in one go.
 const AT_ONCE: usize = 8;
 
-/// The least `retention.ms` under which the time rule leaves every reader its next record, up to a minute, ms: the age of the oldest one
-/// and the headroom.
+/// The least `retention.ms` under which the time rule leaves every reader its next record, up to a minute,
+/// ms: the age of the oldest one and the headroom.
 ///
-/// One reader settles a partition: what the slowest one has not read, a quicker one has before it or still ahead.
+/// One reader settles a partition: what the slowest one has not read, a quicker one has before it or still
+/// ahead.
 ///
 /// # Errors
 /// When a broker that has to be asked does not answer.
@@ -36,12 +36,7 @@ pub async fn least_retention_ms(
     let unknown = || failed(ClusterError::from(ErrorCode::UnknownTopicOrPartition));
     let metadata = state.topics.get(topic).ok_or_else(unknown)?;
     let metadata = metadata.as_ref().map_err(|error| failed(error.clone()))?;
-    let replicas = metadata
-        .partitions
-        .values()
-        .flat_map(|partition| &partition.replicas);
-    let brokers: BTreeSet<i32> = replicas.copied().collect();
-    let settings = SettingsChange::read(client, topic, &brokers, &[]).await?;
+    let settings = SettingsChange::read(client, topic, &metadata.brokers(), &[]).await?;
     let check = ReaderCheck {
         lowering: Lowering::DELETION,
         now_ms,

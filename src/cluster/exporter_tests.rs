@@ -1,6 +1,7 @@
 use super::*;
 use crate::cluster::fake_client::{FakeClient, group};
 use crate::telemetry::clock::SystemClock;
+use crate::telemetry::exposition::Exposition;
 
 const HOUR: i64 = 3_600_000;
 

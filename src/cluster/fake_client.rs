@@ -153,6 +153,7 @@ impl ClusterClient for FakeClient {
     ) -> Answers<TopicPartition, Option<ListedOffset>> {
         let offset = |at: &OffsetAt| match at {
             OffsetAt::Earliest | OffsetAt::EarliestLocal => Some(0),
+            OffsetAt::MaxTimestamp => None,
             OffsetAt::Latest => Some(self.end()),
             OffsetAt::Time(time) => {
                 let found = self.timestamps.iter().position(|timestamp| timestamp >= time)?;
@@ -210,13 +211,18 @@ impl ClusterClient for FakeClient {
         let listing = |group: &FakeGroup| GroupListing {
             id: group.name.into(),
             kind: Some(group.kind),
+            subscribes: group.assigned,
             state: if group.assigned { "Stable" } else { "Empty" }.to_owned(),
         };
         Ok(self.groups.iter().map(listing).collect())
     }
 
-    async fn load_groups(&self, _: &Coordinators) -> Result<(), ClusterError> {
-        Ok(())
+    fn has_loaded_groups(&self, _: &Coordinators) -> bool {
+        true
+    }
+
+    async fn load_groups(&self, _: &Coordinators, _: &[(i32, GroupListing)]) -> Result<bool, ClusterError> {
+        Ok(false)
     }
 
     async fn describe_groups(

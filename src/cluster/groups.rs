@@ -1,17 +1,18 @@
 //! The groups of a cluster with their positions, and whether any may be missing.
 //!
-//! Kafka leaves out silently what a client may not see, so a list is complete only where everything that could hide a group was
-//! checked. A lowering needs a complete list.
-use std::collections::{BTreeMap, BTreeSet};
+//! Kafka leaves out silently what a client may not see, so a list is complete only where everything that
+//! could hide a group was checked. A lowering needs a complete list.
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use futures::future::join_all;
 
 use super::client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, GroupListing, GroupType,
-    Positions, TopicMetadata, TopicPartition,
+    NeededAcl, Positions, TopicMetadata, TopicPartition,
 };
 use crate::resource::contract::ReaderKind;
+use crate::resource::keys::shortened;
 use crate::retention::{Known, Position, Reader};
 use crate::wire::error_code::ErrorCode;
 
@@ -23,15 +24,12 @@ pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 pub enum ReadersIncomplete {
     /// `ListGroups` then leaves out groups without an error.
     #[error(
-        "this client may not Describe the cluster, so groups can be hidden from it; grant it with \
-         `kafka-acls.sh --add --allow-principal User:NAME --operation Describe --cluster`"
+        "this client may not Describe the cluster, so groups can be hidden from it; {}",
+        NeededAcl::Cluster("Describe")
     )]
     MayNotDescribeCluster,
     /// A group's positions are denied.
-    #[error(
-        "this client may not Describe group {0}; grant it with \
-         `kafka-acls.sh --add --allow-principal User:NAME --operation Describe --group '*'`"
-    )]
+    #[error("this client may not Describe group {}; {}", shortened(.0), NeededAcl::Groups("Describe"))]
     MayNotDescribeGroup(Arc<str>),
     /// A broker did not list its groups.
     #[error("broker {broker} did not list its groups: {error}")]
@@ -42,7 +40,7 @@ pub enum ReadersIncomplete {
         error: ClusterError,
     },
     /// A group's positions or members cannot be read.
-    #[error("group {group} cannot be read: {error}")]
+    #[error("group {} cannot be read: {error}", shortened(.group))]
     Group {
         /// Its id.
         group: Arc<str>,
@@ -50,17 +48,30 @@ pub enum ReadersIncomplete {
         error: ClusterError,
     },
     /// It is not known which broker has which groups, or one has not loaded them.
-    #[error("the coordinators of groups are not ready: {0}")]
+    #[error("the coordinators of groups cannot be checked: {0}")]
     Coordinators(ClusterError),
     /// Groups moved to another broker while they were listed.
     #[error("groups moved to another broker while they were listed")]
     Moved,
 }
 
+impl ReadersIncomplete {
+    /// Whether an ACL is missing.
+    pub fn is_denied(&self) -> bool {
+        match self {
+            Self::MayNotDescribeCluster | Self::MayNotDescribeGroup(_) => true,
+            Self::Broker { error, .. } | Self::Group { error, .. } | Self::Coordinators(error) => {
+                error.is_denied()
+            }
+            Self::Moved => false,
+        }
+    }
+}
+
 /// The groups of a cluster, each with its positions on all topics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClusterGroups {
-    groups: Vec<GroupPositions>,
+    by_topic: BTreeMap<Arc<str>, Vec<GroupPositions>>,
     /// Why the list is not complete, if so: the first reason of each kind of request.
     pub incomplete: Vec<ReadersIncomplete>,
 }
@@ -69,27 +80,23 @@ pub struct ClusterGroups {
 struct GroupPositions {
     kind: ReaderKind,
     name: Arc<str>,
-    positions: BTreeMap<TopicPartition, Known>,
+    subscribes: bool,
+    /// By partition of one topic.
+    positions: BTreeMap<i32, Known>,
 }
 
 impl ClusterGroups {
-    /// Reads them: a number of requests that depends on the brokers, not on the topics. Whether groups moved to another broker
-    /// meanwhile is for [`check_coordinators`](Self::check_coordinators) to say.
+    /// Reads them: a number of requests that depends on the brokers, not on the topics. Whether groups moved
+    /// to another broker meanwhile is for [`check_coordinators`](Self::check_coordinators) to say.
     pub async fn observe(
         client: &impl ClusterClient,
         cluster: &ClusterDescription,
         coordinators: &CoordinatorsOrError,
     ) -> Self {
-        let mut incomplete = Vec::new();
-        if let Ok(coordinators) = coordinators
-            && let Err(error) = client.load_groups(coordinators).await
-        {
-            incomplete.push(ReadersIncomplete::Coordinators(error));
-        }
+        let (listings, mut incomplete) = list_loaded(client, cluster, coordinators).await;
         if !cluster.may_describe {
             incomplete.push(ReadersIncomplete::MayNotDescribeCluster);
         }
-        let listings = list(client, cluster, &mut incomplete).await;
         let of_kind = |share: bool| -> BTreeSet<Arc<str>> {
             let groups = listings.values();
             let of_kind = groups.filter(|group| (group.kind == Some(GroupType::Share)) == share);
@@ -125,22 +132,17 @@ impl ClusterGroups {
                 Err(error) => incomplete.extend(unread(group, error)),
             }
         }
-        let kind = |name: &Arc<str>| match share.contains(name) {
-            true => ReaderKind::Share,
-            false => ReaderKind::Group,
-        };
-        let groups = groups.into_iter().map(|(name, positions)| GroupPositions {
-            kind: kind(&name),
-            name,
-            positions,
-        });
+        // One missing ACL fails every group.
+        let mut kinds = HashSet::new();
+        incomplete.retain(|why| kinds.insert(std::mem::discriminant(why)));
         Self {
-            groups: groups.collect(),
+            by_topic: by_topic(groups, &listings),
             incomplete,
         }
     }
 
-    /// Notes where a group may have been missed: `before` and `after` are the coordinators around the listing.
+    /// Notes where a group may have been missed: `before` and `after` are the coordinators around the
+    /// listing.
     pub fn check_coordinators(
         &mut self,
         cluster: &ClusterDescription,
@@ -157,31 +159,57 @@ impl ClusterGroups {
 
     /// Those with a position or an assignment on a topic that has `partitions` partitions.
     pub fn readers(&self, topic: &Arc<str>, partitions: usize) -> Vec<Reader> {
-        let at = |partition| TopicPartition {
-            topic: Arc::clone(topic),
-            partition,
-        };
-        let readers = self.groups.iter().filter_map(|group| {
-            let mut positions = vec![Position::default(); partitions];
-            let mut reads = false;
-            for (partition, known) in group.positions.range(at(0)..=at(i32::MAX)) {
-                let index = usize::try_from(partition.partition).ok();
-                if let Some(position) = index.and_then(|index| positions.get_mut(index)) {
-                    *position = Position::from(*known);
-                    reads = true;
-                }
-            }
-            reads.then(|| Reader {
-                kind: group.kind,
-                name: Arc::clone(&group.name),
-                positions,
-            })
-        });
-        readers.collect()
+        let groups = self.by_topic.get(topic).into_iter().flatten();
+        groups.map(|group| group.reader(partitions)).collect()
     }
 }
 
-/// The leader and its epoch by partition of [`OFFSETS_TOPIC`], from its metadata: none where no group ever committed.
+impl GroupPositions {
+    fn reader(&self, partitions: usize) -> Reader {
+        // Kafka shows no assignment while a group is stopped or rebalances. It will get every partition
+        // again.
+        let without_commit = if self.subscribes {
+            Known::Assigned
+        } else {
+            Known::Absent
+        };
+        let known = |partition| self.positions.get(&partition).copied().unwrap_or(without_commit);
+        Reader {
+            kind: self.kind,
+            name: Arc::clone(&self.name),
+            positions: (0..).take(partitions).map(known).map(Position::from).collect(),
+        }
+    }
+}
+
+fn by_topic(
+    groups: BTreeMap<Arc<str>, BTreeMap<TopicPartition, Known>>,
+    listings: &BTreeMap<Arc<str>, GroupListing>,
+) -> BTreeMap<Arc<str>, Vec<GroupPositions>> {
+    let mut by_topic: BTreeMap<Arc<str>, Vec<GroupPositions>> = BTreeMap::new();
+    for (name, positions) in groups {
+        let listing = listings.get(&name);
+        let mut topics: BTreeMap<Arc<str>, BTreeMap<i32, Known>> = BTreeMap::new();
+        for (key, known) in positions {
+            topics.entry(key.topic).or_default().insert(key.partition, known);
+        }
+        for (topic, positions) in topics {
+            by_topic.entry(topic).or_default().push(GroupPositions {
+                kind: match listing.and_then(|listing| listing.kind) {
+                    Some(GroupType::Share) => ReaderKind::Share,
+                    _ => ReaderKind::Group,
+                },
+                name: Arc::clone(&name),
+                subscribes: listing.is_some_and(|listing| listing.subscribes),
+                positions,
+            });
+        }
+    }
+    by_topic
+}
+
+/// The leader and its epoch by partition of [`OFFSETS_TOPIC`], from its metadata: none where no group ever
+/// committed.
 pub type CoordinatorsOrError = Result<Coordinators, ClusterError>;
 
 /// Who coordinates the groups by the metadata of [`OFFSETS_TOPIC`].
@@ -197,22 +225,47 @@ pub fn coordinators(offsets_topic: Option<Result<TopicMetadata, ClusterError>>) 
         .collect()
 }
 
+/// The groups by id, from coordinators that have loaded them.
+async fn list_loaded(
+    client: &impl ClusterClient,
+    cluster: &ClusterDescription,
+    coordinators: &CoordinatorsOrError,
+) -> (BTreeMap<Arc<str>, GroupListing>, Vec<ReadersIncomplete>) {
+    // Before the list: that they have loaded by its end would prove nothing.
+    let unconfirmed = coordinators
+        .as_ref()
+        .ok()
+        .filter(|all| !client.has_loaded_groups(all));
+    let (mut groups, mut incomplete) = list(client, cluster).await;
+    if let Some(coordinators) = unconfirmed {
+        match client.load_groups(coordinators, &groups).await {
+            Ok(true) => (groups, incomplete) = list(client, cluster).await,
+            Ok(false) => {}
+            Err(error) => incomplete.push(ReadersIncomplete::Coordinators(error)),
+        }
+    }
+    let by_id = groups
+        .into_iter()
+        .map(|(_, group)| (Arc::clone(&group.id), group));
+    (by_id.collect(), incomplete)
+}
+
+/// Each group with the broker that lists it.
 async fn list(
     client: &impl ClusterClient,
     cluster: &ClusterDescription,
-    incomplete: &mut Vec<ReadersIncomplete>,
-) -> BTreeMap<Arc<str>, GroupListing> {
+) -> (Vec<(i32, GroupListing)>, Vec<ReadersIncomplete>) {
     let brokers = cluster.brokers.iter();
     let listings =
         join_all(brokers.map(async |broker| (broker.id, client.list_groups(broker.id).await))).await;
-    let mut groups = BTreeMap::new();
+    let (mut groups, mut incomplete) = (Vec::new(), Vec::new());
     for (broker, listing) in listings {
         match listing {
-            Ok(listing) => groups.extend(listing.into_iter().map(|group| (Arc::clone(&group.id), group))),
+            Ok(listing) => groups.extend(listing.into_iter().map(|group| (broker, group))),
             Err(error) => incomplete.push(ReadersIncomplete::Broker { broker, error }),
         }
     }
-    groups
+    (groups, incomplete)
 }
 
 async fn answers_unless_empty(
@@ -225,7 +278,8 @@ async fn answers_unless_empty(
     asked.await
 }
 
-/// The positions of a group; an error on one partition is an error of the group, because it may read any topic.
+/// The positions of a group; an error on one partition is an error of the group, because it may read any
+/// topic.
 fn known_positions(positions: Positions) -> Result<BTreeMap<TopicPartition, Known>, ClusterError> {
     let mut known = BTreeMap::new();
     for (partition, position) in positions {
@@ -241,7 +295,11 @@ fn unread(group: Arc<str>, error: ClusterError) -> Option<ReadersIncomplete> {
     match error.code() {
         Some(ErrorCode::GroupIdNotFound) => None,
         Some(ErrorCode::GroupAuthorizationFailed) => Some(ReadersIncomplete::MayNotDescribeGroup(group)),
-        _ => Some(ReadersIncomplete::Group { group, error }),
+        // Kafka describes a group only to those who may Describe every topic that it reads.
+        _ => Some(ReadersIncomplete::Group {
+            group,
+            error: error.needing(NeededAcl::Topic("Describe", "*")),
+        }),
     }
 }
 

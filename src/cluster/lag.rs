@@ -30,29 +30,32 @@ pub struct ReaderLag {
     pub position: Option<i64>,
     /// The first offset that is left.
     pub log_start: i64,
-    /// Records between its position and the high watermark, as a span of offsets; 0 where only transaction markers are left.
+    /// Records between its position and the high watermark, as a span of offsets; 0 where only transaction
+    /// markers are left.
     pub lag: i64,
-    /// How old the next record is by its batch's largest timestamp, ms; absent with nothing unread, or where that has none.
+    /// How old the next record is by its batch's largest timestamp, ms; absent with nothing unread, or where
+    /// that has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_record_age_ms: Option<i64>,
-    /// How long the next record stays by `retention.ms` at least, ms: 0 where it may go with the next pass. Absent with nothing
-    /// unread, or where time deletes nothing.
+    /// How long the next record stays by `retention.ms` at least, ms: 0 where it may go with the next pass.
+    /// Absent with nothing unread, or where time deletes nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub headroom_ms: Option<i64>,
-    /// How many bytes may arrive before `retention.bytes` takes the next record, estimated by the average size of a record. Absent with
-    /// nothing unread, or where size deletes nothing.
+    /// How many bytes may arrive before `retention.bytes` takes the next record, estimated by the average
+    /// size of a record. Absent with nothing unread, or where size deletes nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub headroom_bytes: Option<i64>,
-    /// What deletes records of the topic.
+    /// What deletes records of the topic; `None` where that cannot be read.
     #[serde(skip)]
-    pub limits: RetentionLimits,
+    pub limits: Option<RetentionLimits>,
 }
 
 fn text<S: Serializer>(text: &Arc<str>, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(text)
 }
 
-/// Reads the lags of a cluster again and again. It remembers what it has fetched, so a reader that does not move costs no fetch.
+/// Reads the lags of a cluster again and again. It remembers what it has fetched, so a reader that does not
+/// move costs no fetch.
 #[derive(Debug)]
 pub struct LagPoller {
     limits: TopicLimits,
@@ -67,10 +70,13 @@ pub struct Lags {
     pub readers: Vec<ReaderLag>,
     /// Topics whose limits are lower than at the poll before.
     pub lowered: Vec<Lowered>,
+    /// What could not be read, so that a reader or its headroom may be missing.
+    pub problems: Vec<String>,
 }
 
 impl LagPoller {
-    /// Fetches from `most_fetches` positions in a poll at most. An earlier record of the partition stands for those that are left out.
+    /// Fetches from `most_fetches` positions in a poll at most. An earlier record of the partition stands for
+    /// those that are left out.
     pub fn new(most_fetches: usize) -> Self {
         Self {
             limits: TopicLimits::default(),
@@ -93,7 +99,7 @@ impl LagPoller {
         let mut readers = positions(state);
         let unread: Vec<UnreadFrom> = readers.iter().filter_map(|(_, from)| from.clone()).collect();
         let sizes = sizes(client, state, &self.limits, &unread).await;
-        self.next_records.fetch(client, &unread, self.most_fetches).await;
+        let fetch_failure = self.next_records.fetch(client, &unread, self.most_fetches).await;
         for (lag, from) in &mut readers {
             lag.limits = self.limits.get(&lag.topic);
             let Some(from) = from else { continue };
@@ -102,8 +108,10 @@ impl LagPoller {
                 Some(NextRecord::Stamped(at_ms)) if at_ms >= 0 => lag.set_age(now_ms.saturating_sub(at_ms)),
                 Some(NextRecord::Stamped(_)) | None => {}
             }
-            if let (Some(limit), Some(size)) = (lag.limits.size_bytes, sizes.get(&from.partition))
-                && lag.lag > 0
+            if let (Some(limit), Some(size)) = (
+                lag.limits.and_then(|limits| limits.size_bytes),
+                sizes.get(&from.partition),
+            ) && lag.lag > 0
             {
                 let records = from.high_watermark.saturating_sub(lag.log_start).max(1);
                 let unread = i128::from(*size) * i128::from(lag.lag) / i128::from(records);
@@ -111,7 +119,19 @@ impl LagPoller {
                 lag.headroom_bytes = Some(limit.saturating_sub(unread).max(0));
             }
         }
+        let missing = state
+            .groups
+            .incomplete
+            .iter()
+            .map(|why| format!("readers may be missing: {why}"));
+        let log_failure = state.logs.values().find_map(|log| log.as_ref().err());
+        let failures = [log_failure, self.limits.failure.as_ref(), fetch_failure.as_ref()];
+        let unknown = failures
+            .into_iter()
+            .flatten()
+            .map(|error| format!("the headroom of a reader may be unknown: {error}"));
         Ok(Lags {
+            problems: missing.chain(unknown).collect(),
             readers: readers.into_iter().map(|(lag, _)| lag).collect(),
             lowered,
         })
@@ -123,7 +143,7 @@ impl ReaderLag {
         self.next_record_age_ms = Some(age_ms);
         self.headroom_ms = self
             .limits
-            .age_ms
+            .and_then(|limits| limits.age_ms)
             .map(|limit_ms| limit_ms.saturating_sub(age_ms).max(0));
     }
 }
@@ -158,7 +178,7 @@ fn positions(state: &ClusterState) -> Vec<(ReaderLag, Option<UnreadFrom>)> {
                     next_record_age_ms: None,
                     headroom_ms: None,
                     headroom_bytes: None,
-                    limits: RetentionLimits::default(),
+                    limits: None,
                 };
                 let unread = (lag.lag > 0).then(|| UnreadFrom {
                     partition: partition.clone(),
@@ -172,17 +192,19 @@ fn positions(state: &ClusterState) -> Vec<(ReaderLag, Option<UnreadFrom>)> {
     readers
 }
 
-/// Bytes of the largest replica of each partition that has unread records and a limit on its size: one request a broker, or none. Where a
-/// broker does not say, the others do.
+/// Bytes of the largest replica of each partition that has unread records and a limit on its size: one
+/// request a broker, or none. Where a broker does not say, the others do.
 async fn sizes(
     client: &impl ClusterClient,
     state: &ClusterState,
     limits: &TopicLimits,
     unread: &[UnreadFrom],
 ) -> BTreeMap<TopicPartition, i64> {
-    let limited = unread
-        .iter()
-        .filter(|from| limits.get(&from.partition.topic).size_bytes.is_some());
+    let limited = unread.iter().filter(|from| {
+        limits
+            .get(&from.partition.topic)
+            .is_some_and(|limits| limits.size_bytes.is_some())
+    });
     let limited: BTreeSet<&TopicPartition> = limited.map(|from| &from.partition).collect();
     if limited.is_empty() {
         return BTreeMap::new();

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use futures::future::join_all;
 
 use super::change::overrides;
-use super::client::{ClusterClient, ClusterError, Setting};
+use super::client::{ClusterClient, ClusterError, DEFAULTS_IN_OTHER_UNITS, Setting};
 use super::observe::ClusterState;
 use crate::resource::settings::Overrides;
-use crate::wire::broker::{ConfigResource, ConfigSource};
+use crate::wire::broker::ConfigResource;
 
 const POLICY: &str = "cleanup.policy";
 const AGE: &str = "retention.ms";
@@ -51,18 +51,20 @@ pub struct Lowered {
 
 /// The limits of every topic, as of the last poll.
 ///
-/// Values of a topic's own are the same on all brokers, so one of them is asked for all topics. Defaults differ; each broker is asked for
-/// its own once, and again when its turn comes.
+/// Values of a topic's own are the same on all brokers, so one of them is asked for all topics. Defaults
+/// differ; each broker is asked for its own once, and again when its turn comes.
 #[derive(Debug, Default)]
 pub struct TopicLimits {
     defaults: BTreeMap<i32, Overrides>,
     topics: BTreeMap<Arc<str>, Overrides>,
     polls: usize,
+    /// Why the limits of a topic could not be read in the last poll: the first error.
+    pub failure: Option<ClusterError>,
 }
 
 impl TopicLimits {
-    /// Asks one broker for the limits of the topics in `state`, and those for their defaults that were never asked. Returns the topics
-    /// whose own limits are lower than at the last call.
+    /// Asks one broker for the limits of the topics in `state`, and those for their defaults that were never
+    /// asked. Returns the topics whose own limits are lower than at the last call.
     ///
     /// # Errors
     /// When no broker can be asked.
@@ -87,19 +89,17 @@ impl TopicLimits {
             .iter()
             .filter(|broker| **broker != turn && !self.defaults.contains_key(broker));
         let resource = |topic: &Arc<str>| ConfigResource::Topic(topic.to_string());
-        let keys = [POLICY, AGE, SIZE];
-        let one = [resource(first)];
+        let keys = [[POLICY, AGE, SIZE], DEFAULTS_IN_OTHER_UNITS.map(|(key, _)| key)].concat();
+        let one = [resource(first), ConfigResource::Broker];
         let asked = strangers.map(async |broker| (*broker, client.settings(*broker, &one, &keys).await));
         for (broker, answer) in join_all(asked).await {
-            if let Some(settings) = answer?.into_iter().flatten().next() {
-                self.defaults.insert(broker, defaults(&settings));
-            }
+            self.defaults.insert(broker, defaults(&mut answer?));
         }
-        let all: Vec<ConfigResource> = topics.iter().map(|topic| resource(topic)).collect();
-        let answers = client.settings(turn, &all, &keys).await?;
-        if let Some(settings) = answers.iter().flatten().next() {
-            self.defaults.insert(turn, defaults(settings));
-        }
+        let mut all: Vec<ConfigResource> = topics.iter().map(|topic| resource(topic)).collect();
+        all.push(ConfigResource::Broker);
+        let mut answers = client.settings(turn, &all, &keys).await?;
+        self.defaults.insert(turn, defaults(&mut answers));
+        self.failure = answers.iter().find_map(|answer| answer.as_ref().err()).cloned();
         let own = topics.iter().zip(answers);
         let own = own.filter_map(|(topic, settings)| Some((Arc::clone(topic), overrides(&settings.ok()?))));
         let before = std::mem::replace(&mut self.topics, own.collect());
@@ -115,11 +115,9 @@ impl TopicLimits {
         Ok(lowered.collect())
     }
 
-    /// The tightest limits that any broker has for a topic.
-    pub fn get(&self, topic: &str) -> RetentionLimits {
-        self.topics
-            .get(topic)
-            .map_or_else(RetentionLimits::default, |own| self.of(own))
+    /// The tightest limits that any broker has for a topic; `None` where they could not be read.
+    pub fn get(&self, topic: &str) -> Option<RetentionLimits> {
+        self.topics.get(topic).map(|own| self.of(own))
     }
 
     fn of(&self, own: &Overrides) -> RetentionLimits {
@@ -140,14 +138,13 @@ impl TopicLimits {
     }
 }
 
-/// The values that a topic without its own has.
-fn defaults(settings: &[Setting]) -> Overrides {
-    let inherited = settings.iter().filter_map(|setting| {
-        let value = match setting.source {
-            Some(ConfigSource::DynamicTopic) => setting.inherited.clone(),
-            _ => setting.value.clone(),
-        };
-        Some((setting.name.clone(), value?))
+/// The values that a topic without its own has, by the `answers` for topics and, last, for the broker itself,
+/// which is taken out.
+fn defaults(answers: &mut Vec<Result<Vec<Setting>, ClusterError>>) -> Overrides {
+    let of_broker = answers.pop().and_then(Result::ok).unwrap_or_default();
+    let inherited = answers.iter_mut().flatten().flatten().filter_map(|setting| {
+        setting.inherit(&of_broker);
+        Some((setting.name.clone(), setting.inherited.clone()?))
     });
     inherited.collect()
 }

@@ -15,9 +15,9 @@ fn limits(own: &[(&str, &str)]) -> RetentionLimits {
     let known = TopicLimits {
         defaults: [(1, week), (2, day)].into(),
         topics: [("orders".into(), values(own))].into(),
-        polls: 0,
+        ..TopicLimits::default()
     };
-    known.get("orders")
+    known.get("orders").unwrap()
 }
 
 #[test]

@@ -8,8 +8,8 @@ use crate::resource::contract::ReaderKind;
 /// A reader on a topic.
 pub type ReaderOnTopic = (Arc<str>, ReaderKind, Arc<str>);
 
-/// Counts them by topic and reader, from 0 when a reader is first seen. What was lost before that, or between two polls by a reader that
-/// then moved on, is not known.
+/// Counts them by topic and reader, from 0 when a reader is first seen. What was lost before that, or between
+/// two polls by a reader that then moved on, is not known.
 #[derive(Debug, Default)]
 pub struct LostRecords {
     /// The log start up to which records of a reader are counted.
@@ -54,7 +54,6 @@ impl LostRecords {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::limits::RetentionLimits;
 
     fn lag(position: i64, log_start: i64) -> ReaderLag {
         ReaderLag {
@@ -68,7 +67,7 @@ mod tests {
             next_record_age_ms: None,
             headroom_ms: None,
             headroom_bytes: None,
-            limits: RetentionLimits::default(),
+            limits: None,
         }
     }
 

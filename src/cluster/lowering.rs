@@ -2,7 +2,8 @@
 use crate::resource::settings::{TimestampType, TopicSettings};
 use crate::retention::Rules;
 
-/// A topic's effective settings on one broker that holds a replica of it: defaults differ from broker to broker.
+/// A topic's effective settings on one broker that holds a replica of it: defaults differ from broker to
+/// broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaSettings {
     /// What deletes by age and size.
@@ -27,7 +28,8 @@ impl ReplicaSettings {
     }
 }
 
-/// A change that can delete records sooner than the settings in effect: the tightest of the limits after it, over all replicas.
+/// A change that can delete records sooner than the settings in effect: the tightest of the limits after it,
+/// over all replicas.
 ///
 /// A limit that is raised beside one that is lowered counts with its new value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +44,8 @@ pub struct Lowering {
     pub log_append_time: bool,
     /// Whether `compact` is added, which may take any record below the high watermark.
     pub adds_compaction: bool,
-    /// Whether the log is, or was, partly in remote storage: its size is then not that of the replicas' directories.
+    /// Whether the log is, or was, partly in remote storage: its size is then not that of the replicas'
+    /// directories.
     pub remote: bool,
     /// Whether remote storage is switched off, which deletes what only it holds.
     pub drops_remote: bool,
@@ -60,8 +63,8 @@ impl Lowering {
         drops_remote: false,
     };
 
-    /// Compares the settings before and after a change on each broker that holds a replica; `None` where it deletes nothing sooner
-    /// on any of them.
+    /// Compares the settings before and after a change on each broker that holds a replica; `None` where it
+    /// deletes nothing sooner on any of them.
     pub fn of(brokers: &[(ReplicaSettings, ReplicaSettings)]) -> Option<Self> {
         let any = |holds: fn(&ReplicaSettings, &ReplicaSettings) -> bool| {
             brokers.iter().any(|(before, after)| holds(before, after))

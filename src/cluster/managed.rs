@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::resource::contract::{DeletionPolicy, Owner, PendingChange, ReadersPolicy};
+use crate::resource::contract::{DeletionPolicy, Owner, PendingChange, ReadersPolicy, Verdict};
 use crate::resource::settings::Overrides;
 use crate::resource::status::Note;
 use crate::store::{Batch, Store, StoreError, Table};
@@ -29,7 +29,7 @@ pub struct ManagedTopic {
     pub paused: bool,
     /// The overrides that the resource made. What others made is left alone.
     pub owned_keys: BTreeSet<String>,
-    /// The change that waits for a reader.
+    /// The change that a reader blocks.
     pub pending: Option<PendingChange>,
     /// The part of a pending change that is in force (`onLoss: Clamp`).
     pub clamped: Option<ClampedLimits>,
@@ -52,13 +52,14 @@ pub struct ClampedLimits {
 }
 
 impl ManagedTopic {
-    /// Whether a change of its settings waits, or was interrupted.
-    pub fn waits(&self) -> bool {
+    /// Whether a change of its settings is pending, or was interrupted.
+    pub fn is_unfinished(&self) -> bool {
         let pending = self.pending.as_ref().is_some_and(|pending| !pending.deletion);
         (pending && !self.paused) || self.note.is_some()
     }
 
-    /// The overrides after an apply of `declared` to a topic that has `overrides`: a key that was declared and is no longer goes.
+    /// The overrides after an apply of `declared` to a topic that has `overrides`: a key that was declared
+    /// and is no longer goes.
     pub fn overrides_after(&self, overrides: &Overrides, declared: &Overrides) -> Overrides {
         let mut after = overrides.clone();
         after.retain(|key, _| !self.owned_keys.contains(key));
@@ -133,7 +134,8 @@ impl ManagedTopics {
         Ok(opened)
     }
 
-    /// Whether these are topics of the cluster with this id. The first one that is asked about is it from then on.
+    /// Whether these are topics of the cluster with this id. The first one that is asked about is it from
+    /// then on.
     ///
     /// # Errors
     /// When the id cannot be stored.
@@ -176,16 +178,29 @@ impl ManagedTopics {
         self.topics.lock().insert(topic.to_owned(), managed);
     }
 
-    /// Lets a topic go whose resource no longer exists: what waits is not applied. A change that is being verified is still ended.
+    /// Keeps a topic for its owner, which no longer exists. A pending change is dropped; one that is being
+    /// verified is still ended.
     pub fn release(&self, topic: &str) {
+        if let Some(managed) = self.topics.lock().get_mut(topic)
+            && let Some(owner) = managed.owner.take()
+        {
+            (managed.retained_for, managed.pending) = (Some(owner), None);
+        }
+    }
+
+    /// Replaces the verdict on the pending change of a topic, in memory.
+    pub fn set_pending_verdict(&self, topic: &str, verdict: Verdict) {
         let mut topics = self.topics.lock();
-        let note = topics.remove(topic).and_then(|managed| managed.note);
-        if note.is_some() {
-            let ending = ManagedTopic {
-                note,
-                ..ManagedTopic::default()
-            };
-            topics.insert(topic.to_owned(), ending);
+        if let Some(pending) = topics.get_mut(topic).and_then(|managed| managed.pending.as_mut()) {
+            pending.verdict = verdict;
+        }
+    }
+
+    /// Forgets a topic unless it has an owner, in memory.
+    pub fn forget_unowned(&self, topic: &str) {
+        let mut topics = self.topics.lock();
+        if topics.get(topic).is_some_and(|managed| managed.owner.is_none()) {
+            topics.remove(topic);
         }
     }
 

@@ -1,7 +1,7 @@
 //! The guard on an existing Apache Kafka cluster, over the Kafka protocol alone.
 //!
-//! Two things are weaker here than on the engine, because no disk and no lock are at hand: the would-be log start is an upper bound,
-//! and check and change are not atomic.
+//! Two things are weaker here than on the engine, because no disk and no lock are at hand: the would-be log
+//! start is an upper bound, and check and change are not atomic.
 pub mod apply;
 mod bounds;
 pub mod change;
@@ -17,6 +17,7 @@ mod limits;
 mod lost_records;
 mod lowering;
 pub mod managed;
+pub mod metrics;
 mod next_records;
 mod observe;
 pub mod observed;
@@ -38,6 +39,6 @@ pub use limits::Lowered;
 pub use lowering::{Lowering, ReplicaSettings};
 pub use observe::{ClusterState, LogOffsets};
 pub use plan::{CheckedChange, PlanError, check, check_support, plan};
-pub use rollback::lost_between;
-pub use settings::{CHECK_INTERVAL, DELETING_KEYS};
+pub use rollback::lost_since;
+pub use settings::{CHECK_INTERVAL, DELETING_KEYS, LIMIT_KEYS};
 pub use verdict_counts::VerdictCounts;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::StreamExt;
 
 use super::bounds::Unread;
-use super::client::{ClusterClient, TopicPartition};
+use super::client::{ClusterClient, ClusterError, TopicPartition};
 use super::unread::unread;
 
 /// Positions that are fetched from in one go, with 16 KiB or a whole batch each.
@@ -35,8 +35,8 @@ pub struct UnreadFrom {
 pub struct NextRecords(BTreeMap<TopicPartition, BTreeMap<i64, NextRecord>>);
 
 impl NextRecords {
-    /// The record at a position. Where that was not fetched, one further to the front stands for it: producers stamp in order for the most
-    /// part, so the record is hardly older than it seems.
+    /// The record at a position. Where that was not fetched, one further to the front stands for it:
+    /// producers stamp in order for the most part, so the record is hardly older than it seems.
     pub fn get(&self, from: &UnreadFrom) -> Option<NextRecord> {
         self.known(from).map(|(_, record)| record)
     }
@@ -47,35 +47,45 @@ impl NextRecords {
         (!is_outdated).then_some((*at, *record))
     }
 
-    /// Fetches what is not known of these positions, `most` of them at most: first where nothing is known, then where the record that stands
-    /// for the next one is oldest. Forgets all others. A position that cannot be read stays unknown.
-    pub async fn fetch(&mut self, client: &impl ClusterClient, wanted: &[UnreadFrom], most: usize) {
+    /// Fetches what is not known of these positions, `most` of them at most: first where nothing is known,
+    /// then where the record that stands for the next one is oldest. Forgets all others. A position that
+    /// cannot be read stays unknown, and the first error is returned.
+    pub async fn fetch(
+        &mut self,
+        client: &impl ClusterClient,
+        wanted: &[UnreadFrom],
+        most: usize,
+    ) -> Option<ClusterError> {
         self.keep(wanted);
-        let mut missing: Vec<(i64, &UnreadFrom)> = Vec::new();
+        let mut missing: Vec<(i64, UnreadFrom)> = Vec::new();
         let mut listed = BTreeSet::new();
         for from in wanted {
             if !self.is_known(from) && listed.insert((&from.partition, from.offset)) {
-                missing.push((self.assumed_ms(from), from));
+                missing.push((self.assumed_ms(from), from.clone()));
             }
         }
         missing.sort_by_key(|(assumed_ms, _)| *assumed_ms);
         missing.truncate(most);
-        let fetches = missing.into_iter().map(|(_, from)| async move {
+        let fetches = futures::stream::iter(missing).map(|(_, from)| async move {
             let found = unread(client, &from.partition, from.offset, from.high_watermark, None).await;
             (from, found)
         });
-        // Collected, because with the closure in it the compiler cannot prove this future to be `Send`.
-        let fetches = futures::stream::iter(fetches.collect::<Vec<_>>());
         let mut fetches = std::pin::pin!(fetches.buffer_unordered(AT_ONCE));
+        let mut failure = None;
         while let Some((from, found)) = fetches.next().await {
             let record = match found {
                 Ok(Some(Unread::Data { max_timestamp, .. })) => NextRecord::Stamped(max_timestamp),
                 Ok(Some(Unread::Nothing)) => NextRecord::NothingBelow(from.high_watermark),
-                Ok(None) | Err(_) => continue,
+                Ok(None) => continue,
+                Err(error) => {
+                    failure.get_or_insert(error);
+                    continue;
+                }
             };
             let of_partition = self.0.entry(from.partition.clone()).or_default();
             of_partition.insert(from.offset, record);
         }
+        failure
     }
 
     fn is_known(&self, from: &UnreadFrom) -> bool {

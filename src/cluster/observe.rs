@@ -29,7 +29,8 @@ pub struct LogOffsets {
 pub struct ClusterState {
     /// The cluster and its brokers.
     pub cluster: ClusterDescription,
-    /// Every group with its positions. They were read before the logs, so a reader is never further behind than it seems.
+    /// Every group with its positions. They were read before the logs, so a reader is never further behind
+    /// than it seems.
     pub groups: ClusterGroups,
     /// The topics that were asked for.
     pub topics: Answers<Arc<str>, TopicMetadata>,
@@ -42,8 +43,8 @@ pub struct ClusterState {
 }
 
 impl ClusterState {
-    /// Polls the cluster for these topics, or for all that this client may see with `None`. The number of requests depends on the
-    /// brokers, not on the topics.
+    /// Polls the cluster for these topics, or for all that this client may see with `None`. The number of
+    /// requests depends on the brokers, not on the topics.
     ///
     /// # Errors
     /// When the cluster as a whole cannot be asked; what one topic or partition lacks is in its place.
@@ -87,6 +88,17 @@ impl ClusterState {
         now_ms: i64,
     ) {
         self.declared = declared_readers(client, self, declared, now_ms).await;
+    }
+
+    /// The logs of a topic whose bounds are known, by partition.
+    pub fn logs_of(&self, topic: &Arc<str>) -> Vec<(i32, LogOffsets)> {
+        let at = |partition| TopicPartition {
+            topic: Arc::clone(topic),
+            partition,
+        };
+        let logs = self.logs.range(at(0)..=at(i32::MAX));
+        logs.filter_map(|(key, log)| Some((key.partition, *log.as_ref().ok()?)))
+            .collect()
     }
 
     /// Who reads a topic: groups with a position or an assignment on it, and declared readers.

@@ -88,7 +88,8 @@ pub async fn observed(
     })
 }
 
-/// Values in effect. An override that the resource did not make counts as the cluster's own, so that it is left alone.
+/// Values in effect. An override that the resource did not make counts as the cluster's own, so that it is
+/// left alone.
 fn in_effect(settings: &[Setting], managed: &ManagedTopic) -> EffectiveConfig {
     let values = settings.iter().filter_map(|setting| {
         let source = match setting.source {
@@ -146,15 +147,9 @@ pub fn readers_summary(state: &ClusterState, topic: &Arc<str>, managed: &Managed
         return ReadersSummary::default();
     }
     let counted = counted_readers(state.readers(topic), &managed.readers);
-    let logs = || {
-        let logs = state
-            .logs
-            .iter()
-            .filter(|(partition, _)| partition.topic == *topic);
-        logs.filter_map(|(partition, log)| Some((partition.partition, log.as_ref().ok()?)))
-    };
+    let logs = state.logs_of(topic);
     let lags = counted.iter().map(|reader| {
-        let lags = logs().filter_map(|(partition, log)| {
+        let lags = logs.iter().filter_map(|&(partition, log)| {
             let next = reader
                 .counted_position(partition, log.high_watermark)?
                 .next_offset(log.log_start);

@@ -5,14 +5,17 @@ use std::sync::Arc;
 use futures::future::join_all;
 
 use super::bounds::{ClusterLog, ReaderCheck, arrivals_bytes};
-use super::client::{Answers, ClusterClient, ListedOffset, OffsetAt, TopicMetadata, TopicPartition};
+use super::client::{
+    Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicMetadata, TopicPartition,
+};
 use super::observe::ClusterState;
 use super::plan::PlanError;
 
 /// Over how long the rate of arrivals is taken, ms.
 const RATE_OVER_MS: i64 = 600_000;
 
-/// Reads what `check` needs, and no more: sizes where a size limit is in effect, offsets by time where a time limit is.
+/// Reads what `check` needs, and no more: sizes where a size limit is in effect, offsets by time where a time
+/// limit is. With the logs comes the first error of a broker that was asked for sizes.
 ///
 /// # Errors
 /// When a partition has no leader that answers.
@@ -21,7 +24,7 @@ pub async fn partition_logs(
     state: &ClusterState,
     (topic, metadata): (&Arc<str>, &TopicMetadata),
     check: &ReaderCheck,
-) -> Result<Vec<ClusterLog>, PlanError> {
+) -> Result<(Vec<ClusterLog>, Option<ClusterError>), PlanError> {
     let partitions = metadata.partitions.keys().map(|partition| TopicPartition {
         topic: Arc::clone(topic),
         partition: *partition,
@@ -29,7 +32,7 @@ pub async fn partition_logs(
     let partitions: Vec<TopicPartition> = partitions.collect();
     let sized = check.lowering.size_limit_bytes.is_some();
     let since_ms = check.now_ms.saturating_sub(RATE_OVER_MS);
-    let (first_kept, recent, local, sizes) = futures::join!(
+    let (first_kept, recent, local, (sizes, size_error)) = futures::join!(
         offsets(client, &partitions, check.oldest_kept_ms().map(OffsetAt::Time)),
         offsets(client, &partitions, sized.then_some(OffsetAt::Time(since_ms))),
         offsets(
@@ -72,7 +75,7 @@ pub async fn partition_logs(
             local_start: found(&local)?.unwrap_or(offsets.high_watermark),
         })
     });
-    logs.collect()
+    Ok((logs.collect::<Result<_, PlanError>>()?, size_error))
 }
 
 async fn offsets(
@@ -94,9 +97,9 @@ async fn largest_replicas(
     topic: &Arc<str>,
     metadata: &TopicMetadata,
     sized: bool,
-) -> BTreeMap<i32, i64> {
+) -> (BTreeMap<i32, i64>, Option<ClusterError>) {
     if !sized {
-        return BTreeMap::new();
+        return (BTreeMap::new(), None);
     }
     let mut held: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for (partition, replicas) in &metadata.partitions {
@@ -109,8 +112,15 @@ async fn largest_replicas(
         client.log_directories(broker, Some(&asked)).await
     }));
     let mut replicas: BTreeMap<i32, Vec<i64>> = BTreeMap::new();
+    let answers = answers.await;
+    let error = answers.iter().find_map(|answer| match answer {
+        Ok(directories) => directories
+            .values()
+            .find_map(|directory| directory.as_ref().err()),
+        Err(error) => Some(error),
+    });
+    let error = error.cloned();
     let directories = answers
-        .await
         .into_iter()
         .flatten()
         .flat_map(BTreeMap::into_values)
@@ -128,7 +138,6 @@ async fn largest_replicas(
             .map(|found| found.replicas.len());
         wanted == Some(sizes.len())
     });
-    complete
-        .filter_map(|(partition, sizes)| Some((partition, sizes.into_iter().max()?)))
-        .collect()
+    let largest = complete.filter_map(|(partition, sizes)| Some((partition, sizes.into_iter().max()?)));
+    (largest.collect(), error)
 }

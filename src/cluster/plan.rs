@@ -1,6 +1,7 @@
 //! The verdict on a change of a topic's settings, before anything is changed.
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::fmt::Write as _;
+use std::sync::{Arc, OnceLock};
 
 use futures::{StreamExt, TryStreamExt};
 
@@ -25,7 +26,8 @@ use crate::retention::{
 use crate::wire::broker::ConfigEdit;
 use crate::wire::error_code::ErrorCode;
 
-/// Positions that are tried on a partition, slowest first. One proof at the slowest settles it; the others are for the wording only.
+/// Positions that are tried on a partition, slowest first. One proof at the slowest settles it; the others
+/// are for the wording only.
 const MOST_TRIED: usize = 4;
 /// Partitions that are checked at once, with a fetch of 1 MiB each at most.
 const AT_ONCE: usize = 8;
@@ -60,6 +62,9 @@ struct TopicCheck<'a, C> {
     state: &'a ClusterState,
     readers: Vec<Reader>,
     policy: &'a ReadersPolicy,
+    /// The change as messages name it.
+    rules: (Rules, Proposed),
+    fetch_denied: OnceLock<ClusterError>,
 }
 
 /// A change whose readers are checked.
@@ -71,6 +76,20 @@ pub enum CheckedChange<'a> {
     Made(&'a [ConfigEdit]),
     /// The deletion of the topic.
     Deletion,
+}
+
+impl CheckedChange<'_> {
+    /// The rules before and after it on a broker where they differ.
+    fn rules(self, settings: &SettingsChange) -> (Rules, Proposed) {
+        let brokers = match self {
+            Self::Proposed(_) => settings.brokers.clone(),
+            Self::Made(_) => settings.reversed(),
+            Self::Deletion => return (Rules::default(), Proposed::DeleteTopic),
+        };
+        let mut rules = brokers.iter().map(|(before, after)| (before.rules, after.rules));
+        let (before, after) = rules.find(|(before, after)| before != after).unwrap_or_default();
+        (before, Proposed::Rules(after))
+    }
 }
 
 /// Says what `desired` would do to a topic of the cluster, changing nothing.
@@ -130,26 +149,14 @@ pub async fn check(
         .cloned()
         .unwrap_or_else(|| Err(unknown_topic()));
     let metadata = &metadata.map_err(|error| PlanError::Topic(topic.to_string(), error))?;
-    let brokers: BTreeSet<i32> = metadata
-        .partitions
-        .values()
-        .flat_map(|partition| partition.replicas.iter().copied())
-        .collect();
     let edits = match change {
         CheckedChange::Proposed(edits) | CheckedChange::Made(edits) => edits,
         CheckedChange::Deletion => &[],
     };
-    let settings = SettingsChange::read(client, topic, &brokers, edits).await?;
+    let settings = SettingsChange::read(client, topic, &metadata.brokers(), edits).await?;
     let lowering = match change {
-        CheckedChange::Proposed(_) => Lowering::of(&settings.brokers),
-        CheckedChange::Made(_) => {
-            let made: Vec<_> = settings
-                .brokers
-                .iter()
-                .map(|(now, before)| (*before, *now))
-                .collect();
-            Lowering::of(&made)
-        }
+        CheckedChange::Proposed(_) => settings.lowering()?,
+        CheckedChange::Made(_) => Lowering::of(&settings.reversed()),
         CheckedChange::Deletion => Some(Lowering::DELETION),
     };
     let mut readers = state.groups.readers(topic, metadata.partitions.len());
@@ -166,6 +173,8 @@ pub async fn check(
         state,
         readers,
         policy,
+        rules: change.rules(&settings),
+        fetch_denied: OnceLock::new(),
     };
     let mut verdict = match lowering {
         None => readers_check.verdict(&[]),
@@ -176,7 +185,7 @@ pub async fn check(
                 now_ms,
                 headroom_ms: policy.headroom_ms.unwrap_or(settings.headroom_ms),
             };
-            readers_check.verdict(&readers_check.projections(&check, settings.min_in_sync).await?)
+            readers_check.lowering(&check, &settings).await?
         }
     };
     if matches!(change, CheckedChange::Proposed(_)) && settings.changes.is_empty() {
@@ -199,13 +208,9 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     fn verdict(&self, projections: &[ProjectedPartition]) -> Verdict {
         // A range of offsets may hold markers only; where it does, its bound would have been lower.
         let mut last_data = |_: i32, range: std::ops::Range<i64>| Some(range.end.saturating_sub(1));
-        let mut verdict = check_readers(projections, &self.readers, self.policy, &mut last_data)
+        check_readers(projections, &self.readers, self.policy, &mut last_data)
             .on(self.topic)
-            .verdict();
-        if !projections.is_empty() {
-            verdict.message = format!("{}. {NOT_ATOMIC}", verdict.message);
-        }
-        verdict
+            .verdict()
     }
 
     /// The refusal where a reader may be hidden.
@@ -229,12 +234,58 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         }
     }
 
+    /// The verdict on a lowering, with what could not be read for it.
+    async fn lowering(&self, check: &ReaderCheck, settings: &SettingsChange) -> Result<Verdict, PlanError> {
+        let (logs, size_error) =
+            partition_logs(self.client, self.state, (self.topic, self.metadata), check).await?;
+        let mut verdict = self.verdict(
+            &self
+                .projections(check, logs.clone(), settings.min_in_sync)
+                .await?,
+        );
+        let mut unsized_logs = logs.iter().filter(|log| log.largest_replica_bytes.is_none());
+        let at_risk = &verdict.readers_at_risk;
+        if verdict.reason == Reason::SlowReader
+            && check.lowering.size_limit_bytes.is_some()
+            && at_risk.iter().all(|reader| !reader.certain)
+            && let Some(log) =
+                unsized_logs.find(|log| at_risk.iter().any(|reader| reader.partition == log.partition))
+        {
+            let why =
+                size_error.map_or_else(|| "a replica is not listed".to_owned(), |error| error.to_string());
+            verdict.reason = Reason::LogUnknown;
+            _ = write!(
+                verdict.message,
+                ". The size of partition {} is unknown: {why}",
+                log.partition
+            );
+        }
+        if let Some(error) = self
+            .fetch_denied
+            .get()
+            .filter(|_| verdict.verdict == Outcome::Refused)
+        {
+            _ = write!(
+                verdict.message,
+                ". Records cannot be read, so less can be proved: {error}"
+            );
+        }
+        if let (Some(error), None) = (&settings.broker_unknown, self.policy.headroom_ms) {
+            _ = write!(
+                verdict.message,
+                ". The check interval of the brokers is assumed to be 5m: {error}"
+            );
+        }
+        _ = write!(verdict.message, ". {NOT_ATOMIC}");
+        Ok(verdict)
+    }
+
     async fn projections(
         &self,
         check: &ReaderCheck,
+        logs: Vec<ClusterLog>,
         min_in_sync: usize,
     ) -> Result<Vec<ProjectedPartition>, PlanError> {
-        let logs = partition_logs(self.client, self.state, (self.topic, self.metadata), check).await?;
         let counted = &counted_readers(self.readers.clone(), self.policy);
         let projections = futures::stream::iter(logs).map(|log| async move {
             let in_sync = self
@@ -242,8 +293,9 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
                 .partitions
                 .get(&log.partition)
                 .map_or(0, |found| found.in_sync.len());
-            // With fewer in sync, any number of bytes may lie beyond the high watermark, where no fetch counts them.
-            let counts = in_sync >= min_in_sync;
+            // With fewer in sync, any number of bytes may lie beyond the high watermark, where no fetch
+            // counts them. Without the size of the log, the rate of arrivals is unknown.
+            let counts = in_sync >= min_in_sync && log.largest_replica_bytes.is_some();
             self.projection(check, counted, log, counts).await
         });
         projections.buffered(AT_ONCE).try_collect().await
@@ -256,10 +308,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         log: ClusterLog,
         counts: bool,
     ) -> Result<ProjectedPartition, PlanError> {
-        let standings = counted
+        let counted_positions = counted
             .iter()
             .filter_map(|reader| reader.counted_position(log.partition, log.high_watermark));
-        let mut positions: BTreeSet<i64> = standings
+        let mut positions: BTreeSet<i64> = counted_positions
             .map(|counted_position| counted_position.next_offset(log.log_start))
             .collect();
         if positions.is_empty() || check.verdict(&log, log.log_start, None).is_safe() {
@@ -280,12 +332,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             }
         }
         let taken = log.log_start..bound;
-        // The settings that change are in the verdict; a message names the change without them.
-        let rules = Rules::default();
         Ok(ProjectedPartition {
             partition: log.partition,
-            in_force: rules,
-            proposed: Proposed::Rules(rules),
+            in_force: self.rules.0,
+            proposed: self.rules.1,
             log_start: log.log_start,
             high_watermark: log.high_watermark,
             log_end: log.high_watermark,
@@ -323,7 +373,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         match unread(self.client, &partition, position, log.high_watermark, count_up_to).await {
             Ok(found) => Ok(check.verdict(log, position, found)),
             // Without the right to read, what needs no record is all there is.
-            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => Ok(verdict),
+            Err(error) if error.is_denied() => {
+                self.fetch_denied.get_or_init(|| error);
+                Ok(verdict)
+            }
             Err(error) => Err(PlanError::Topic(partition.to_string(), error)),
         }
     }

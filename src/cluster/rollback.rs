@@ -1,11 +1,13 @@
 //! What a change has cost that was in force for a moment.
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use super::client::TopicPartition;
 use super::observe::ClusterState;
-use crate::resource::contract::ReadersPolicy;
-use crate::retention::counted_readers;
+use crate::resource::contract::{ReadersPolicy, Verdict};
+use crate::resource::keys::shortened;
+use crate::resource::status::NotedLog;
+use crate::retention::{CountedPosition, counted_readers};
 
 /// Records that were deleted before a reader had read them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,53 +18,64 @@ pub struct DeletedUnread {
     pub partition: i32,
     /// How many, as a span of offsets.
     pub records: i64,
+    /// Whether the reader is below every position that was proved safe: it moved back after the check.
+    pub moved_back: bool,
 }
 
 impl fmt::Display for DeletedUnread {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            reader,
-            partition,
-            records,
-        } = self;
+        let (reader, partition, records) = (shortened(&self.reader), self.partition, self.records);
         write!(
             formatter,
-            "group {reader}, partition {partition}: {records} records"
+            "group {reader}, partition {partition}: up to {records} records"
         )
     }
 }
 
-/// What was deleted behind the readers of `topic` between two polls, the most first.
-pub fn lost_between(
-    before: &ClusterState,
-    after: &ClusterState,
+/// What has to be noted of a check for [`lost_since`].
+pub fn noted_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Verdict) -> Vec<NotedLog> {
+    let bounds = verdict
+        .partitions
+        .iter()
+        .map(|found| (found.partition, found.would_be_start));
+    let bounds: BTreeMap<i32, i64> = bounds.collect();
+    let logs = state.logs_of(topic).into_iter().map(|(partition, log)| NotedLog {
+        log_start: log.log_start,
+        safe_from: bounds.get(&partition).copied().unwrap_or(log.log_start),
+    });
+    logs.collect()
+}
+
+/// What was deleted behind the readers of `topic` since its logs were `noted`, the most first; `None` where a
+/// reader or a log is unknown.
+pub fn lost_since(
+    noted: &[NotedLog],
+    state: &ClusterState,
     topic: &Arc<str>,
     policy: &ReadersPolicy,
-) -> Vec<DeletedUnread> {
-    let Some(Ok(metadata)) = after.topics.get(topic) else {
-        return Vec::new();
-    };
-    let readers = counted_readers(after.readers(topic), policy);
+) -> Option<Vec<DeletedUnread>> {
+    let readers = counted_readers(state.readers(topic), policy);
+    let logs: BTreeMap<_, _> = state.logs_of(topic).into_iter().collect();
     let mut lost = Vec::new();
-    for partition in metadata.partitions.keys() {
-        let key = TopicPartition {
-            topic: Arc::clone(topic),
-            partition: *partition,
-        };
-        let (Some(Ok(before)), Some(Ok(after))) = (before.logs.get(&key), after.logs.get(&key)) else {
-            continue;
-        };
+    for (partition, before) in (0..).zip(noted) {
+        let log = logs.get(&partition)?;
+        if log.log_start > before.log_start && !state.groups.incomplete.is_empty() {
+            return None;
+        }
         lost.extend(readers.iter().filter_map(|reader| {
-            let counted = reader.counted_position(*partition, after.high_watermark)?;
-            let next = (!counted.is_unknown()).then(|| counted.next_offset(before.log_start))?;
-            let records = after.log_start.saturating_sub(next);
-            (records > 0).then(|| DeletedUnread {
+            let CountedPosition::At(position) = reader.counted_position(partition, log.high_watermark)?
+            else {
+                return None;
+            };
+            let next = position.max(before.log_start);
+            (next < log.log_start).then(|| DeletedUnread {
                 reader: Arc::clone(&reader.reader.name),
-                partition: *partition,
-                records,
+                partition,
+                records: log.log_start.saturating_sub(next),
+                moved_back: next < before.safe_from,
             })
         }));
     }
     lost.sort_by_key(|lost| std::cmp::Reverse(lost.records));
-    lost
+    (!noted.is_empty()).then_some(lost)
 }

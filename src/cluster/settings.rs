@@ -3,16 +3,17 @@ use std::collections::BTreeSet;
 
 use futures::future::try_join_all;
 
-use super::client::{ClusterClient, ClusterError, Setting};
-use super::lowering::ReplicaSettings;
+use super::client::{ClusterClient, ClusterError, DEFAULTS_IN_OTHER_UNITS, Setting};
+use super::lowering::{Lowering, ReplicaSettings};
 use super::plan::PlanError;
 use crate::resource::contract::SettingChange;
 use crate::resource::keys::{self, InvalidValue};
 use crate::resource::settings::{Overrides, TopicSettings};
 use crate::wire::broker::{ConfigEdit, ConfigResource};
+use crate::wire::error_code::ErrorCode;
 
 /// Kafka's keys that decide what is deleted.
-pub const DELETING_KEYS: [&str; 8] = [
+pub const DELETING_KEYS: [&str; 9] = [
     "cleanup.policy",
     "retention.ms",
     "retention.bytes",
@@ -21,6 +22,7 @@ pub const DELETING_KEYS: [&str; 8] = [
     "internal.segment.bytes",
     "max.compaction.lag.ms",
     "message.timestamp.type",
+    REMOTE,
 ];
 const REMOTE: &str = "remote.storage.enable";
 const MIN_IN_SYNC: &str = "min.insync.replicas";
@@ -32,6 +34,23 @@ const CHECK_INTERVAL_MS: i64 = 300_000;
 /// Added to the check interval for clocks that differ.
 const CLOCKS_MS: i64 = 60_000;
 
+/// The keys whose higher value deletes later.
+pub const LIMIT_KEYS: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
+
+/// The least `segment.bytes` of Kafka 4 (KIP-1030). Topics of Kafka 3.9 may have less.
+const LEAST_SEGMENT_BYTES: i64 = 1 << 20;
+
+/// Whether a change of overrides deletes nothing sooner, whatever the defaults of the brokers are.
+pub fn lowers_on_no_broker(before: &Overrides, after: &Overrides) -> bool {
+    let is_raised = |key| match (number(before, key), number(after, key)) {
+        (_, Some(after)) if after < 0 => true,
+        (Some(before), Some(after)) => (0..=after).contains(&before),
+        _ => false,
+    };
+    let mut keys = DELETING_KEYS.into_iter();
+    keys.all(|key| before.get(key) == after.get(key) || (LIMIT_KEYS.contains(&key) && is_raised(key)))
+}
+
 /// A change of a topic's settings on the brokers that hold replicas of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SettingsChange {
@@ -39,6 +58,12 @@ pub struct SettingsChange {
     pub brokers: Vec<(ReplicaSettings, ReplicaSettings)>,
     /// The largest check interval of these brokers and a minute, ms.
     pub headroom_ms: i64,
+    /// Why the settings of a broker itself cannot be read. Kafka's default then stands in for its check
+    /// interval.
+    pub broker_unknown: Option<ClusterError>,
+    /// A key that is reset to an unknown default. It counts as no limit, so that the reverse change is
+    /// checked.
+    default_unknown: Option<&'static str>,
     /// The largest `min.insync.replicas`.
     pub min_in_sync: usize,
     /// The keys whose value changes.
@@ -56,10 +81,11 @@ impl SettingsChange {
         brokers: &BTreeSet<i32>,
         edits: &[ConfigEdit],
     ) -> Result<Self, PlanError> {
-        let own = [REMOTE, MIN_IN_SYNC, CHECK_INTERVAL];
+        let own = [MIN_IN_SYNC, CHECK_INTERVAL];
         let keys: BTreeSet<&str> = DELETING_KEYS
             .into_iter()
             .chain(own)
+            .chain(DEFAULTS_IN_OTHER_UNITS.map(|(key, _)| key))
             .chain(edits.iter().map(|edit| edit.name.as_str()))
             .collect();
         let keys: Vec<&str> = keys.into_iter().collect();
@@ -73,39 +99,78 @@ impl SettingsChange {
         let mut change = Self {
             brokers: Vec::with_capacity(answers.len()),
             headroom_ms: 0,
+            broker_unknown: None,
+            default_unknown: None,
             min_in_sync: 1,
             changes: Vec::new(),
         };
         for answer in answers {
             let mut answer = answer.into_iter();
-            let missing = || {
-                Err(ClusterError::from(
-                    crate::wire::error_code::ErrorCode::UnknownServerError,
-                ))
+            let mut next = || {
+                answer
+                    .next()
+                    .unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()))
             };
-            let topic_settings = answer.next().unwrap_or_else(missing);
-            let topic_settings = topic_settings.map_err(|error| PlanError::Topic(topic.to_owned(), error))?;
-            let after = edited(&topic_settings, edits);
-            let before = values(topic_settings);
-            let of_broker = answer
-                .next()
-                .unwrap_or_else(missing)
-                .map(values)
-                .unwrap_or_default();
-            let interval_ms = number(&of_broker, CHECK_INTERVAL).unwrap_or(CHECK_INTERVAL_MS);
-            change.headroom_ms = change.headroom_ms.max(interval_ms.saturating_add(CLOCKS_MS));
-            let min_in_sync = number(&before, MIN_IN_SYNC).and_then(|least| usize::try_from(least).ok());
-            change.min_in_sync = change.min_in_sync.max(min_in_sync.unwrap_or(1));
-            change.add_changes(&before, &after, edits);
-            change
-                .brokers
-                .push((replica_settings(&before)?, replica_settings(&after)?));
+            let of_topic = next().map_err(|error| PlanError::Topic(topic.to_owned(), error))?;
+            let of_broker = next().inspect_err(|error| change.broker_unknown = Some(error.clone()));
+            change.add_broker(of_topic, of_broker.unwrap_or_default(), edits)?;
         }
         Ok(change)
     }
-}
 
-impl SettingsChange {
+    fn add_broker(
+        &mut self,
+        mut of_topic: Vec<Setting>,
+        of_broker: Vec<Setting>,
+        edits: &[ConfigEdit],
+    ) -> Result<(), InvalidValue> {
+        for setting in &mut of_topic {
+            setting.inherit(&of_broker);
+        }
+        let mut after = edited(&of_topic, edits);
+        let before = values(of_topic);
+        for (key, unlimited) in [("retention.ms", -1), ("segment.ms", i64::MAX)] {
+            if before.contains_key(key) && !after.contains_key(key) {
+                after.insert(key.to_owned(), unlimited.to_string());
+                self.default_unknown = Some(key);
+            }
+        }
+        let interval_ms = number(&values(of_broker), CHECK_INTERVAL).unwrap_or(CHECK_INTERVAL_MS);
+        self.headroom_ms = self.headroom_ms.max(interval_ms.saturating_add(CLOCKS_MS));
+        let min_in_sync = number(&before, MIN_IN_SYNC).and_then(|least| usize::try_from(least).ok());
+        self.min_in_sync = self.min_in_sync.max(min_in_sync.unwrap_or(1));
+        self.add_changes(&before, &after, edits);
+        self.brokers
+            .push((replica_settings(&before)?, replica_settings(&after)?));
+        Ok(())
+    }
+
+    /// What the edits lower, if anything.
+    ///
+    /// # Errors
+    /// When they reset a key to a default that is unknown.
+    pub fn lowering(&self) -> Result<Option<Lowering>, PlanError> {
+        let Some(key) = self.default_unknown else {
+            return Ok(Lowering::of(&self.brokers));
+        };
+        let error = self
+            .broker_unknown
+            .clone()
+            .unwrap_or_else(|| ErrorCode::UnsupportedVersion.into());
+        Err(PlanError::Topic(
+            format!("the brokers' default of {key} cannot be read"),
+            error,
+        ))
+    }
+
+    /// The settings after and before it, a pair a broker: the change that it takes back.
+    pub fn reversed(&self) -> Vec<(ReplicaSettings, ReplicaSettings)> {
+        self.brokers
+            .iter()
+            .map(|(before, after)| (*after, *before))
+            .collect()
+    }
+
     fn add_changes(&mut self, before: &Overrides, after: &Overrides, edits: &[ConfigEdit]) {
         for key in edits.iter().map(|edit| &edit.name) {
             let value = |values: &Overrides| values.get(key).cloned().unwrap_or_default();
@@ -157,7 +222,13 @@ fn replica_settings(values: &Overrides) -> Result<ReplicaSettings, InvalidValue>
     let deciding = DELETING_KEYS
         .iter()
         .filter_map(|key| Some(((*key).to_owned(), values.get(*key)?.clone())));
-    let settings = TopicSettings::resolve(&[&deciding.collect()])?;
+    let mut deciding: Overrides = deciding.collect();
+    deciding.remove(REMOTE);
+    if let Some(bytes) = number(&deciding, "segment.bytes").filter(|bytes| *bytes < LEAST_SEGMENT_BYTES) {
+        deciding.remove("segment.bytes");
+        deciding.insert("internal.segment.bytes".to_owned(), bytes.to_string());
+    }
+    let settings = TopicSettings::resolve(&[&deciding])?;
     let remote = values
         .get(REMOTE)
         .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));

@@ -10,8 +10,9 @@ const TO_LOOK: i32 = 1 << 14;
 /// Bytes that are counted on a partition at most.
 const MOST_COUNTED: i64 = 64 << 20;
 
-/// Fetches from `position`: up to the first data record, and with `count_up_to` until all bytes up to the high watermark are
-/// counted or there are more than that. `None` where a fetch brings nothing, or markers only for longer than is counted.
+/// Fetches from `position`: up to the first data record, and with `count_up_to` until all bytes up to the
+/// high watermark are counted or there are more than that. `None` where a fetch brings nothing, or markers
+/// only for longer than is counted.
 ///
 /// # Errors
 /// When the leader does not answer, or not with batches.
@@ -45,7 +46,8 @@ pub async fn unread(
         if offset == from || (next_ms.is_none() && bytes > MOST_COUNTED) {
             return Ok(None);
         }
-        // Kafka answers from one segment: an answer that ends short of both limits ends where the segment does.
+        // Kafka answers from one segment: an answer that ends short of both limits ends where the segment
+        // does.
         let short = i32::try_from(fetched.batches.len()).is_ok_and(|length| length < at_once)
             && offset < high_watermark;
         segment_end = segment_end.or((short && from == position).then_some(offset));

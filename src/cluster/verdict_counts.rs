@@ -22,6 +22,9 @@ impl VerdictCounts {
 
     /// All since the beginning, by verdict and proof.
     pub fn all(&self) -> BTreeMap<(&'static str, &'static str), u64> {
-        self.0.lock().clone()
+        // From 0, so that the first refusal shows as an increase.
+        let mut all = BTreeMap::from([(("Loses", ""), 0), (("MayLose", ""), 0)]);
+        all.extend(self.0.lock().iter());
+        all
     }
 }

@@ -110,6 +110,7 @@ impl AdmissionFlags {
             .with_context(|| format!("--admission: serve on {address}"))?;
         let around = Surroundings {
             storage: Arc::clone(storage),
+            clusters: cluster.clusters.clone(),
             clock: Arc::new(SystemClock::new()),
             metrics: metrics.clone(),
             leading: cluster.leading.subscribe(),

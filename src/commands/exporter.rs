@@ -15,7 +15,8 @@ use super::ExitStatus;
 use super::engine_flags::{address, duration};
 use super::kafka::KafkaConnection;
 use super::shared::{runtime, stop_signal};
-use crate::cluster::exporter::{ClusterMetrics, Exporter};
+use crate::cluster::exporter::Exporter;
+use crate::cluster::metrics::ClusterMetrics;
 use crate::telemetry::clock::SystemClock;
 use crate::telemetry::exposition::Exposition;
 
@@ -68,9 +69,9 @@ impl ExporterCommand {
         let listener = TcpListener::bind(self.listen)
             .await
             .with_context(|| format!("serve on {}", self.listen))?;
-        tracing::info!(cluster, listen = %self.listen, "exporter started");
+        tracing::info!(cluster, listen = %self.listen, kafka = self.kafka, "exporter started; waiting for the first poll of the cluster");
         let scrape = {
-            let metrics = metrics.clone();
+            let metrics = Arc::clone(&metrics);
             move |headers: HeaderMap| async move {
                 let format = Exposition::accepted(&headers);
                 (

@@ -1,10 +1,29 @@
 //! The flags by which a command finds an Apache Kafka cluster.
+use std::io::IsTerminal as _;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 
 use super::output;
 use crate::cluster::client::{CommandConfig, ConnectOptions, KafkaClient};
+
+/// After this time without an answer, a terminal shows what a command waits for.
+const SLOW: Duration = Duration::from_secs(1);
+
+/// Runs `work` on the cluster at `bootstrap`, with a note on a terminal if it is slow.
+pub async fn with_progress<T>(bootstrap: &str, work: impl Future<Output = T>) -> T {
+    let mut work = Box::pin(work);
+    if let Ok(done) = tokio::time::timeout(SLOW, &mut work).await {
+        return done;
+    }
+    if std::io::stderr().is_terminal() {
+        output::note(&format!(
+            "waiting for groups, offsets and settings from the Kafka cluster at {bootstrap}"
+        ));
+    }
+    work.await
+}
 
 /// How to connect to an Apache Kafka cluster.
 #[derive(Debug, Clone, Args)]

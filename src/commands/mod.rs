@@ -41,7 +41,12 @@ Examples:
   tidemark run --topics deploy/examples  run engine and operator in one process
   tidemark status                        show settings in force, blocked changes and their readers
   tidemark plan -f orders.yaml           check which unread records a change would delete
-  tidemark demo                          see a blocked change in under a minute";
+  tidemark demo                          see a blocked change in under a minute
+
+On an existing Apache Kafka cluster:
+  tidemark readers --kafka localhost:9092
+  tidemark plan --kafka localhost:9092 --topic orders --set retention.ms=1d
+  tidemark run --kafka localhost:9092 --topics ./topics";
 
 /// Kafka topics whose retention never deletes unread records
 #[derive(Debug, Parser)]

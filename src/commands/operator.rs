@@ -127,6 +127,10 @@ impl Operator {
             Readiness::default(),
             CancellationToken::new(),
         );
+        settings
+            .clusters
+            .collector
+            .register(&mut metrics.registry().lock());
         let listener = TcpListener::bind(self.probes)
             .await
             .with_context(|| format!("serve on {}", self.probes))?;

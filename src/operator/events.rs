@@ -105,7 +105,11 @@ fn retention(
     match (new.status.as_str(), new.known_reason()) {
         (
             "False",
-            Reason::SlowReader | Reason::ReaderUnknown | Reason::NoReadersKnown | Reason::ReadersIncomplete,
+            Reason::SlowReader
+            | Reason::ReaderUnknown
+            | Reason::NoReadersKnown
+            | Reason::ReadersIncomplete
+            | Reason::LogUnknown,
         ) if !same => Some(TopicEvent::warning("Refused", "Apply", &new.message)),
         ("False", reason @ Reason::Clamped) if !same => {
             Some(TopicEvent::normal(reason.as_str(), "Apply", &new.message))

@@ -27,7 +27,7 @@ pub struct ResultLabel {
 /// Label `request` to the Kubernetes API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct RequestLabel {
-    /// `status`, `finalizer`, `event`, `owner`, `removal`, `lease`, `list`, `webhook`.
+    /// `status`, `finalizer`, `event`, `owner`, `removal`, `lease`, `list`, `webhook`, `secret`, `record`, `kafkatopics`.
     pub request: Fixed,
     /// `ok` or `error`.
     pub result: Fixed,

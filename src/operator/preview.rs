@@ -28,9 +28,17 @@ pub fn owner(topic: &Topic) -> Owner {
 /// Storage cannot answer, or the desired state is invalid.
 pub async fn verdict(storage: &impl Storage, change: ManifestChange<'_>) -> Result<Verdict, StorageError> {
     let (ManifestChange::Declared(topic, _) | ManifestChange::Deleted(topic)) = change;
-    if let Some(verdict) = elsewhere(topic) {
-        return Ok(verdict);
+    match elsewhere(topic) {
+        Some(verdict) => Ok(verdict),
+        None => verdict_of(storage, change).await,
     }
+}
+
+/// The same from the storage that is known to have the topic, which may be a Kafka cluster.
+///
+/// # Errors
+/// As [`verdict`].
+pub async fn verdict_of(storage: &impl Storage, change: ManifestChange<'_>) -> Result<Verdict, StorageError> {
     match change {
         ManifestChange::Declared(topic, desired) => storage.plan(topic.topic_name(), desired).await,
         ManifestChange::Deleted(topic) => match kept(topic) {

@@ -125,6 +125,9 @@ impl<S: Storage> Reconciler<S> {
         let before = self.observe(name).await;
         fail_point("reconcile::observed");
         let ownership = self.ownership(&before, us, owners).await;
+        if ownership == Ownership::Ours {
+            self.storage.set_paused(name, topic.is_paused());
+        }
         let mut plan = plan::decide(topic, us, &before, &ownership, || {
             uuid::Uuid::new_v4().to_string()
         });

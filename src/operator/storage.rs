@@ -63,6 +63,9 @@ pub trait Storage: Debug + Send + Sync + 'static {
         desired: &DesiredTopic,
     ) -> impl Future<Output = Result<Verdict, StorageError>> + Send;
 
+    /// Whether the Topic that owns the topic is paused, for a storage that repairs drift by itself.
+    fn set_paused(&self, _topic: &str, _paused: bool) {}
+
     /// Deletes or releases the topic, which the guard checks; a missing topic is success.
     fn delete(
         &self,

@@ -1,4 +1,6 @@
 //! The `KafkaCluster` resource: an Apache Kafka cluster that has topics of Topics.
+use std::collections::BTreeMap;
+
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -163,6 +165,10 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 10))]
     pub missing_rights: Vec<String>,
+    /// By topic, namespace/name of the Topic that owns it or owned it last. Another Topic needs spec.adopt to take it over.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+    pub topic_owners: BTreeMap<String, String>,
     /// Conditions: Ready, and, only while True, Reconciling and Stalled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::conditions")]

@@ -93,6 +93,8 @@ reasons! {
     Invalid => Stalled,
     /// The file system of the data directory cannot lock files.
     LockUnsupported => Stalled,
+    /// On a Kafka cluster, the size of a log cannot be read.
+    LogUnknown => Stalled,
     /// The change is in force although readers lose records by it.
     LossAccepted => Settled,
     /// The name differs from another topic's in dots and underscores only.

@@ -28,6 +28,19 @@ pub struct Note {
     pub before: BTreeMap<String, String>,
     /// Every override of the topic after it.
     pub after: BTreeMap<String, String>,
+    /// The logs when it was checked, in the order of their partitions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub logs: Vec<NotedLog>,
+}
+
+/// A log when a change was checked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct NotedLog {
+    /// Log start offset.
+    pub log_start: i64,
+    /// The least position that was proved safe.
+    pub safe_from: i64,
 }
 
 /// Settings in force and the pending change, as observed in the engine.

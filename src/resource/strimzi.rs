@@ -1,12 +1,26 @@
 //! Strimzi's `KafkaTopic`, read as a Topic: its fields are a part of ours, under the same names.
 //!
 //! Strimzi's topic operator removes every setting of a topic that its manifest does not name; who checks one has to know that.
+use kube::api::ObjectMeta;
+
+use super::contract::DeletionPolicy;
 use super::document::{self, MapEntry, Node, Value};
 use super::manifest::Manifests;
 use super::topic::{API_VERSION, KIND};
 
-const STRIMZI_GROUP: &str = "kafka.strimzi.io";
-const STRIMZI_KIND: &str = "KafkaTopic";
+/// The API group of a KafkaTopic.
+pub const STRIMZI_GROUP: &str = "kafka.strimzi.io";
+/// Its kind.
+pub const STRIMZI_KIND: &str = "KafkaTopic";
+
+/// Whether Strimzi applies the KafkaTopic with this metadata, and deletes the topic with it.
+pub fn is_managed(metadata: &ObjectMeta) -> bool {
+    let annotation = metadata
+        .annotations
+        .as_ref()
+        .and_then(|all| all.get("strimzi.io/managed"));
+    annotation.is_none_or(|managed| managed != "false")
+}
 
 /// Reads the KafkaTopics of a file and passes by all else; what is no YAML is reported by [`manifest::read`](super::manifest::read).
 pub fn read(text: &str, namespace: &str) -> Manifests {
@@ -17,6 +31,11 @@ pub fn read(text: &str, namespace: &str) -> Manifests {
         .filter_map(|node| as_topic(&node))
     {
         manifests.read(&topic, namespace);
+    }
+    for located in &mut manifests.topics {
+        if is_managed(&located.topic.metadata) {
+            located.topic.spec.deletion_policy = Some(DeletionPolicy::Delete);
+        }
     }
     manifests
 }

@@ -21,6 +21,8 @@ pub enum Moment {
     AfterAlter,
     /// Settings were read.
     AfterSettings,
+    /// Sizes of logs are about to be read.
+    BeforeSizes,
 }
 
 /// What an act comes to.
@@ -39,6 +41,11 @@ impl fmt::Debug for Interfering {
 }
 
 impl Interfering {
+    /// What it has asked so far.
+    pub fn traffic(&self) -> Arc<Traffic> {
+        self.client.traffic()
+    }
+
     pub fn new(client: KafkaClient, act: impl Fn(Moment) -> Acted + Send + Sync + 'static) -> Self {
         Self {
             client,
@@ -75,6 +82,7 @@ impl ClusterClient for Interfering {
         broker: i32,
         topics: Option<&BTreeMap<Arc<str>, Vec<i32>>>,
     ) -> Result<Answers<String, Vec<ReplicaOnDisk>>, ClusterError> {
+        (self.act)(Moment::BeforeSizes).await?;
         self.client.log_directories(broker, topics).await
     }
 
@@ -93,8 +101,16 @@ impl ClusterClient for Interfering {
         self.client.list_groups(broker).await
     }
 
-    async fn load_groups(&self, coordinators: &Coordinators) -> Result<(), ClusterError> {
-        self.client.load_groups(coordinators).await
+    fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool {
+        self.client.has_loaded_groups(coordinators)
+    }
+
+    async fn load_groups(
+        &self,
+        coordinators: &Coordinators,
+        listed: &[(i32, GroupListing)],
+    ) -> Result<bool, ClusterError> {
+        self.client.load_groups(coordinators, listed).await
     }
 
     async fn describe_groups(

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use regex::Regex;
 use serde_json::Value;
-use tidemark::cluster::exporter::ClusterMetrics;
+use tidemark::cluster::metrics::ClusterMetrics;
 use tidemark::telemetry::exposition::Exposition;
 use tidemark::wire::client::{Client, ClientRecord};
 

@@ -101,7 +101,7 @@ fn each_right_is_used_and_nothing_more_is_asked_for() {
     kube.apply(&format!(
         "{{apiVersion: v1, kind: Secret, metadata: {{name: user, namespace: {NAMESPACE}}}, stringData: {{password: p}}}}\n---\n\
          {{apiVersion: tidemark.dev/v1alpha1, kind: KafkaCluster, metadata: {{name: away, namespace: {NAMESPACE}}}, spec: \
-         {{bootstrapServers: ['127.0.0.1:1'], sasl: {{mechanism: PLAIN, username: u, passwordSecretRef: {{name: user}}}}}}}}\n"
+         {{bootstrapServers: ['127.0.0.1:1'], mode: Manage, sasl: {{mechanism: PLAIN, username: u, passwordSecretRef: {{name: user}}}}}}}}\n"
     ));
     // The same event again becomes a series of the first.
     for _ in 0..2 {

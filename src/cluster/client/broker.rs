@@ -84,7 +84,8 @@ impl Broker {
             let mut connection = self.usable(slot.take(), options).await?;
             options.traffic.asked();
             let answer = connection.exchange_within(limit, api, request).await;
-            // After any other error, or when this call is dropped, what comes next on the connection is not known.
+            // After any other error, or when this call is dropped, what comes next on the connection is not
+            // known.
             if matches!(answer, Ok(_) | Err(ClusterError::Unsupported { .. })) {
                 *slot = Some(connection);
             }

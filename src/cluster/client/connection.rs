@@ -228,7 +228,8 @@ fn other_protocol(length: u32) -> Option<&'static str> {
     }
 }
 
-/// The versions in an answer to ApiVersions 3. The protocol crate trusts the counts in its tagged fields, so it does not read this.
+/// The versions in an answer to ApiVersions 3. The protocol crate trusts the counts in its tagged fields, so
+/// it does not read this.
 fn versions(body: &[u8]) -> Result<HashMap<i16, (i16, i16)>, MalformedRequest> {
     let mut reader = ByteReader::new(body, true);
     let error = reader.int16()?;

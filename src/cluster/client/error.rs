@@ -2,6 +2,7 @@
 use kafka_protocol::protocol::StrBytes;
 use thiserror::Error;
 
+use super::acl::NeededAcl;
 use crate::resource::keys::escaped;
 use crate::wire::error_code::{self, ErrorCode};
 
@@ -105,7 +106,32 @@ impl ClusterError {
         Err(ClusterError::Kafka { code, message })
     }
 
-    /// Whether the broker certainly did not do what was asked. What it gave up waiting for, or failed in, may be in force.
+    /// Whether an ACL is missing.
+    pub fn is_denied(&self) -> bool {
+        matches!(
+            self.code(),
+            Some(
+                ErrorCode::TopicAuthorizationFailed
+                    | ErrorCode::ClusterAuthorizationFailed
+                    | ErrorCode::GroupAuthorizationFailed
+            )
+        )
+    }
+
+    /// The same error; a denial gets the command that grants `acl`.
+    #[must_use]
+    pub fn needing(self, acl: NeededAcl<'_>) -> Self {
+        match self {
+            Self::Kafka { code, .. } if self.is_denied() => Self::Kafka {
+                code,
+                message: Some(format!("a permission is missing; {acl}")),
+            },
+            other => other,
+        }
+    }
+
+    /// Whether the broker certainly did not do what was asked. What it gave up waiting for, or failed in, may
+    /// be in force.
     pub fn is_refusal(&self) -> bool {
         let unclear = [ErrorCode::RequestTimedOut, ErrorCode::UnknownServerError];
         self.code().is_some_and(|code| !unclear.contains(&code))

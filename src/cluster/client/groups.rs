@@ -36,6 +36,8 @@ pub struct GroupListing {
     pub kind: Option<GroupType>,
     /// Its state in Kafka's words, such as `Stable` or `Empty`.
     pub state: String,
+    /// Whether it has or had members that subscribe to whole topics; else its clients only commit.
+    pub subscribes: bool,
 }
 
 /// A group with its members.
@@ -79,6 +81,7 @@ impl From<ListedGroup> for GroupListing {
         Self {
             id: Arc::from(group.group_id.as_str()),
             kind: GroupType::named(&group.group_type),
+            subscribes: !group.protocol_type.is_empty(),
             state: group.group_state.to_string(),
         }
     }
@@ -98,8 +101,8 @@ fn partitions<'a>(topics: impl Iterator<Item = (&'a str, &'a [i32])>) -> BTreeSe
 }
 
 impl GroupDescription {
-    /// A group of consumers that assign among themselves. The leader's assignment is opaque to the broker, and only that of consumers
-    /// names partitions.
+    /// A group of consumers that assign among themselves. The leader's assignment is opaque to the broker,
+    /// and only that of consumers names partitions.
     pub(super) fn classic(group: classic::DescribedGroup) -> Result<Self, ClusterError> {
         ClusterError::check(group.error_code, None)?;
         if group.group_state.as_str() == "Dead" {
@@ -183,8 +186,9 @@ pub(super) fn committed(group: OffsetFetchResponseGroup) -> Result<Positions, Cl
     for topic in group.topics {
         let name: Arc<str> = Arc::from(topic.name.as_str());
         positions.extend(topic.partitions.into_iter().map(|partition| {
-            let position = ClusterError::check(partition.error_code, None)
-                .map(|()| (partition.committed_offset >= 0).then_some(partition.committed_offset));
+            // Only what was committed is in this answer, so a negative offset is a reader too.
+            let position =
+                ClusterError::check(partition.error_code, None).map(|()| Some(partition.committed_offset));
             let key = TopicPartition {
                 topic: Arc::clone(&name),
                 partition: partition.partition_index,

@@ -182,3 +182,21 @@ fn streams_groups_are_read() {
         );
     }
 }
+
+/// 24 kB that assign 4,000 partitions of 4,000 topics.
+#[test]
+fn the_assignments_of_streams_groups_are_bounded() {
+    let count = [0xa1, 0x1f];
+    let group = [&[0, 0, 0, 0, 2, 0, 0, 0, 2, b'g', 1][..], &[0; 8]].concat();
+    let topology = [
+        &[1, 0, 0, 0, 0, 2, 1][..],
+        &count,
+        &[2, b't'].repeat(4_000),
+        &[1, 1, 1, 0, 0],
+    ]
+    .concat();
+    let member = [2, 1, 0, 0, 0, 0, 0, 0, 1, 1, 0, 0, 0, 0, 1, 0xff, 1, 1, 1];
+    let tasks = [&[2, 1][..], &count, &[0; 4].repeat(4_000), &[0]].concat();
+    let error = streams_groups::read(&[&group[..], &topology, &member, &tasks].concat()).unwrap_err();
+    assert!(error.to_string().contains("holds more than"), "{error}");
+}

@@ -22,22 +22,23 @@ use uuid::Uuid;
 
 use super::broker::Broker;
 use super::connection::LARGEST_ANSWER;
-use super::loaded::{Coordinators, Loaded};
+use super::loaded::{Coordinators, Loaded, probes};
 use super::requests::{Api, Ask, CREATE_TOPICS, STREAMS_GROUP_DESCRIBE, decode};
-use super::routing::{Routing, describe_cluster, text};
+use super::routing::{Routing, text};
+use super::topics::created;
 use super::{
     Answers, ClusterClient, ClusterDescription, ClusterError, ConnectOptions, FetchedBatches,
-    GroupDescription, GroupListing, GroupType, ListedOffset, OffsetAt, Positions, ReplicaOnDisk, Setting,
-    TopicMetadata, TopicPartition, Traffic, groups, streams_groups,
+    GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt, Positions, ReplicaOnDisk,
+    Setting, TopicMetadata, TopicPartition, Traffic, groups, streams_groups,
 };
 use crate::wire::broker::{ConfigEdit, ConfigOperation, ConfigResource, NewTopic};
-use crate::wire::byte_reader::{ByteReader, MalformedRequest};
 use crate::wire::error_code::ErrorCode;
 
 /// Bytes of record batches that may be on their way from all brokers together.
 const FETCH_BUDGET: usize = 8 << 20;
 
-/// Bytes that a fetch reserves at least: a batch of the default `max.message.bytes` comes whole, whatever is asked for.
+/// Bytes that a fetch reserves at least: a batch of the default `max.message.bytes` comes whole, whatever is
+/// asked for.
 const FETCH_LEAST: usize = (1 << 20) + (64 << 10);
 
 /// Groups in one request.
@@ -70,7 +71,8 @@ impl KafkaClient {
         Arc::clone(&self.routing.options().traffic)
     }
 
-    /// Connects like this from now on, for example with other credentials. Requests that are under way are finished.
+    /// Connects like this from now on, for example with other credentials. Requests that are under way are
+    /// finished.
     pub fn reconnect(&self, options: ConnectOptions) {
         self.routing.reconnect(options);
     }
@@ -97,7 +99,8 @@ impl KafkaClient {
             .await
     }
 
-    /// Reserves what the answer may take. A batch larger than that comes whole nevertheless, and is asked for again with more reserved.
+    /// Reserves what the answer may take. A batch larger than that comes whole nevertheless, and is asked for
+    /// again with more reserved.
     async fn fetch_within_budget(
         &self,
         broker: &Broker,
@@ -227,12 +230,7 @@ impl KafkaClient {
 
 impl ClusterClient for KafkaClient {
     async fn describe_cluster(&self) -> Result<ClusterDescription, ClusterError> {
-        let answer = self
-            .routing
-            .any(self.routing.deadline(), &describe_cluster())
-            .await?;
-        self.routing.learn_brokers(&answer, None)?;
-        Ok(answer.into())
+        Ok(self.routing.describe().await?.into())
     }
 
     async fn metadata(
@@ -303,7 +301,8 @@ impl ClusterClient for KafkaClient {
         let topics = topics.map(|topics| topics.iter().map(topic).collect());
         let request = m::DescribeLogDirsRequest::default().with_topics(topics);
         let answer = self.ask_node(broker, &request).await?;
-        ClusterError::check(answer.error_code, None)?;
+        ClusterError::check(answer.error_code, None)
+            .map_err(|error| error.needing(NeededAcl::Cluster("Describe")))?;
         let directories = answer.results.into_iter();
         Ok(directories
             .map(|directory| (directory.log_dir.to_string(), ReplicaOnDisk::all(directory)))
@@ -337,6 +336,11 @@ impl ClusterClient for KafkaClient {
             .into_iter()
             .map(|result| {
                 let settings = ClusterError::check(result.error_code, result.error_message.as_ref());
+                let acl = match result.resource_type {
+                    TOPIC => NeededAcl::Topic("DescribeConfigs", &result.resource_name),
+                    _ => NeededAcl::Cluster("DescribeConfigs"),
+                };
+                let settings = settings.map_err(|error| error.needing(acl));
                 let settings = settings.map(|()| result.configs.into_iter().map(Setting::from).collect());
                 ((result.resource_type, result.resource_name.to_string()), settings)
             })
@@ -357,8 +361,19 @@ impl ClusterClient for KafkaClient {
         Ok(groups)
     }
 
-    async fn load_groups(&self, coordinators: &Coordinators) -> Result<(), ClusterError> {
-        let missing = self.loaded.missing(coordinators)?;
+    fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool {
+        self.loaded.are(coordinators)
+    }
+
+    async fn load_groups(
+        &self,
+        coordinators: &Coordinators,
+        listed: &[(i32, GroupListing)],
+    ) -> Result<bool, ClusterError> {
+        let missing = probes(
+            coordinators,
+            listed.iter().map(|(broker, group)| (*broker, &*group.id)),
+        )?;
         let route = async |groups: Vec<Arc<str>>, _| {
             let leader = |group: &Arc<str>| coordinators.get(missing.get(group)?).map(|(leader, _)| *leader);
             let unknown = || ErrorCode::CoordinatorNotAvailable.into();
@@ -371,10 +386,10 @@ impl ClusterClient for KafkaClient {
         let ask = |broker, groups| self.ask_committed(broker, groups);
         let groups = missing.keys().cloned().collect();
         for answer in self.routing.by_broker(groups, route, ask).await.into_values() {
-            answer?;
+            answer.map_err(|error| error.needing(NeededAcl::Groups("Describe")))?;
         }
         self.loaded.remember(coordinators);
-        Ok(())
+        Ok(!missing.is_empty())
     }
 
     async fn describe_groups(
@@ -460,6 +475,7 @@ impl ClusterClient for KafkaClient {
         answers
             .remove(partition)
             .unwrap_or_else(|| Err(ErrorCode::UnknownTopicOrPartition.into()))
+            .map_err(|error| error.needing(NeededAcl::Topic("Read", &partition.topic)))
     }
 
     async fn alter_topic(
@@ -492,6 +508,7 @@ impl ClusterClient for KafkaClient {
         let result =
             result.ok_or_else(|| broker.invalid("IncrementalAlterConfigs", "the topic is missing"))?;
         ClusterError::check(result.error_code, result.error_message.as_ref())
+            .map_err(|error| error.needing(NeededAcl::Topic("AlterConfigs", topic)))
     }
 
     async fn create_topic(&self, topic: &NewTopic, replicas: Option<i16>) -> Result<Uuid, ClusterError> {
@@ -500,6 +517,7 @@ impl ClusterClient for KafkaClient {
                 .with_name(text(name))
                 .with_value(value.as_deref().map(text))
         });
+        let acl = NeededAcl::Topic("Create", &topic.name);
         let topic = CreatableTopic::default()
             .with_name(TopicName(text(&topic.name)))
             .with_num_partitions(topic.partitions.unwrap_or(-1))
@@ -510,11 +528,12 @@ impl ClusterClient for KafkaClient {
             .with_timeout_ms(self.timeout_ms());
         let broker = self.controller().await?;
         let body = self.exchange(&broker, &CREATE_TOPICS, &request).await?;
-        let created = created(&body);
+        let created = created(&body).map(|id| id.map_err(|error| error.needing(acl)));
         created.map_err(|error| broker.invalid(CREATE_TOPICS.name, error.to_string()))?
     }
 
     async fn create_partitions(&self, topic: &str, count: i32) -> Result<(), ClusterError> {
+        let acl = NeededAcl::Topic("Alter", topic);
         let topic = CreatePartitionsTopic::default()
             .with_name(TopicName(text(topic)))
             .with_count(count)
@@ -527,6 +546,7 @@ impl ClusterClient for KafkaClient {
         let result = answer.results.first();
         let result = result.ok_or_else(|| broker.invalid("CreatePartitions", "the topic is missing"))?;
         ClusterError::check(result.error_code, result.error_message.as_ref())
+            .map_err(|error| error.needing(acl))
     }
 
     async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
@@ -540,20 +560,6 @@ impl ClusterClient for KafkaClient {
         let result = result.ok_or_else(|| broker.invalid("DeleteTopics", "the topic is missing"))?;
         ClusterError::check(result.error_code, result.error_message.as_ref())
     }
-}
-
-/// The id of the one topic in an answer to `CreateTopics` 7, or why it was not created.
-fn created(body: &[u8]) -> Result<Result<Uuid, ClusterError>, MalformedRequest> {
-    let mut reader = ByteReader::new(body, true);
-    reader.int32()?; // throttle_time_ms
-    if reader.array_length()? == 0 {
-        return Err(MalformedRequest::Truncated { missing: 1 });
-    }
-    reader.string()?; // name
-    let id = reader.uuid()?;
-    let code = reader.int16()?;
-    let message = reader.nullable_string()?.map(text);
-    Ok(ClusterError::check(code, message.as_ref()).map(|()| id))
 }
 
 fn key(topic: &Arc<str>, partition: i32) -> TopicPartition {

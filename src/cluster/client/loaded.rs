@@ -1,7 +1,7 @@
 //! Whether the coordinators of groups have loaded them.
 //!
-//! A broker that was just elected coordinator lists no groups, and reports no error either, until it has begun to load them (seen on
-//! 4.4.0). What it answers about a single group tells the difference.
+//! A broker that was just elected coordinator lists no groups, and reports no error either, until it has
+//! begun to load them (seen on 4.4.0). What it answers about a single group tells the difference.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -16,31 +16,15 @@ pub type Coordinators = BTreeMap<i32, (i32, i32)>;
 /// Names that are tried for each partition on average, at most.
 const MOST_TRIES: usize = 1_000;
 
-/// The coordinators that have loaded their groups. A new one has another epoch, and so has one that was started again.
+/// The coordinators that have loaded their groups. A new one has another epoch, and so has one that was
+/// started again.
 #[derive(Debug, Default)]
 pub(super) struct Loaded(Mutex<Coordinators>);
 
 impl Loaded {
-    /// The others among `coordinators`: by the name of a group that they would coordinate, which need not exist, its partition.
-    pub fn missing(&self, coordinators: &Coordinators) -> Result<BTreeMap<Arc<str>, i32>, ClusterError> {
-        let loaded = self.0.lock();
-        let mut missing = coordinators.clone();
-        missing.retain(|partition, leader| loaded.get(partition) != Some(leader));
-        let mut names = BTreeMap::new();
-        let tries = 0..coordinators.len().saturating_mul(MOST_TRIES);
-        for name in tries.map(|number| format!("tidemark-{number}")) {
-            if missing.is_empty() {
-                break;
-            }
-            let partition = partition_of(&name, coordinators.len());
-            if missing.remove(&partition).is_some() {
-                names.insert(Arc::from(name), partition);
-            }
-        }
-        match missing.is_empty() {
-            true => Ok(names),
-            false => Err(ErrorCode::CoordinatorNotAvailable.into()),
-        }
+    /// Whether all of these have.
+    pub fn are(&self, coordinators: &Coordinators) -> bool {
+        *self.0.lock() == *coordinators
     }
 
     /// All of these have.
@@ -49,7 +33,41 @@ impl Loaded {
     }
 }
 
-/// The partition that a group's state is in: Java's hash of its name, without a sign (`GroupCoordinatorService.partitionFor`).
+/// The partitions of which their leader has `listed` no group, each by the name of a group that would be in
+/// it.
+pub(super) fn probes<'a>(
+    coordinators: &Coordinators,
+    listed: impl IntoIterator<Item = (i32, &'a str)>,
+) -> Result<BTreeMap<Arc<str>, i32>, ClusterError> {
+    let mut missing = coordinators.clone();
+    for (broker, group) in listed {
+        let partition = partition_of(group, coordinators.len());
+        if missing
+            .get(&partition)
+            .is_some_and(|(leader, _)| *leader == broker)
+        {
+            missing.remove(&partition);
+        }
+    }
+    let mut names = BTreeMap::new();
+    let tries = 0..coordinators.len().saturating_mul(MOST_TRIES);
+    for name in tries.map(|number| format!("tidemark-{number}")) {
+        if missing.is_empty() {
+            break;
+        }
+        let partition = partition_of(&name, coordinators.len());
+        if missing.remove(&partition).is_some() {
+            names.insert(Arc::from(name), partition);
+        }
+    }
+    match missing.is_empty() {
+        true => Ok(names),
+        false => Err(ErrorCode::CoordinatorNotAvailable.into()),
+    }
+}
+
+/// The partition that a group's state is in: Java's hash of its name, without a sign
+/// (`GroupCoordinatorService.partitionFor`).
 fn partition_of(group: &str, partitions: usize) -> i32 {
     let units = group.encode_utf16();
     let hash = units.fold(0_i32, |hash, unit| {
@@ -75,10 +93,15 @@ mod tests {
     fn each_coordinator_is_asked_once_an_epoch() {
         let mut coordinators: Coordinators = (0..50).map(|partition| (partition, (1, 0))).collect();
         let loaded = Loaded::default();
-        assert_eq!(loaded.missing(&coordinators).unwrap().len(), 50);
         loaded.remember(&coordinators);
+        assert!(loaded.are(&coordinators));
         coordinators.insert(7, (1, 1));
-        let missing = loaded.missing(&coordinators).unwrap();
-        assert_eq!(missing.into_values().collect::<Vec<_>>(), [7]);
+        assert!(!loaded.are(&coordinators));
+        let asked = |listed_by| probes(&coordinators, [(listed_by, "billing")]).unwrap().len();
+        assert_eq!(
+            (asked(1), asked(2)),
+            (49, 50),
+            "only the list of the leader counts"
+        );
     }
 }

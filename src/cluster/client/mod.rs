@@ -1,7 +1,8 @@
 //! What is asked of an Apache Kafka cluster, and of which broker.
 //!
-//! [`ClusterClient`] is the only way to a cluster; nothing above it knows connections, versions or messages. Brokers: Apache Kafka 3.9
-//! to 4.4. No call joins a group, commits a position or deletes records.
+//! [`ClusterClient`] is the only way to a cluster; nothing above it knows connections, versions or messages.
+//! Brokers: Apache Kafka 3.9 to 4.4. No call joins a group, commits a position or deletes records.
+mod acl;
 mod broker;
 mod command_config;
 mod connection;
@@ -30,6 +31,7 @@ use uuid::Uuid;
 
 pub use crate::wire::secret::Secret;
 pub use crate::wire::tls::client::{ClientCertificate, tls_connector};
+pub use acl::NeededAcl;
 pub use command_config::{CommandConfig, CommandConfigError};
 pub use error::ClusterError;
 pub use groups::{GroupDescription, GroupListing, GroupMember, GroupType, Positions};
@@ -39,20 +41,22 @@ pub use offsets::{FetchedBatches, ListedOffset, OffsetAt, TopicPartition};
 pub use options::ConnectOptions;
 pub use requests::read_as_any_answer;
 pub use sasl::{Credentials, PasswordMechanism};
-pub use settings::Setting;
+pub use settings::{DEFAULTS_IN_OTHER_UNITS, Setting};
 pub use topics::{BrokerEndpoint, ClusterDescription, PartitionMetadata, ReplicaOnDisk, TopicMetadata};
 pub use traffic::Traffic;
 
 use crate::wire::broker::{ConfigEdit, ConfigResource, NewTopic};
 
-/// An answer for each key that was asked for, or why there is none. A broker that cannot be reached fails only its own keys.
+/// An answer for each key that was asked for, or why there is none. A broker that cannot be reached fails
+/// only its own keys.
 pub type Answers<K, V> = BTreeMap<K, Result<V, ClusterError>>;
 
 /// One Apache Kafka cluster.
 ///
-/// Every call ends by its deadline. Reads are repeated on another leader, coordinator or controller when theirs has moved; an error that
-/// is left after that is the caller's to read, per partition, group or resource. A write whose error is
-/// no [refusal](ClusterError::is_refusal) may still be in force: read back. Brokers learn of a change a moment after it was taken.
+/// Every call ends by its deadline. Reads are repeated on another leader, coordinator or controller when
+/// theirs has moved; an error that is left after that is the caller's to read, per partition, group or
+/// resource. A write whose error is no [refusal](ClusterError::is_refusal) may still be in force: read back.
+/// Brokers learn of a change a moment after it was taken.
 pub trait ClusterClient: Debug + Send + Sync + 'static {
     /// The cluster's id, controller and brokers, and whether this client may Describe the cluster.
     fn describe_cluster(&self) -> impl Future<Output = Result<ClusterDescription, ClusterError>> + Send;
@@ -63,15 +67,15 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         topics: Option<&BTreeSet<Arc<str>>>,
     ) -> impl Future<Output = Result<Answers<Arc<str>, TopicMetadata>, ClusterError>> + Send;
 
-    /// One offset of each partition, from its leader. `Ok(None)` is Kafka's −1: no record is at or after that time. A leader that does not
-    /// know its high watermark yet is an error, `OFFSET_NOT_AVAILABLE`.
+    /// One offset of each partition, from its leader. `Ok(None)` is Kafka's −1: no record is at or after that
+    /// time. A leader that does not know its high watermark yet is an error, `OFFSET_NOT_AVAILABLE`.
     fn list_offsets(
         &self,
         partitions: &BTreeMap<TopicPartition, OffsetAt>,
     ) -> impl Future<Output = Answers<TopicPartition, Option<ListedOffset>>> + Send;
 
-    /// What a broker has on its disks of these topics, or of all with `None`. Keys are log directories; one that is offline is an error.
-    /// Needs Describe on the cluster.
+    /// What a broker has on its disks of these topics, or of all with `None`. Keys are log directories; one
+    /// that is offline is an error. Needs Describe on the cluster.
     fn log_directories(
         &self,
         broker: i32,
@@ -86,18 +90,25 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         keys: &[&str],
     ) -> impl Future<Output = Result<Vec<Result<Vec<Setting>, ClusterError>>, ClusterError>> + Send;
 
-    /// Groups of every type whose coordinator is `broker`. Kafka silently leaves out groups that this client may not Describe.
+    /// Groups of every type whose coordinator is `broker`. Kafka silently leaves out groups that this client
+    /// may not Describe.
     fn list_groups(
         &self,
         broker: i32,
     ) -> impl Future<Output = Result<Vec<GroupListing>, ClusterError>> + Send;
 
-    /// Waits for a moment until these coordinators have loaded their groups: before that they list none, without an error. Asks nobody who
-    /// is known to have.
+    /// Whether these coordinators are known to have loaded their groups. Before that they list none, without
+    /// an error.
+    fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool;
+
+    /// Waits for a moment until they have. `listed` has the groups that were just listed, each with its
+    /// broker: their coordinators are not asked. Returns whether any other was, so that the list may be
+    /// outdated.
     fn load_groups(
         &self,
         coordinators: &Coordinators,
-    ) -> impl Future<Output = Result<(), ClusterError>> + Send;
+        listed: &[(i32, GroupListing)],
+    ) -> impl Future<Output = Result<bool, ClusterError>> + Send;
 
     /// State and members of groups, with what each member is assigned.
     fn describe_groups(
@@ -105,8 +116,8 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         groups: &BTreeMap<Arc<str>, GroupType>,
     ) -> impl Future<Output = Answers<Arc<str>, GroupDescription>> + Send;
 
-    /// Committed offsets of classic, consumer and streams groups on all topics, those of open transactions left out
-    /// (`require_stable=false`). A share group has none here, and no error either.
+    /// Committed offsets of classic, consumer and streams groups on all topics, those of open transactions
+    /// left out (`require_stable=false`). A share group has none here, and no error either.
     fn committed_offsets(
         &self,
         groups: &BTreeSet<Arc<str>>,
@@ -118,7 +129,8 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         groups: &BTreeSet<Arc<str>>,
     ) -> impl Future<Output = Answers<Arc<str>, Positions>> + Send;
 
-    /// Whole batches from the one that holds `offset` on, up to `max_bytes`, but at least one. Kafka answers from one segment only.
+    /// Whole batches from the one that holds `offset` on, up to `max_bytes`, but at least one. Kafka answers
+    /// from one segment only.
     fn fetch(
         &self,
         partition: &TopicPartition,

@@ -32,7 +32,10 @@ pub enum OffsetAt {
     Latest,
     /// The first segment on the leader's own disk (KIP-405); the log start without tiered storage.
     EarliestLocal,
-    /// The first record with a timestamp of at least so many ms since 1970. Negative times mean other things to Kafka and are an error.
+    /// The record with the largest timestamp (KIP-734).
+    MaxTimestamp,
+    /// The first record with a timestamp of at least so many ms since 1970. Negative times mean other things
+    /// to Kafka and are an error.
     Time(i64),
 }
 
@@ -42,6 +45,7 @@ impl OffsetAt {
         match self {
             OffsetAt::Latest => Some(-1),
             OffsetAt::Earliest => Some(-2),
+            OffsetAt::MaxTimestamp => Some(-3),
             OffsetAt::EarliestLocal => Some(-4),
             OffsetAt::Time(ms) => (ms >= 0).then_some(ms),
         }
@@ -74,7 +78,8 @@ impl ListedOffset {
 /// What one fetch brought.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchedBatches {
-    /// Whole record batches as they lie in the log, the first with the offset asked for or after it; may end in part of one.
+    /// Whole record batches as they lie in the log, the first with the offset asked for or after it; may end
+    /// in part of one.
     pub batches: Bytes,
     /// The log start at the fetch.
     pub log_start: i64,

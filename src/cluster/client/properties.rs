@@ -8,7 +8,8 @@ pub(super) struct Property {
     pub value: String,
 }
 
-/// Reads a file as `java.util.Properties.load` does: comments, continued lines, escapes, and bytes as ISO 8859-1.
+/// Reads a file as `java.util.Properties.load` does: comments, continued lines, escapes, and bytes as ISO
+/// 8859-1.
 pub(super) fn properties(content: &[u8]) -> Vec<Property> {
     let text: String = content.iter().map(|byte| char::from(*byte)).collect();
     let mut lines = text.lines().enumerate();

@@ -1,4 +1,5 @@
-//! The requests that are sent, each in the one version that every broker from Apache Kafka 3.9 to 4.4 knows, and how answers are read.
+//! The requests that are sent, each in the one version that every broker from Apache Kafka 3.9 to 4.4 knows,
+//! and how answers are read.
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::{Decodable, Request};
@@ -59,7 +60,8 @@ macro_rules! asks {
             const ANSWER: Schema = responses::$answer;
         })*
 
-        /// Reads `body` as the answer to each request in turn, and returns to how many it is one; for hostile input.
+        /// Reads `body` as the answer to each request in turn, and returns to how many it is one; for hostile
+        /// input.
         pub fn read_as_any_answer(body: &[u8]) -> usize {
             let streams = streams_groups::read(body).is_ok();
             let body = Bytes::copy_from_slice(body);

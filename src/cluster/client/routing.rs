@@ -19,7 +19,8 @@ use super::requests::Ask;
 use super::{Answers, ClusterError, TopicMetadata, TopicPartition};
 use crate::wire::error_code::ErrorCode;
 
-/// How often a key is asked for while its broker moves, and the pause before the second time; each pause is twice the one before.
+/// How often a key is asked for while its broker moves, and the pause before the second time; each pause is
+/// twice the one before.
 const ATTEMPTS: u32 = 4;
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -52,7 +53,8 @@ impl Routing {
     }
 
     /// Forgets every connection and connects like this from now on.
-    pub fn reconnect(&self, options: ConnectOptions) {
+    pub fn reconnect(&self, mut options: ConnectOptions) {
+        options.traffic = Arc::clone(&self.options().traffic);
         *self.options.lock() = Arc::new(options);
         *self.known.lock() = Known::default();
     }
@@ -70,20 +72,41 @@ impl Routing {
             .await
     }
 
+    /// The cluster and its brokers, which are remembered.
+    pub async fn describe(&self) -> Result<DescribeClusterResponse, ClusterError> {
+        let deadline = self.deadline();
+        let Some(broker) = self.connect_to_known(deadline).await else {
+            return Ok(self.bootstrap(deadline).await?.1);
+        };
+        let answer = broker.ask(&self.options(), deadline, &describe_cluster()).await?;
+        self.learn_brokers(&answer, None)?;
+        Ok(answer)
+    }
+
     /// Any broker that is connected by now.
     pub async fn connected(&self, deadline: Instant) -> Result<Arc<Broker>, ClusterError> {
+        match self.connect_to_known(deadline).await {
+            Some(broker) => Ok(broker),
+            None => Ok(self.bootstrap(deadline).await?.0),
+        }
+    }
+
+    async fn connect_to_known(&self, deadline: Instant) -> Option<Arc<Broker>> {
         let mut brokers: Vec<_> = self.known.lock().brokers.values().cloned().collect();
-        brokers.sort_by_key(|broker| !broker.is_connected());
+        brokers.sort_by_cached_key(|broker| !broker.is_connected());
         for broker in brokers {
             if broker.connect(&self.options(), deadline).await.is_ok() {
-                return Ok(broker);
+                return Some(broker);
             }
         }
-        self.bootstrap(deadline).await
+        None
     }
 
     /// Learns the brokers from the first bootstrap address that answers.
-    async fn bootstrap(&self, deadline: Instant) -> Result<Arc<Broker>, ClusterError> {
+    async fn bootstrap(
+        &self,
+        deadline: Instant,
+    ) -> Result<(Arc<Broker>, DescribeClusterResponse), ClusterError> {
         let mut failure = ClusterError::Unreachable {
             broker: "(none)".to_owned(),
             problem: "no bootstrap address is given".to_owned(),
@@ -94,7 +117,7 @@ impl Routing {
             match seed.ask(&options, deadline, &describe_cluster()).await {
                 Ok(answer) => {
                     self.learn_brokers(&answer, Some(&seed))?;
-                    return Ok(seed);
+                    return Ok((seed, answer));
                 }
                 // The other addresses would refuse it as well, and may lock the user out.
                 Err(error @ ClusterError::Authentication { .. }) => return Err(error),
@@ -105,7 +128,7 @@ impl Routing {
     }
 
     /// Takes over the brokers that a cluster names, and keeps connections to addresses that stay.
-    pub fn learn_brokers(
+    fn learn_brokers(
         &self,
         answer: &DescribeClusterResponse,
         seed: Option<&Arc<Broker>>,
@@ -142,8 +165,8 @@ impl Routing {
         })
     }
 
-    /// Asks for each key the broker that `route` names, all brokers at once, and again where something has moved. `route` takes whether
-    /// what is known may be out of date.
+    /// Asks for each key the broker that `route` names, all brokers at once, and again where something has
+    /// moved. `route` takes whether what is known may be out of date.
     pub async fn by_broker<K, V, Route, Routed, Asker, Asked>(
         &self,
         keys: Vec<K>,
@@ -268,8 +291,13 @@ impl Routing {
             .with_topics(topics.map(|topics| topics.iter().map(named).collect()))
             .with_allow_auto_topic_creation(false);
         let answer = self.any(self.deadline(), &request).await?;
+        let is_all = topics.is_none();
         let topics = TopicMetadata::all(answer);
         let mut known = self.known.lock();
+        if is_all {
+            // Or deleted topics would stay for ever.
+            known.leaders.clear();
+        }
         for (name, topic) in &topics {
             for (number, partition) in topic.iter().flat_map(|topic| &topic.partitions) {
                 let key = TopicPartition {
@@ -336,7 +364,7 @@ impl Routing {
 }
 
 /// The request that names the brokers and the rights on the cluster.
-pub(super) fn describe_cluster() -> DescribeClusterRequest {
+fn describe_cluster() -> DescribeClusterRequest {
     DescribeClusterRequest::default()
         .with_include_cluster_authorized_operations(true)
         .with_endpoint_type(1)

@@ -15,7 +15,8 @@ use super::connection::Connection;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::secret::{Secret, read_small};
 
-/// Rounds of SCRAM's key derivation that a broker may ask for; Kafka's own bound is 16,384, its default 4,096.
+/// Rounds of SCRAM's key derivation that a broker may ask for; Kafka's own bound is 16,384, its default
+/// 4,096.
 const MOST_ITERATIONS: u32 = 100_000;
 
 /// Messages that one exchange may take; SCRAM needs two.
@@ -86,7 +87,8 @@ impl Credentials {
         as_it_is && !peer.to_canonical().is_loopback()
     }
 
-    /// Authenticates `connection`, for the first time or again; returns how long the broker takes requests on it, if that ends.
+    /// Authenticates `connection`, for the first time or again; returns how long the broker takes requests on
+    /// it, if that ends.
     pub(super) async fn show(&self, connection: &mut Connection) -> Result<Option<Duration>, ClusterError> {
         let mechanism = StrBytes::from_static_str(self.mechanism());
         let request = SaslHandshakeRequest::default().with_mechanism(mechanism);
@@ -167,7 +169,8 @@ impl Exchange {
     fn next(&mut self, challenge: &[u8]) -> Result<Option<Bytes>, String> {
         match self {
             Exchange::Plain => Ok(None),
-            // A challenge is the reason of a refusal; the broker sends the error itself after this (RFC 7628, 3.2.3).
+            // A challenge is the reason of a refusal; the broker sends the error itself after this (RFC 7628,
+            // 3.2.3).
             Exchange::Bearer => Ok((!challenge.is_empty()).then(|| Bytes::from_static(b"\x01"))),
             Exchange::Scram(session) => {
                 check_challenge(challenge)?;

@@ -8,11 +8,16 @@ use crate::wire::byte_reader::{ByteReader, MalformedRequest};
 /// The topics that each subtopology reads.
 type Sources<'a> = BTreeMap<&'a str, Vec<&'a str>>;
 
+/// Memory for the assignments of one answer. Each is topics times partitions, so a short answer can name
+/// billions.
+const MOST_ASSIGNED_BYTES: usize = 32 << 20;
+
 /// Reads an answer of version 0.
 pub(super) fn read(body: &[u8]) -> Result<Answers<Arc<str>, GroupDescription>, MalformedRequest> {
     let mut reader = ByteReader::new(body, true);
     reader.int32()?; // throttle_time_ms
     let mut groups = Answers::new();
+    let mut budget = MOST_ASSIGNED_BYTES;
     for _ in 0..reader.array_length()? {
         let code = reader.int16()?;
         reader.nullable_string()?; // error_message
@@ -21,7 +26,7 @@ pub(super) fn read(body: &[u8]) -> Result<Answers<Arc<str>, GroupDescription>, M
         reader.int32()?; // group_epoch
         reader.int32()?; // assignment_epoch
         let sources = topology(&mut reader)?;
-        let members = list(&mut reader, |reader| member(reader, &sources))?;
+        let members = list(&mut reader, |reader| member(reader, &sources, &mut budget))?;
         reader.int32()?; // authorized_operations
         reader.end_structure()?;
         let group = match code == 0 {
@@ -85,7 +90,11 @@ fn pair(reader: &mut ByteReader<'_>) -> Result<(), MalformedRequest> {
     reader.end_structure()
 }
 
-fn member(reader: &mut ByteReader<'_>, sources: &Sources<'_>) -> Result<GroupMember, MalformedRequest> {
+fn member(
+    reader: &mut ByteReader<'_>,
+    sources: &Sources<'_>,
+    budget: &mut usize,
+) -> Result<GroupMember, MalformedRequest> {
     reader.string()?; // member_id
     reader.int32()?; // member_epoch
     reader.nullable_string()?; // instance_id
@@ -102,8 +111,8 @@ fn member(reader: &mut ByteReader<'_>, sources: &Sources<'_>) -> Result<GroupMem
     list(reader, pair)?; // client_tags
     list(reader, task_offset)?; // task_offsets
     list(reader, task_offset)?; // task_end_offsets
-    let mut assigned = assignment(reader, sources)?;
-    assigned.extend(assignment(reader, sources)?); // target_assignment
+    let mut assigned = assignment(reader, sources, budget)?;
+    assigned.extend(assignment(reader, sources, budget)?); // target_assignment
     reader.int8()?; // is_classic
     reader.end_structure()?;
     Ok(GroupMember {
@@ -124,10 +133,15 @@ fn task_offset(reader: &mut ByteReader<'_>) -> Result<(), MalformedRequest> {
 fn assignment(
     reader: &mut ByteReader<'_>,
     sources: &Sources<'_>,
+    budget: &mut usize,
 ) -> Result<BTreeSet<TopicPartition>, MalformedRequest> {
     let mut assigned = BTreeSet::new();
     for (subtopology, partitions) in list(reader, tasks)? {
         for topic in sources.get(subtopology).into_iter().flatten() {
+            let bytes = (partitions.len() + 1) * size_of::<TopicPartition>() + topic.len();
+            *budget = budget.checked_sub(bytes).ok_or(MalformedRequest::TooMany {
+                limit: MOST_ASSIGNED_BYTES / size_of::<TopicPartition>(),
+            })?;
             let topic: Arc<str> = Arc::from(*topic);
             assigned.extend(partitions.iter().map(|partition| TopicPartition {
                 topic: Arc::clone(&topic),

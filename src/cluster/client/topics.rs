@@ -1,13 +1,15 @@
 //! Brokers, topics and their replicas.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use kafka_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafka_protocol::messages::{BrokerId, DescribeClusterResponse, MetadataResponse};
+use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
-use super::{Answers, ClusterError, TopicPartition};
+use super::{Answers, ClusterError, NeededAcl, TopicPartition};
+use crate::wire::byte_reader::{ByteReader, MalformedRequest};
 use crate::wire::error_code::ErrorCode;
 
 /// Bit of Kafka's `AclOperation.DESCRIBE` in a set of authorized operations.
@@ -84,10 +86,19 @@ pub struct PartitionMetadata {
 }
 
 impl TopicMetadata {
+    /// The brokers that hold a replica of it, up or not.
+    pub fn brokers(&self) -> BTreeSet<i32> {
+        let partitions = self.partitions.values();
+        partitions
+            .flat_map(|partition| &partition.replicas)
+            .copied()
+            .collect()
+    }
+
     /// The topics of an answer by name.
     pub(super) fn all(answer: MetadataResponse) -> Answers<Arc<str>, Self> {
         let topics = answer.topics.into_iter().filter_map(|topic| {
-            let name = Arc::from(topic.name?.as_str());
+            let name: Arc<str> = Arc::from(topic.name?.as_str());
             let metadata = ClusterError::check(topic.error_code, None).map(|()| Self {
                 id: topic.topic_id,
                 internal: topic.is_internal,
@@ -97,6 +108,7 @@ impl TopicMetadata {
                     .map(|partition| (partition.partition_index, partition.into()))
                     .collect(),
             });
+            let metadata = metadata.map_err(|error| error.needing(NeededAcl::Topic("Describe", &name)));
             Some((name, metadata))
         });
         topics.collect()
@@ -155,4 +167,20 @@ impl ReplicaOnDisk {
         }
         Ok(replicas)
     }
+}
+
+/// The id of the one topic in an answer to `CreateTopics` 7, or why it was not created.
+pub(super) fn created(body: &[u8]) -> Result<Result<Uuid, ClusterError>, MalformedRequest> {
+    let mut reader = ByteReader::new(body, true);
+    reader.int32()?; // throttle_time_ms
+    if reader.array_length()? == 0 {
+        return Err(MalformedRequest::Truncated { missing: 1 });
+    }
+    reader.string()?; // name
+    let id = reader.uuid()?;
+    let code = reader.int16()?;
+    let message = reader
+        .nullable_string()?
+        .map(|text| StrBytes::from_string(text.to_owned()));
+    Ok(ClusterError::check(code, message.as_ref()).map(|()| id))
 }

@@ -2,7 +2,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use clap::Args;
 
 use super::Question;
@@ -11,10 +11,11 @@ use super::planned::Planned;
 use crate::cluster::apply::edits;
 use crate::cluster::change::overrides;
 use crate::cluster::client::{ClusterClient, ClusterError};
-use crate::cluster::{CheckedChange, ClusterState, check, plan};
+use crate::cluster::{CheckedChange, ClusterState, check, check_support};
 use crate::commands::kafka::KafkaConnection;
 use crate::operator::preview;
-use crate::resource::contract::{DesiredTopic, Outcome, Verdict, WhenNone};
+use crate::resource::contract::{DesiredTopic, Outcome, ReadersPolicy, Verdict, WhenNone};
+use crate::resource::desired::desired;
 use crate::resource::keys;
 use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
@@ -65,6 +66,7 @@ impl KafkaFlags {
             line: 0,
             setting_lines: BTreeMap::new(),
             removes_others: false,
+            removed_keys: Vec::new(),
         })))
     }
 }
@@ -77,11 +79,11 @@ pub(super) async fn ask(
     client: &impl ClusterClient,
     questions: Vec<Question>,
 ) -> anyhow::Result<Vec<Planned>> {
-    let declared = questions.iter().filter_map(|question| match question {
-        Question::Declared(declared) => Some(declared.topic.topic_name().into()),
-        Question::Deleted(..) => None,
+    let topics = questions.iter().map(|question| match question {
+        Question::Declared(declared) => declared.topic.topic_name().into(),
+        Question::Deleted(topic, _) => topic.topic_name().into(),
     });
-    let topics: BTreeSet<Arc<str>> = declared.collect();
+    let topics: BTreeSet<Arc<str>> = topics.collect();
     let state = ClusterState::observe(client, Some(&topics)).await?;
     let mut planned = Vec::with_capacity(questions.len());
     for question in questions {
@@ -89,10 +91,7 @@ pub(super) async fn ask(
             Question::Declared(declared) => plan_declared(client, &state, declared).await?,
             Question::Deleted(topic, _) => match preview::kept(topic) {
                 Some(verdict) => verdict,
-                None => bail!(
-                    "the deletion of {} cannot be planned on a Kafka cluster yet",
-                    topic.topic_name()
-                ),
+                None => plan_deletion(client, &state, topic).await?,
             },
         };
         planned.push(question.planned(verdict));
@@ -106,30 +105,64 @@ async fn plan_declared(
     declared: &Declared,
 ) -> anyhow::Result<Verdict> {
     let topic = Arc::from(declared.topic.topic_name());
-    let is_unknown = |error: &ClusterError| error.code() == Some(ErrorCode::UnknownTopicOrPartition);
-    let found = state.topics.get(&topic);
     // A name on the command line is more likely a slip.
     let may_be_new = declared.line > 0;
-    if may_be_new && found.is_none_or(|found| found.as_ref().is_err_and(is_unknown)) {
+    if may_be_new && is_missing(state, &topic) {
         let message = format!("{topic}: topic would be created");
         return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
     }
-    let mut desired = declared.desired.clone();
-    let readers = declared.topic.spec.readers.as_ref();
-    // Readers of a cluster can be invisible, so there may be some although none is known.
-    desired.readers.when_none = readers
-        .and_then(|readers| readers.when_none)
-        .unwrap_or(WhenNone::Refuse);
-    let now_ms = SystemClock::new().wall_ms();
-    let planned = if declared.removes_others {
-        let own = own_settings(client, state, &topic).await;
-        let edits = edits(&own.with_context(|| format!("plan {topic}"))?, &desired.config);
-        let question = (&topic, CheckedChange::Proposed(&edits));
-        check(client, state, question, &desired.readers, now_ms).await
-    } else {
-        plan(client, state, &topic, &desired, now_ms).await
-    };
-    planned.with_context(|| format!("plan {topic}"))
+    let context = || format!("plan {topic}");
+    check_support(&declared.desired).with_context(context)?;
+    let mut removed = Overrides::new();
+    if declared.removes_others || !declared.removed_keys.is_empty() {
+        removed = own_settings(client, state, &topic).await.with_context(context)?;
+        removed.retain(|key, _| declared.removes_others || declared.removed_keys.contains(key));
+    }
+    let edits = edits(&removed, &declared.desired.config);
+    let change = (&topic, CheckedChange::Proposed(&edits));
+    let policy = policy(&declared.topic, &declared.desired);
+    check(client, state, change, &policy, SystemClock::new().wall_ms())
+        .await
+        .with_context(context)
+}
+
+async fn plan_deletion(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    resource: &Topic,
+) -> anyhow::Result<Verdict> {
+    let topic = Arc::from(resource.topic_name());
+    if is_missing(state, &topic) {
+        return Ok(Verdict::of(
+            Outcome::Unchanged,
+            Reason::Applied,
+            format!("there is no topic {topic}"),
+        ));
+    }
+    let policy = policy(
+        resource,
+        &desired(resource, preview::owner(resource)).unwrap_or_default(),
+    );
+    let change = (&topic, CheckedChange::Deletion);
+    let verdict = check(client, state, change, &policy, SystemClock::new().wall_ms()).await;
+    verdict.with_context(|| format!("plan the deletion of {topic}"))
+}
+
+fn is_missing(state: &ClusterState, topic: &str) -> bool {
+    let is_unknown = |error: &ClusterError| error.code() == Some(ErrorCode::UnknownTopicOrPartition);
+    state
+        .topics
+        .get(topic)
+        .is_none_or(|found| found.as_ref().is_err_and(is_unknown))
+}
+
+/// Readers of a cluster can be invisible, so there may be some although none is known.
+fn policy(topic: &Topic, desired: &DesiredTopic) -> ReadersPolicy {
+    let declared = topic.spec.readers.as_ref().and_then(|readers| readers.when_none);
+    ReadersPolicy {
+        when_none: declared.unwrap_or(WhenNone::Refuse),
+        ..desired.readers.clone()
+    }
 }
 
 /// The settings that a topic has of its own.

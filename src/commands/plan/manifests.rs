@@ -30,6 +30,8 @@ pub struct Declared {
     pub setting_lines: BTreeMap<String, usize>,
     /// Whether what applies it removes every setting that it does not name, as Strimzi's operator does.
     pub removes_others: bool,
+    /// Settings that the manifest named before the change and no longer does.
+    pub removed_keys: Vec<String>,
 }
 
 /// Which resources are read.
@@ -105,6 +107,18 @@ fn text(file: &Path) -> io::Result<String> {
 }
 
 impl Read {
+    /// Finds the settings that each Topic had in `base` only.
+    pub fn note_removed_keys(&mut self, base: &BTreeMap<Key, Declared>) {
+        for (key, declared) in &mut self.topics {
+            let before = base
+                .get(key)
+                .into_iter()
+                .flat_map(|before| before.desired.config.keys());
+            let removed = before.filter(|key| !declared.desired.config.contains_key(*key));
+            declared.removed_keys = removed.cloned().collect();
+        }
+    }
+
     fn take(&mut self, (file, text): (&str, &str), manifests: Manifests, removes_others: bool) {
         let errors = manifests.errors.iter();
         self.errors.extend(errors.map(|error| format!("{file}: {error}")));
@@ -131,6 +145,7 @@ impl Read {
                         file: file.to_owned(),
                         line,
                         removes_others,
+                        removed_keys: Vec::new(),
                     };
                     self.topics.insert(key, declared);
                 }

@@ -10,6 +10,7 @@ use clap::{Args, ValueEnum};
 
 use super::ExitStatus;
 use super::engine_flags::duration;
+use super::kafka::with_progress;
 use super::output::{self, Tip, show};
 use super::shared::{EngineAddress, runtime};
 use crate::engine::offline::AtRest;
@@ -175,7 +176,7 @@ impl PlanCommand {
         let planned = match (&self.cluster.kafka, &self.data) {
             (Some(bootstrap), _) => {
                 let client = self.cluster.connection.client(bootstrap)?;
-                runtime()?.block_on(kafka::ask(&client, questions))?
+                runtime()?.block_on(with_progress(bootstrap, kafka::ask(&client, questions)))?
             }
             (None, Some(data)) => {
                 runtime()?.block_on(async { read_at_rest(data, self.check_interval, questions) })?
@@ -218,13 +219,14 @@ impl PlanView {
 
     /// What to plan: without a base every Topic, else those that changed or are gone.
     fn read(&self, kinds: Kinds, namespace: &str) -> anyhow::Result<Subject> {
-        let read = manifests::read(&self.files, kinds, namespace)?;
+        let mut read = manifests::read(&self.files, kinds, namespace)?;
         self.check_missing(&read)?;
         if read.topics.is_empty() && self.base.is_empty() && !read.errors.is_empty() {
             return Err(invalid(&read.errors));
         }
         let base = manifests::read(&self.base, kinds, namespace)?;
         let mut before: BTreeMap<Key, Declared> = base.topics;
+        read.note_removed_keys(&before);
         let mut questions = Vec::new();
         for (key, declared) in read.topics {
             let is_same = |before: Declared| before.topic.spec == declared.topic.spec;

@@ -12,7 +12,7 @@ use crate::commands::output;
 use crate::resource::contract::ReaderKind;
 use crate::telemetry::clock::{Clock, SystemClock};
 
-/// Polls the cluster once, for these topics or all.
+/// Polls the cluster once, for these topics or all. With the rows comes whether everything could be read.
 ///
 /// # Errors
 /// When the cluster does not answer, or has no such topic.
@@ -20,7 +20,7 @@ pub(super) async fn poll(
     client: &impl ClusterClient,
     poller: &Mutex<LagPoller>,
     topics: &[String],
-) -> anyhow::Result<Vec<ReaderRow>> {
+) -> anyhow::Result<(Vec<ReaderRow>, bool)> {
     let named: BTreeSet<Arc<str>> = topics.iter().map(|topic| topic.as_str().into()).collect();
     let mut state = ClusterState::observe(client, (!named.is_empty()).then_some(&named)).await?;
     for topic in &named {
@@ -30,16 +30,19 @@ pub(super) async fn poll(
             None => bail!("there is no topic {topic}"),
         }
     }
-    for why in &state.groups.incomplete {
-        output::note(&format!("readers may be missing: {why}"));
-    }
     let is_internal = |metadata: &TopicMetadata| metadata.internal;
     state
         .topics
         .retain(|topic, metadata| named.contains(topic) || !metadata.as_ref().is_ok_and(is_internal));
     let now_ms = SystemClock::new().wall_ms();
     let lags = poller.lock().await.poll(client, &state, now_ms).await?;
-    Ok(lags.readers.into_iter().map(row).collect())
+    for problem in &lags.problems {
+        output::note(problem);
+    }
+    Ok((
+        lags.readers.into_iter().map(row).collect(),
+        lags.problems.is_empty(),
+    ))
 }
 
 fn row(lag: ReaderLag) -> ReaderRow {

@@ -8,7 +8,7 @@ use tokio::sync::Mutex;
 use super::ExitStatus;
 use super::complete::topic_names;
 use super::engine_flags::duration;
-use super::kafka::KafkaConnection;
+use super::kafka::{KafkaConnection, with_progress};
 use super::output::{BAD, painted, show};
 use super::shared::{EngineAddress, runtime};
 use super::table::table;
@@ -119,8 +119,17 @@ impl ReadersCommand {
                 let client = self.connection.client(bootstrap)?;
                 // What it has fetched, it need not fetch again while it watches.
                 let poller = Mutex::new(LagPoller::new(usize::MAX));
-                view.show(async || cluster::poll(&client, &poller, &view.topics).await)
-                    .await
+                let poll = async || {
+                    let (rows, is_complete) =
+                        with_progress(bootstrap, cluster::poll(&client, &poller, &view.topics)).await?;
+                    let passes = view.below.is_some_and(|below| !is_below(&rows, below));
+                    anyhow::ensure!(
+                        is_complete || view.watch || !passes,
+                        "--below cannot be checked for every reader"
+                    );
+                    Ok(rows)
+                };
+                view.show(poll).await
             });
         }
         let client = self.engine.client()?;

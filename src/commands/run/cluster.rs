@@ -6,6 +6,7 @@ use anyhow::Context;
 use tokio_util::sync::CancellationToken;
 
 use super::reporter;
+use crate::cluster::change::confirm_cluster;
 use crate::cluster::client::{ClusterClient, KafkaClient};
 use crate::cluster::managed::ManagedTopics;
 use crate::commands::ExitStatus;
@@ -31,6 +32,9 @@ pub(super) async fn serve(
     let cluster = client.describe_cluster().await?;
     std::fs::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
     let managed = ManagedTopics::open(&data.join("cluster.store"))?;
+    confirm_cluster(&managed, &cluster.id)
+        .await
+        .with_context(|| format!("--data {}", data.display()))?;
     let clock = Arc::new(SystemClock::new());
     let storage = Arc::new(ClusterStorage::new(client, managed, clock.clone()));
     let mut settings = DirectorySettings::new(topics.to_owned(), data.join("status"));

@@ -107,7 +107,12 @@ fn first_of_reader(lead: &str, reader: &ReaderAtRisk, reason: Reason) -> String 
     let partition = reader.partition;
     let rest = match reader.position {
         Some(_) => format!(
-            " would lose {} (partition {partition})",
+            " {} {} (partition {partition})",
+            if reader.certain {
+                "would lose"
+            } else {
+                "may lose up to"
+            },
             records(reader.records_at_risk)
         ),
         None => format!(" has no known position (partition {partition})"),
@@ -136,7 +141,10 @@ fn of_reader(reader: &ReaderAtRisk, verdict: &Verdict) -> String {
     let mut partitions = verdict.partitions.iter();
     let start = partitions
         .find(|partition| partition.partition == reader.partition)
-        .map(|partition| format!(", the log would start at {}", partition.would_be_start))
+        .map(|partition| {
+            let bound = if partition.exact { "" } else { " at most" };
+            format!(", the log would start at {}{bound}", partition.would_be_start)
+        })
         .unwrap_or_default();
     let behind = reader
         .behind_ms

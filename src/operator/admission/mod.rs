@@ -22,6 +22,7 @@ use self::certificate::{CertificateError, Issued, ShownCertificate};
 use self::registration::{Rotation, Scope, WebhookRegistration};
 use self::webhook::Webhook;
 use super::metrics::OperatorMetrics;
+use super::source::kafka_clusters::ClusterLookup;
 use super::storage::Storage;
 use crate::telemetry::clock::Clock;
 
@@ -50,6 +51,8 @@ pub struct AdmissionSettings {
 pub struct Surroundings<S> {
     /// Answers what a change would do.
     pub storage: Arc<S>,
+    /// The same for Topics on Kafka clusters.
+    pub clusters: ClusterLookup,
     /// The time of certificates.
     pub clock: Arc<dyn Clock>,
     /// Counts answers.
@@ -100,7 +103,7 @@ pub fn start<S: Storage>(
             Either::Right(future::join(rotating, future::ready(())))
         }
     };
-    let webhook = Webhook::new(around.storage, settings.deny, around.metrics);
+    let webhook = Webhook::new(around.storage, around.clusters, settings.deny, around.metrics);
     let serving = webhook.serve(listener, shown.tls()?, stop);
     Ok(async move {
         future::join(serving, keeping).await;

@@ -19,6 +19,7 @@ use super::answer::{Answer, Check};
 use crate::operator::metrics::OperatorMetrics;
 use crate::operator::plan::has_finalizer;
 use crate::operator::preview::{self, ManifestChange};
+use crate::operator::source::kafka_clusters::{ClusterLookup, Place};
 use crate::operator::storage::Storage;
 use crate::resource::desired;
 use crate::resource::topic::Topic;
@@ -42,15 +43,22 @@ const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(super) struct Webhook<S> {
     storage: Arc<S>,
+    clusters: ClusterLookup,
     deny: bool,
     metrics: OperatorMetrics,
     places: Semaphore,
 }
 
 impl<S: Storage> Webhook<S> {
-    pub(super) fn new(storage: Arc<S>, deny: bool, metrics: OperatorMetrics) -> Self {
+    pub(super) fn new(
+        storage: Arc<S>,
+        clusters: ClusterLookup,
+        deny: bool,
+        metrics: OperatorMetrics,
+    ) -> Self {
         Self {
             storage,
+            clusters,
             deny,
             metrics,
             places: Semaphore::new(MAX_REQUESTS),
@@ -106,12 +114,11 @@ impl<S: Storage> Webhook<S> {
             };
             ManifestChange::Declared(topic, &desired)
         };
-        match tokio::time::timeout(PLANNED_WITHIN, preview::verdict(&*self.storage, change)).await {
-            Ok(verdict) => Answer::from(verdict),
-            Err(_) => Answer::unchecked(&format!(
-                "the engine did not answer within {} s",
-                PLANNED_WITHIN.as_secs()
-            )),
+        match self.clusters.place(topic) {
+            Place::Engine => ask(&*self.storage, change).await,
+            Place::Cluster(cluster) => ask(&**cluster.reconciler.storage(), change).await,
+            Place::Nowhere(blocked) => Answer::unchecked(&blocked.message),
+            Place::Unknown => Answer::unchecked("this process is not connected to the Kafka cluster"),
         }
     }
 
@@ -129,6 +136,18 @@ impl<S: Storage> Webhook<S> {
         }
         response.warnings = (!answer.warnings.is_empty()).then_some(answer.warnings);
         response
+    }
+}
+
+/// What the storage of a topic says about a change, if it does so in time.
+async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>) -> Answer {
+    match tokio::time::timeout(PLANNED_WITHIN, Box::pin(preview::verdict_of(storage, change))).await {
+        Ok(verdict) => Answer::from(verdict),
+        Err(_) => Answer::unchecked(&format!(
+            "the {} did not answer within {} s",
+            S::NAME,
+            PLANNED_WITHIN.as_secs()
+        )),
     }
 }
 

@@ -2,12 +2,13 @@
 use std::sync::Arc;
 
 use super::errors::refused_for;
+use super::other_writers::Rival;
 use super::{ClusterStorage, describe};
 use crate::cluster::apply::{Apply, ApplyOutcome, edits};
 use crate::cluster::change::{Changed, Changing};
 use crate::cluster::client::{ClusterClient, TopicMetadata};
-use crate::cluster::managed::{ClampedLimits, ManagedTopic};
-use crate::cluster::{CheckedChange, ClusterState, check, least_retention_ms, lost_between};
+use crate::cluster::managed::ManagedTopic;
+use crate::cluster::{CheckedChange, ClusterState, check, lost_since};
 use crate::operator::storage::StorageError;
 use crate::resource::contract::{
     DesiredTopic, EventKind, NotApplied, OnLoss, Outcome, PendingChange, Verdict,
@@ -18,26 +19,23 @@ use crate::resource::status::Note;
 use crate::resource::units::about_duration_ms;
 use crate::wire::broker::NewTopic;
 
-/// How long every reader must have read everything before a topic is deleted, ms: a deletion cannot be taken back.
+/// How long every reader must have read everything before a topic is deleted, ms: a deletion cannot be taken
+/// back.
 const READ_TO_END_FOR_MS: i64 = 60_000;
 
-/// How often a clamped change is taken a step further, ms.
-const CLAMP_EVERY_MS: i64 = 600_000;
-const RETENTION_MS: &str = "retention.ms";
-/// The keys that a clamped change leaves between two values.
-const LIMITS: [&str; 4] = [RETENTION_MS, "retention.bytes", "segment.ms", "segment.bytes"];
-
 impl<C: ClusterClient> ClusterStorage<C> {
-    fn changing<'a>(&'a self, topic: &'a Arc<str>) -> Changing<'a, C> {
+    pub(super) fn changing<'a>(&'a self, topic: &'a Arc<str>) -> Changing<'a, C> {
         Changing {
             client: &self.client,
             topics: &self.topics,
             clock: &*self.clock,
             topic,
+            verdicts: self.metrics.verdicts(),
         }
     }
 
-    /// Ends a change that was noted, then tries the one that waits. With a fresh `state` that costs little while a reader blocks it.
+    /// Ends a change that was noted, then tries the pending one. With a fresh `state` that costs little while
+    /// a reader blocks it.
     pub(super) async fn resume(
         &self,
         topic: &str,
@@ -59,22 +57,15 @@ impl<C: ClusterClient> ClusterStorage<C> {
             .map(Some)
     }
 
-    /// After a crash in the middle of a change: it may be in force, and nobody has looked after its readers since.
+    /// After a crash in the middle of a change: it may be in force, and its readers were not checked since.
     pub(super) async fn end_noted(
         &self,
         topic: &Arc<str>,
         managed: &mut ManagedTopic,
     ) -> Result<(), StorageError> {
         if let Some(note) = managed.note.clone() {
-            let changed = self
-                .changing(topic)
-                .run(Apply::resume(note.clone()), managed)
-                .await?;
+            let changed = self.run_change(topic, managed, &note, Apply::resume).await?;
             tracing::info!(%topic, outcome = ?changed.outcome, "ended a change that had been interrupted");
-            if changed.outcome == ApplyOutcome::RolledBack {
-                self.report_rollback(topic, managed, (&note, &changed), None)
-                    .await;
-            }
         }
         Ok(())
     }
@@ -87,15 +78,17 @@ impl<C: ClusterClient> ClusterStorage<C> {
         (declared, request_id): (&Overrides, &str),
         state: Option<&ClusterState>,
     ) -> Result<Verdict, StorageError> {
-        let before = self.changing(topic).overrides().await?.into_iter().next();
-        let before = before.unwrap_or_default();
+        let before = self.check_drift(topic, managed).await?;
         let note = Note {
             request_id: request_id.to_owned(),
-            at_ms: 0,
             after: managed.overrides_after(&before, declared),
             before,
+            ..Note::default()
         };
-        let mut verdict = if note.before == note.after {
+        let mut verdict = if let Some(rival) = self.rival(topic) {
+            self.raise_only(topic, managed, &note, &rival).await?;
+            rival.verdict(topic)
+        } else if note.before == note.after {
             let message = format!("{topic} is as declared");
             Verdict::of(Outcome::Unchanged, Reason::Applied, message)
         } else {
@@ -105,7 +98,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         {
             if state.is_none() {
                 // Records and readers may have come since the last poll.
-                self.forget_state().await;
+                self.outdate(topic);
             }
             verdict = self.clamp(topic, managed, &note, verdict).await?;
         }
@@ -123,14 +116,12 @@ impl<C: ClusterClient> ClusterStorage<C> {
         } else {
             (managed.pending, managed.clamped) = (None, None);
             managed.owned_keys = declared.keys().cloned().collect();
-            // What this changed was not changed by others.
-            self.shown.lock().remove(&**topic);
         }
         self.topics.put(topic, managed).await?;
         Ok(verdict)
     }
 
-    async fn change_overrides(
+    pub(super) async fn change_overrides(
         &self,
         topic: &Arc<str>,
         managed: &mut ManagedTopic,
@@ -140,8 +131,18 @@ impl<C: ClusterClient> ClusterStorage<C> {
         if !self.manages() {
             return self.would_be(topic, managed, note).await;
         }
+        let edits = edits(&note.before, &note.after);
+        if !self.changing(topic).lowers(&note.before, &note.after).await? {
+            // Never rolled back: that would be a lowering without a check.
+            self.changing(topic).alter(&edits).await?;
+            self.applied(topic, managed, note);
+            let message = format!(
+                "{topic}: {} applied: it deletes nothing sooner",
+                describe(&note.before, &note.after)
+            );
+            return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
+        }
         if let Some(state) = state {
-            let edits = edits(&note.before, &note.after);
             let question = (topic, CheckedChange::Proposed(&edits));
             let now_ms = self.clock.wall_ms();
             let verdict = check(&self.client, state, question, &managed.readers, now_ms).await?;
@@ -149,100 +150,31 @@ impl<C: ClusterClient> ClusterStorage<C> {
                 return Ok(verdict);
             }
         }
-        let polled = self.last_state().await;
-        let changed = self
-            .changing(topic)
-            .run(Apply::new(note.clone()), managed)
-            .await?;
-        let mut verdict = changed.verdict.clone().unwrap_or_else(|| {
-            Verdict::of(
-                Outcome::Applied,
-                Reason::Applied,
-                format!("{topic} is as declared"),
-            )
-        });
-        match changed.outcome {
-            ApplyOutcome::Applied => managed.last_applied_ms = Some(self.clock.wall_ms()),
-            ApplyOutcome::RolledBack => {
-                verdict.verdict = Outcome::Refused;
-                verdict.message = format!("was in force for a moment and was set back. {}", verdict.message);
-                let cost = (note, &changed);
-                self.report_rollback(topic, managed, cost, polled.as_deref())
-                    .await;
-            }
-            ApplyOutcome::Blocked | ApplyOutcome::Rejected | ApplyOutcome::NotApplied => {
-                verdict.verdict = Outcome::Refused;
-            }
-        }
-        Ok(verdict)
+        let changed = self.run_change(topic, managed, note, Apply::new).await?;
+        Ok(verdict_after(topic, changed))
     }
 
-    /// Applies a blocked lowering as far as readers allow. Limits are lowered as readers advance, and raised for one that does not: what is
-    /// unread is always kept for the headroom at least.
-    async fn clamp(
+    /// Takes a lowering to its end, from where `begin` says.
+    async fn run_change(
         &self,
         topic: &Arc<str>,
         managed: &mut ManagedTopic,
         note: &Note,
-        blocked: Verdict,
-    ) -> Result<Verdict, StorageError> {
-        let now_ms = self.clock.wall_ms();
-        let state = self.state(Some(topic)).await?;
-        let least_ms = least_retention_ms(&self.client, &state, topic, &managed.readers, now_ms).await?;
-        let clamped = managed.clamped.clone();
-        let is_due = clamped.as_ref().is_none_or(|clamped| {
-            now_ms.saturating_sub(clamped.at_ms) >= CLAMP_EVERY_MS || limit_ms(&note.before) < least_ms
-        });
-        if is_due {
-            let before = clamped.map_or_else(|| limits(&note.before), |clamped| clamped.before);
-            // With room until the next step.
-            let steps = clamp_steps(&before, &note.after, least_ms.saturating_add(CLAMP_EVERY_MS));
-            let accepted = self
-                .first_accepted(topic, managed, (note, &steps), &state)
-                .await?;
-            if let Some(step) = accepted.filter(|step| **step != note.before) {
-                let changed =
-                    |key: &&String| LIMITS.contains(&key.as_str()) && step.get(*key) != before.get(*key);
-                managed.owned_keys.extend(step.keys().filter(changed).cloned());
-                managed.clamped = Some(ClampedLimits {
-                    at_ms: now_ms,
-                    before,
-                });
-                self.shown.lock().remove(&**topic);
-            }
+        begin: fn(Note) -> Apply,
+    ) -> Result<Changed, StorageError> {
+        self.writers.expect(topic, &note.before);
+        let changed = self.changing(topic).run(begin(note.clone()), managed).await?;
+        match changed.outcome {
+            ApplyOutcome::Applied => self.applied(topic, managed, note),
+            ApplyOutcome::RolledBack => self.report_rollback(topic, managed, note, &changed).await,
+            ApplyOutcome::Blocked | ApplyOutcome::Rejected | ApplyOutcome::NotApplied => {}
         }
-        Ok(Verdict {
-            verdict: Outcome::Clamped,
-            reason: Reason::Clamped,
-            message: format!("applied as far as readers allow. {}", blocked.message),
-            ..blocked
-        })
+        Ok(changed)
     }
 
-    /// Applies the first of these overrides by which no reader loses a record.
-    async fn first_accepted<'a>(
-        &self,
-        topic: &Arc<str>,
-        managed: &mut ManagedTopic,
-        (note, steps): (&Note, &'a [Overrides]),
-        state: &ClusterState,
-    ) -> Result<Option<&'a Overrides>, StorageError> {
-        for after in steps {
-            let step = Note {
-                after: after.clone(),
-                ..note.clone()
-            };
-            if step.after == step.before
-                || self
-                    .change_overrides(topic, managed, &step, Some(state))
-                    .await?
-                    .verdict
-                    != Outcome::Refused
-            {
-                return Ok(Some(after));
-            }
-        }
-        Ok(None)
+    fn applied(&self, topic: &str, managed: &mut ManagedTopic, note: &Note) {
+        managed.last_applied_ms = Some(self.clock.wall_ms());
+        self.writers.expect(topic, &note.after);
     }
 
     /// The verdict on a change that is not made, because the cluster is only observed.
@@ -269,34 +201,36 @@ impl<C: ClusterClient> ClusterStorage<C> {
         Ok(verdict)
     }
 
-    /// Reports a change that was set back: how long it was in force, and which records were deleted meanwhile.
+    /// Reports a change that was set back: how long it was in force, and which records were deleted
+    /// meanwhile.
     async fn report_rollback(
         &self,
         topic: &Arc<str>,
         managed: &ManagedTopic,
-        (note, changed): (&Note, &Changed),
-        before: Option<&ClusterState>,
+        note: &Note,
+        changed: &Changed,
     ) {
-        self.forget_state().await;
-        let after = self.state(Some(topic)).await;
-        let cost = match (before, after) {
-            (Some(before), Ok(after)) => {
-                let lost = lost_between(before, &after, topic, &managed.readers);
+        self.outdate(topic);
+        let state = self.state(Some(topic)).await.ok();
+        let lost = state.and_then(|state| lost_since(&changed.logs, &state, topic, &managed.readers));
+        self.metrics
+            .rolled_back(lost.as_ref().map(|lost| !lost.is_empty()));
+        let cost = match lost.as_deref() {
+            None => "whether unread records were deleted is unknown".to_owned(),
+            Some([]) => "no record was deleted that a reader had not read".to_owned(),
+            Some(lost) => {
                 let lost: Vec<String> = lost.iter().take(5).map(ToString::to_string).collect();
-                if lost.is_empty() {
-                    "no record was deleted that a reader had not read".to_owned()
-                } else {
-                    format!("unread records were deleted: {}", lost.join("; "))
-                }
+                let cost = format!("unread records were deleted: {}", lost.join("; "));
+                self.emit(EventKind::DeletedBehindReader, topic, managed, cost.clone());
+                cost
             }
-            _ => "whether unread records were deleted is unknown".to_owned(),
         };
         let message = format!(
             "{} was in force for {} and was set back; {cost}",
             describe(&note.before, &note.after),
             about_duration_ms(changed.in_force_ms)
         );
-        tracing::warn!(%topic, message, "a change was set back");
+        tracing::warn!(%topic, "{message}");
         self.emit(EventKind::RolledBack, topic, managed, message);
     }
 
@@ -310,8 +244,12 @@ impl<C: ClusterClient> ClusterStorage<C> {
             let message = format!("topic {topic} does not exist and is not created: {OBSERVED}");
             return Err(refused_for(Reason::ObserveOnly, message));
         }
+        if let Some(rival @ Rival::KafkaTopic(_)) = self.rival(topic) {
+            return Err(refused_for(Reason::Conflict, rival.verdict(topic).message));
+        }
+        self.changing(topic).confirm_cluster().await?;
         managed.owned_keys = desired.config.keys().cloned().collect();
-        managed.pending = None;
+        (managed.pending, managed.note, managed.clamped) = (None, None, None);
         managed.last_applied_ms = Some(self.clock.wall_ms());
         // First, so that a topic that is created is ours also after a crash.
         self.topics.put(topic, managed).await?;
@@ -326,7 +264,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
             made_by: None,
         };
         self.client.create_topic(&new, desired.replicas).await?;
-        self.forget_state().await;
+        self.writers.expect(topic, &desired.config);
+        self.outdate(topic);
         let mut verdict = Verdict::of(
             Outcome::Applied,
             Reason::Applied,
@@ -357,8 +296,15 @@ impl<C: ClusterClient> ClusterStorage<C> {
             let message = format!("{declared} partitions are declared, the topic has {count}: {OBSERVED}");
             return Ok(Some(NotApplied::new(Reason::ObserveOnly, message)));
         }
+        if let Some(rival) = self.rival(topic) {
+            return Ok(Some(NotApplied::new(
+                Reason::Conflict,
+                rival.verdict(topic).message,
+            )));
+        }
+        self.changing(topic).confirm_cluster().await?;
         self.client.create_partitions(topic, declared).await?;
-        self.forget_state().await;
+        self.outdate(topic);
         Ok(None)
     }
 
@@ -388,95 +334,28 @@ impl<C: ClusterClient> ClusterStorage<C> {
     }
 }
 
-/// The overrides that a clamped change may leave between two values.
-fn limits(overrides: &Overrides) -> Overrides {
-    let mut limits = overrides.clone();
-    limits.retain(|key, _| LIMITS.contains(&key.as_str()));
-    limits
-}
-
-/// `retention.ms` in these overrides; no limit where there is none.
-fn limit_ms(overrides: &Overrides) -> i64 {
-    let limit = overrides.get(RETENTION_MS).and_then(|text| text.parse().ok());
-    limit.filter(|limit| *limit >= 0).unwrap_or(i64::MAX)
-}
-
-/// What to try in the place of the declared overrides, the closest first: `retention.ms` of at least `least_ms`, the same with the limits by
-/// size from `before`, and all limits from before.
-fn clamp_steps(before: &Overrides, declared: &Overrides, least_ms: i64) -> Vec<Overrides> {
-    let mut closest = declared.clone();
-    let limit = limit_ms(declared).max(least_ms);
-    if limit < limit_ms(before) {
-        closest.insert(RETENTION_MS.to_owned(), limit.to_string());
-    } else {
-        restore(&mut closest, before, RETENTION_MS);
-    }
-    let mut by_time = closest.clone();
-    for key in &LIMITS[1..] {
-        restore(&mut by_time, before, key);
-    }
-    let mut none = by_time.clone();
-    restore(&mut none, before, RETENTION_MS);
-    let mut steps = vec![closest, by_time, none];
-    steps.dedup();
-    steps
-}
-
-/// Gives `key` the value that it had before.
-fn restore(overrides: &mut Overrides, before: &Overrides, key: &str) {
-    match before.get(key) {
-        Some(value) => _ = overrides.insert(key.to_owned(), value.clone()),
-        None => _ = overrides.remove(key),
+/// The verdict on a lowering that has ended.
+fn verdict_after(topic: &str, changed: Changed) -> Verdict {
+    let rolled_back = changed.outcome == ApplyOutcome::RolledBack;
+    match changed.verdict {
+        Some(verdict) if rolled_back && verdict.verdict == Outcome::Refused => Verdict {
+            message: format!(
+                "the change was in force for a moment and was set back. {}",
+                verdict.message
+            ),
+            ..verdict
+        },
+        Some(verdict) if matches!(changed.outcome, ApplyOutcome::Applied | ApplyOutcome::Blocked) => verdict,
+        _ => {
+            let cause = changed
+                .cause
+                .as_deref()
+                .unwrap_or("the brokers did not confirm it");
+            let message = format!("{topic}: the change was set back and will be checked again: {cause}");
+            Verdict::of(Outcome::Refused, Reason::Progressing, message)
+        }
     }
 }
 
 /// Why nothing is changed on a cluster that is only observed.
 pub(super) const OBSERVED: &str = "the mode of the KafkaCluster is Observe, which changes nothing";
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const DAY: i64 = 86_400_000;
-
-    fn overrides(pairs: &[(&str, i64)]) -> Overrides {
-        pairs
-            .iter()
-            .map(|(key, value)| ((*key).to_owned(), value.to_string()))
-            .collect()
-    }
-
-    #[test]
-    fn a_clamped_change_lies_between_what_was_and_what_is_declared() {
-        let steps = |before: &[(&str, i64)], declared: &[(&str, i64)], least_ms: i64| {
-            clamp_steps(&overrides(before), &overrides(declared), least_ms)
-        };
-        let (week, day) = ([(RETENTION_MS, 7 * DAY)], [(RETENTION_MS, DAY)]);
-        assert_eq!(
-            steps(&week, &day, 3 * DAY),
-            [overrides(&[(RETENTION_MS, 3 * DAY)]), overrides(&week)]
-        );
-        assert_eq!(
-            steps(&[(RETENTION_MS, -1)], &day, 9 * DAY)[0],
-            overrides(&[(RETENTION_MS, 9 * DAY)])
-        );
-        // No limit is raised beyond what it was.
-        assert_eq!(steps(&week, &day, 8 * DAY), [overrides(&week)]);
-        // A limit by size stays where it cannot be lowered as well; other settings go in at once.
-        let declared = [
-            (RETENTION_MS, DAY),
-            ("retention.bytes", 5),
-            ("max.message.bytes", 9),
-        ];
-        let expected = [
-            overrides(&[
-                (RETENTION_MS, 2 * DAY),
-                ("retention.bytes", 5),
-                ("max.message.bytes", 9),
-            ]),
-            overrides(&[(RETENTION_MS, 2 * DAY), ("max.message.bytes", 9)]),
-            overrides(&[(RETENTION_MS, 7 * DAY), ("max.message.bytes", 9)]),
-        ];
-        assert_eq!(steps(&week, &declared, 2 * DAY), expected);
-    }
-}

@@ -21,17 +21,14 @@ pub fn refused_for(reason: Reason, detail: impl Into<String>) -> StorageError {
     }))
 }
 
-/// Why a call has no answer. What a broker only cannot do now counts as a cluster that does not answer: it is tried again.
+/// Why a call has no answer. What a broker only cannot do now counts as a cluster that does not answer: it is
+/// tried again.
 pub fn reason(error: &ClusterError) -> Reason {
     match error {
         ClusterError::Authentication { .. } => Reason::NotAuthorized,
         ClusterError::Unsupported { .. } => Reason::Unsupported,
+        error if error.is_denied() => Reason::NotAuthorized,
         error => match error.code() {
-            Some(
-                ErrorCode::TopicAuthorizationFailed
-                | ErrorCode::ClusterAuthorizationFailed
-                | ErrorCode::GroupAuthorizationFailed,
-            ) => Reason::NotAuthorized,
             Some(
                 ErrorCode::PolicyViolation
                 | ErrorCode::InvalidConfig
@@ -83,6 +80,7 @@ impl From<ChangeError> for StorageError {
             ChangeError::Plan(error) => error.into(),
             ChangeError::Cluster(error) => error.into(),
             ChangeError::Durable(error) => error.into(),
+            ChangeError::OtherCluster(_) => refused(ProblemCode::IdentityMismatch, error.to_string()),
         }
     }
 }

@@ -97,7 +97,7 @@ impl ReadTopic {
             // Where the age of the next record is not known, the only lower bound is none at all.
             headroom_ms: lag
                 .headroom_ms
-                .or((lag.lag > 0 && lag.limits.age_ms.is_some()).then_some(0)),
+                .or((lag.lag > 0 && lag.limits.is_none_or(|limits| limits.age_ms.is_some())).then_some(0)),
             headroom_bytes: lag.headroom_bytes,
             already_lost: lag
                 .position

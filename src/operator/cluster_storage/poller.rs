@@ -1,30 +1,54 @@
-//! Polls a cluster: goes on with what waits, and reports what others change.
+//! Polls a cluster: resumes pending changes, and checks what others change.
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tokio_util::sync::CancellationToken;
 
-use super::{ClusterStorage, POLL_EVERY};
-use crate::cluster::apply::edits;
+use super::drift::undo_of_drift;
+use super::other_writers::Rival;
+use super::{ClusterStorage, POLL_EVERY, known_topic};
 use crate::cluster::change::overrides;
 use crate::cluster::client::ClusterClient;
 use crate::cluster::managed::ManagedTopic;
 use crate::cluster::observed::readers_summary;
-use crate::cluster::{CheckedChange, ClusterState, DELETING_KEYS, check};
+use crate::cluster::{ClusterState, DELETING_KEYS, LogOffsets};
+use crate::operator::plan::blocked_by_error;
 use crate::operator::storage::StorageError;
-use crate::resource::contract::{EngineEvent, EventKind, Outcome, ReadersSummary};
+use crate::resource::contract::{
+    EngineEvent, EventKind, OnLoss, Outcome, ProblemCode, ReadersSummary, Verdict,
+};
+use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
+use crate::retention::{Reader, counted_readers};
 use crate::wire::broker::ConfigResource;
 
 /// Topics whose settings are asked for in one request.
-const TOPICS_AT_ONCE: usize = 200;
+const TOPICS_AT_ONCE: usize = 1_000;
 
-/// What a status says of a topic that others can change: settings and readers.
-pub(super) type Shown = (Option<Overrides>, ReadersSummary);
+/// How often a blocked change is checked although nothing moved, ms: the rate of arrivals falls with time.
+const RECHECK_EVERY_MS: i64 = 60_000;
+
+/// What a poll found of a topic.
+#[derive(Debug, PartialEq)]
+pub(super) struct PolledTopic {
+    overrides: Option<Overrides>,
+    rival: Option<Rival>,
+    manages: bool,
+    readers: PolledReaders,
+}
+
+#[derive(Debug, PartialEq)]
+enum PolledReaders {
+    /// What a status has of them: how many, and the slowest.
+    Reported(u32, Option<String>),
+    /// What the verdict on a pending change depends on, and the period of [`RECHECK_EVERY_MS`].
+    Checked(Vec<Reader>, Vec<(i32, LogOffsets)>, i64),
+}
 
 impl<C: ClusterClient> ClusterStorage<C> {
-    /// Polls the cluster until it is told to stop: a blocked change is applied as soon as no reader would lose records by it.
+    /// Polls the cluster until `stop`: a blocked change is applied as soon as no reader would lose records by
+    /// it.
     pub async fn run(&self, stop: CancellationToken) {
         while stop
             .run_until_cancelled(tokio::time::sleep(POLL_EVERY))
@@ -32,18 +56,18 @@ impl<C: ClusterClient> ClusterStorage<C> {
             .is_some()
         {
             if let Err(error) = self.poll().await {
-                tracing::warn!(%error, "cannot poll the cluster; blocked changes wait");
+                tracing::warn!(%error, "cannot poll the cluster; blocked changes stay pending");
             }
         }
     }
 
-    /// Goes on with what waits, and has those Topics reconciled whose settings or readers differ from what was shown; all of them when the
-    /// cluster stops or begins to answer.
+    /// Resumes pending changes, and has those Topics reconciled whose settings or readers differ from the
+    /// last poll; all of them when the cluster stops or begins to answer.
     ///
     /// # Errors
     /// When the cluster does not answer, or is another one than before.
     pub async fn poll(&self) -> Result<Arc<ClusterState>, StorageError> {
-        self.forget_state().await;
+        *self.polled.lock().await = None;
         let polled = self.state(None).await;
         if self.is_away.swap(polled.is_err(), Ordering::Relaxed) != polled.is_err() {
             self.emit(
@@ -53,29 +77,114 @@ impl<C: ClusterClient> ClusterStorage<C> {
                 String::new(),
             );
         }
-        let state = polled?;
+        let state = polled.inspect_err(|_| self.metrics.poll_failed())?;
         let topics = self.topics.all();
-        let mut overrides = self.present_overrides(&topics, &state).await?;
+        let overrides = self.present_overrides(&topics, &state).await;
+        let mut overrides = overrides.inspect_err(|_| self.metrics.poll_failed())?;
+        // First, because a retention pass may begin at any moment.
         for (topic, managed) in &topics {
-            if managed.waits() {
-                self.go_on(topic, managed, &state).await;
-                continue;
-            }
-            let readers = readers_summary(&state, &topic.as_str().into(), managed);
-            let now = (overrides.remove(topic), readers);
-            let before = self.shown.lock().insert(topic.clone(), now.clone());
-            if before.as_ref() == Some(&now) {
-                continue;
-            }
-            self.emit(EventKind::ReadersChanged, topic, managed, String::new());
-            if let (Some((Some(before), _)), (Some(now), _)) = (before, &now) {
-                self.report_lowering(topic, managed, &state, (&before, now)).await;
+            if let Err(error) = self.protect(topic, managed, overrides.get(topic), &state).await {
+                tracing::warn!(topic, %error, "cannot check or restore the settings of a topic");
             }
         }
+        for (topic, managed) in &topics {
+            let now = self.polled_topic(topic, managed, overrides.remove(topic), &state);
+            let is_same = self.last_poll.lock().get(topic) == Some(&now);
+            self.last_poll.lock().insert(topic.clone(), now);
+            if managed.is_unfinished() && !(is_same && depends_on_readers_only(managed)) {
+                self.go_on(topic, managed, &state).await;
+            } else if !is_same {
+                self.emit(EventKind::ReadersChanged, topic, managed, String::new());
+            }
+        }
+        self.last_poll
+            .lock()
+            .retain(|topic, _| state.topics.contains_key(topic.as_str()));
+        self.measure_readers(&topics, &state).await;
         Ok(state)
     }
 
-    /// The overrides of each topic that decide what is deleted, or that Topics declare, in few requests to one broker.
+    /// Ends an interrupted change and checks what others changed; forgets a kept topic that is gone.
+    async fn protect(
+        &self,
+        topic: &str,
+        polled: &ManagedTopic,
+        present: Option<&Overrides>,
+        state: &ClusterState,
+    ) -> Result<(), StorageError> {
+        let is_gone = state.topics.contains_key(topic) && matches!(known_topic(state, topic), Ok(None));
+        let has_drifted = match (&polled.owner, present) {
+            (Some(_), Some(present)) => {
+                !undo_of_drift(&self.writers.expected(topic, present), present, polled).is_empty()
+            }
+            _ => false,
+        };
+        if polled.owner.is_none() {
+            self.writers.forget(topic);
+        }
+        if !is_gone && !has_drifted && polled.note.is_none() {
+            return Ok(());
+        }
+        let _one_at_a_time = self.changing.lock().await;
+        let (topic, mut managed) = (&Arc::from(topic), self.topics.get(topic));
+        if is_gone {
+            self.topics.forget_unowned(topic);
+            return Ok(());
+        }
+        self.end_noted(topic, &mut managed).await?;
+        if managed.owner.is_some() {
+            self.check_drift(topic, &managed).await?;
+        }
+        Ok(())
+    }
+
+    fn polled_topic(
+        &self,
+        topic: &str,
+        managed: &ManagedTopic,
+        overrides: Option<Overrides>,
+        state: &ClusterState,
+    ) -> PolledTopic {
+        let topic = &Arc::from(topic);
+        let readers = if managed.is_unfinished() {
+            let period = self.clock.wall_ms() / RECHECK_EVERY_MS;
+            PolledReaders::Checked(state.readers(topic), state.logs_of(topic), period)
+        } else {
+            let ReadersSummary { checked, slowest, .. } = readers_summary(state, topic, managed);
+            PolledReaders::Reported(checked, slowest.map(|slowest| slowest.name))
+        };
+        PolledTopic {
+            overrides,
+            rival: self.rival(topic),
+            manages: self.manages(),
+            readers,
+        }
+    }
+
+    /// Updates lag and headroom of the readers that count, if there is a page for them.
+    async fn measure_readers(&self, topics: &[(String, ManagedTopic)], state: &ClusterState) {
+        let Some(lags) = &self.lags else { return };
+        let lags = lags
+            .lock()
+            .await
+            .poll(&self.client, state, self.clock.wall_ms())
+            .await;
+        let Ok(mut lags) = lags else {
+            return self.metrics.poll_failed();
+        };
+        let mut counted = BTreeSet::new();
+        for (topic, managed) in topics.iter().filter(|(_, managed)| managed.owner.is_some()) {
+            let topic = Arc::from(topic.as_str());
+            let readers = counted_readers(state.readers(&topic), &managed.readers).into_iter();
+            counted.extend(readers.map(|counted| (Arc::clone(&topic), counted.reader.name)));
+        }
+        lags.readers
+            .retain(|lag| counted.contains(&(Arc::clone(&lag.topic), Arc::clone(&lag.reader))));
+        self.metrics.polled(state, lags.readers);
+    }
+
+    /// The overrides of each topic that decide what is deleted, or that Topics declare, in few requests to
+    /// one broker.
     async fn present_overrides(
         &self,
         topics: &[(String, ManagedTopic)],
@@ -102,56 +211,35 @@ impl<C: ClusterClient> ClusterStorage<C> {
         Ok(found)
     }
 
-    /// Goes on with a change that waits, or that was interrupted.
+    /// Resumes a change that is pending or was interrupted.
     async fn go_on(&self, topic: &str, managed: &ManagedTopic, state: &ClusterState) {
         match self.resume(topic, Some(state)).await {
             Ok(Some(verdict)) if !verdict.pending => {
                 self.emit(EventKind::Resumed, topic, managed, verdict.message);
             }
             Ok(_) => self.emit(EventKind::ReadersChanged, topic, managed, String::new()),
-            Err(error) => tracing::warn!(topic, %error, "a blocked change still waits"),
+            Err(error) => {
+                tracing::warn!(topic, %error, "a pending change cannot be applied");
+                self.report_failure(topic, &error).await;
+                self.emit(EventKind::ReadersChanged, topic, managed, String::new());
+            }
         }
     }
 
-    /// Reports settings that others have lowered, while there is time to act.
-    async fn report_lowering(
-        &self,
-        topic: &str,
-        managed: &ManagedTopic,
-        state: &ClusterState,
-        (before, now): (&Overrides, &Overrides),
-    ) {
-        let undo = edits(now, before);
-        if undo.is_empty() {
-            return;
-        }
-        let question = (&Arc::from(topic), CheckedChange::Made(&undo));
-        let checked = check(
-            &self.client,
-            state,
-            question,
-            &managed.readers,
-            self.clock.wall_ms(),
-        );
-        match checked.await {
-            Ok(verdict) if verdict.verdict == Outcome::Refused => {
-                let lowered = super::describe(before, now);
-                let message = format!(
-                    "{lowered} on the cluster, not by this Topic; the next retention pass may delete unread records. {}",
-                    verdict.message
-                );
-                self.emit(EventKind::LoweredBehindReader, topic, managed, message);
-            }
-            Ok(_) => {}
-            Err(error) => {
-                tracing::warn!(topic, %error, "cannot check settings that were changed on the cluster");
-            }
-        }
+    /// Makes `error` the verdict on the pending change: the reader that blocked it may have caught up.
+    async fn report_failure(&self, topic: &str, error: &StorageError) {
+        let _one_at_a_time = self.changing.lock().await;
+        let reason = match error.code() {
+            Some(ProblemCode::Invalid) => Reason::Invalid,
+            _ => blocked_by_error(error).reason,
+        };
+        self.topics
+            .set_pending_verdict(topic, Verdict::of(Outcome::Refused, reason, error.to_string()));
     }
 
     pub(super) fn emit(&self, kind: EventKind, topic: &str, managed: &ManagedTopic, message: String) {
         self.view.record(kind, topic, &message, self.clock.wall_ms());
-        // Without a listener there is nobody to tell.
+        // It is no error that no listener is there.
         let _listeners = self.events.send(EngineEvent {
             sequence: self.sequence.fetch_add(1, Ordering::Relaxed),
             at_ms: self.clock.wall_ms(),
@@ -161,4 +249,21 @@ impl<C: ClusterClient> ClusterStorage<C> {
             message,
         });
     }
+}
+
+/// Whether the verdict on the pending change stays the same while no position, log or setting changes.
+fn depends_on_readers_only(managed: &ManagedTopic) -> bool {
+    let reason = managed.pending.as_ref().map(|pending| pending.verdict.reason);
+    managed.note.is_none()
+        && managed.readers.on_loss != OnLoss::Clamp
+        && matches!(
+            reason,
+            Some(
+                Reason::SlowReader
+                    | Reason::ReaderUnknown
+                    | Reason::NoReadersKnown
+                    | Reason::ObserveOnly
+                    | Reason::Conflict
+            )
+        )
 }

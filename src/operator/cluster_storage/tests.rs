@@ -118,6 +118,7 @@ async fn an_observed_cluster_is_told_what_would_be_and_not_changed() {
 async fn a_lowering_by_others_is_reported_if_a_reader_may_lose_by_it() {
     for (position, reported) in [(0, true), (3, false)] {
         let mut world = world(position).await;
+        world.storage.set_manages(false);
         let mut events = world.storage.watch().await.unwrap();
         world.storage.poll().await.unwrap();
         world

@@ -4,7 +4,7 @@
 pub mod cluster;
 mod declared;
 pub mod directory;
-mod kafka_clusters;
+pub(crate) mod kafka_clusters;
 mod presence;
 mod publisher;
 pub mod scan;

@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::listen::{listen, listen_to_clusters, wake_blocked};
 use self::topic_index::TopicIndex;
-use super::kafka_clusters::{KafkaClusters, Place, Shared};
+use super::kafka_clusters::{ClusterLookup, KafkaClusters, Place, Shared};
 use super::publisher::EventPublisher;
 use super::watch_backoff::WatchBackoff;
 use super::writes;
@@ -65,6 +65,8 @@ pub struct ClusterSettings {
     pub lease_times: LeaseTimes,
     /// Largest number of concurrent reconciliations of the engine's Topics.
     pub concurrency: u16,
+    /// Finds the Kafka clusters that are served, for the admission webhook and for scrapes.
+    pub clusters: ClusterLookup,
     /// How often a Topic is reconciled without an event.
     pub resync: Duration,
     /// Set while this process holds the lease, for whatever else only its holder may do.
@@ -84,6 +86,7 @@ impl ClusterSettings {
             identity: identity.to_owned(),
             lease_times: LeaseTimes::default(),
             concurrency: 8,
+            clusters: ClusterLookup::default(),
             resync: Duration::from_secs(600),
             leading: watch::Sender::new(false),
             storages: Storages::default(),
@@ -128,7 +131,7 @@ struct Context<S> {
     clock: Arc<dyn Clock>,
     /// Bounds the concurrent reconciliations of the engine's Topics.
     permits: Semaphore,
-    clusters: KafkaClusters,
+    clusters: Arc<KafkaClusters>,
     /// The Topics that are watched.
     topics: OnceLock<Vec<Store<Topic>>>,
     index: TopicIndex,
@@ -265,6 +268,8 @@ async fn lead<S: Storage>(
     let (events, cluster_events) = unbounded();
     let shared = Shared {
         client: client.clone(),
+        namespaces: settings.watched_namespaces(),
+        collector: settings.clusters.collector.clone(),
         clock: Arc::clone(&clock),
         metrics: metrics.clone(),
         events,
@@ -275,7 +280,7 @@ async fn lead<S: Storage>(
         reconciler: Reconciler::new(storage, Arc::clone(&clock)),
         clock,
         permits: Semaphore::new(settings.concurrency.into()),
-        clusters: KafkaClusters::new(shared),
+        clusters: settings.clusters.begin(shared),
         topics: OnceLock::new(),
         index: TopicIndex::default(),
         stop: stop.clone(),

@@ -1,40 +1,35 @@
-//! The Kafka clusters of KafkaCluster resources, each served by a worker of its own: one that is slow or away delays no other.
+//! The Kafka clusters of KafkaCluster resources, each served by a worker of its own: one that is slow or away
+//! delays no other.
 mod connection;
+mod kafka_topics;
 mod records;
+mod served_cluster;
 mod status;
 mod worker;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::channel::mpsc::UnboundedSender;
-use jiff::Timestamp;
 use kube::runtime::reflector::Store;
 use kube::{Client, ResourceExt as _};
 use parking_lot::Mutex;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+use self::served_cluster::ServedCluster;
 use self::worker::Worker;
 use super::scan::Key;
-use crate::cluster::client::KafkaClient;
-use crate::cluster::managed::{ClampedLimits, ManagedTopic};
-use crate::operator::cluster_storage::ClusterStorage;
+use crate::cluster::metrics::ClustersCollector;
 use crate::operator::inspect::Storages;
 use crate::operator::metrics::OperatorMetrics;
-use crate::operator::reconcile::Reconciler;
-use crate::resource::conditions::RETENTION_APPLIED;
-use crate::resource::contract::{EngineEvent, NotApplied, Outcome, Owner, PendingChange, Verdict};
-use crate::resource::desired;
+use crate::resource::contract::{EngineEvent, NotApplied, Owner};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::reason::Reason;
 use crate::resource::topic::Topic;
 use crate::telemetry::clock::Clock;
-
-/// Topics of one cluster that are reconciled at a time.
-const AT_ONCE: usize = 4;
 
 /// How long a worker may take to end.
 const ENDS_WITHIN: Duration = Duration::from_secs(3);
@@ -47,6 +42,10 @@ pub type ClusterEvent = (Key, EngineEvent);
 pub struct Shared {
     /// A client of the API server.
     pub client: Client,
+    /// The namespaces that the operator watches; `None` is all.
+    pub namespaces: Vec<Option<String>>,
+    /// Takes the metrics of every cluster.
+    pub collector: ClustersCollector,
     /// The clock.
     pub clock: Arc<dyn Clock>,
     /// The operator's metrics.
@@ -62,6 +61,36 @@ pub struct KafkaClusters {
     shared: Shared,
     /// `None` until the KafkaClusters have been listed.
     clusters: Mutex<Option<BTreeMap<Key, Run>>>,
+}
+
+/// Finds the cluster of a Topic while this process leads.
+#[derive(Debug, Clone, Default)]
+pub struct ClusterLookup {
+    served: Arc<Mutex<Weak<KafkaClusters>>>,
+    /// The metrics of all of them.
+    pub collector: ClustersCollector,
+}
+
+impl ClusterLookup {
+    /// The clusters of a new term as leader, none yet. They are found here for as long as they exist.
+    pub(crate) fn begin(&self, shared: Shared) -> Arc<KafkaClusters> {
+        let clusters = Arc::new(KafkaClusters {
+            shared,
+            clusters: Mutex::default(),
+        });
+        *self.served.lock() = Arc::downgrade(&clusters);
+        clusters
+    }
+
+    /// Where the topic of `topic` is.
+    pub(crate) fn place(&self, topic: &Topic) -> Place {
+        let clusters = self.served.lock().upgrade();
+        match clusters {
+            Some(clusters) => clusters.place(topic),
+            None if topic.cluster().is_none() => Place::Engine,
+            None => Place::Unknown,
+        }
+    }
 }
 
 /// One KafkaCluster and its worker.
@@ -97,14 +126,6 @@ pub enum Place {
 }
 
 impl KafkaClusters {
-    /// None yet.
-    pub fn new(shared: Shared) -> Self {
-        Self {
-            shared,
-            clusters: Mutex::default(),
-        }
-    }
-
     /// Where the topic of `topic` is.
     pub fn place(&self, topic: &Topic) -> Place {
         let Some(key) = topic.cluster() else {
@@ -179,7 +200,7 @@ impl KafkaClusters {
         let stopped = stop.clone();
         let task = tokio::spawn(async move {
             if let Some(previous) = previous {
-                // It has been told to stop; however it ended, it has.
+                // It was cancelled; however it ended, it has.
                 let _ended = previous.await;
             }
             worker.run(stopped).await;
@@ -193,7 +214,7 @@ impl KafkaClusters {
         }
     }
 
-    /// Forgets what clusters know of Topics that are gone: what waits for them is not applied any more.
+    /// Forgets what clusters know of Topics that are gone: their pending changes are not applied any more.
     pub fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
         for run in self.clusters.lock().iter().flat_map(BTreeMap::values) {
             if let Connection::Serving(served) = &*run.connection.lock() {
@@ -202,7 +223,8 @@ impl KafkaClusters {
         }
     }
 
-    /// Stops every worker. A change that takes longer is left as it is noted: the next leader goes on with it.
+    /// Stops every worker. A change that takes longer is left as it is noted: the next leader goes on with
+    /// it.
     pub async fn stop(&self) {
         let runs = self.clusters.lock().take().unwrap_or_default();
         for run in runs.values() {
@@ -214,104 +236,5 @@ impl KafkaClusters {
                 run.task.abort();
             }
         }
-    }
-}
-
-/// A cluster that has topics of Topics.
-pub struct ServedCluster {
-    /// Reconciles its Topics.
-    pub reconciler: Reconciler<ClusterStorage<KafkaClient>>,
-    /// Bounds how many at a time.
-    pub permits: Semaphore,
-    /// Which Topic declares a topic, by the topic's name.
-    claims: Mutex<BTreeMap<String, Claim>>,
-}
-
-/// The right of a Topic to declare a topic: the oldest has it, of equally old ones that with the least uid.
-struct Claim {
-    created: Option<Timestamp>,
-    owner: Owner,
-}
-
-impl ServedCluster {
-    fn new(storage: ClusterStorage<KafkaClient>, clock: Arc<dyn Clock>) -> Self {
-        Self {
-            reconciler: Reconciler::new(Arc::new(storage), clock),
-            permits: Semaphore::new(AT_ONCE),
-            claims: Mutex::default(),
-        }
-    }
-
-    /// Notes that `topic` declares a topic of this cluster. If no older Topic does, the storage takes over what its status has kept.
-    pub fn claim(&self, topic: &Topic, us: &Owner, exists: impl Fn(&Owner) -> bool) {
-        let name = topic.topic_name();
-        let created = topic.metadata.creation_timestamp.as_ref().map(|time| time.0);
-        let mut claims = self.claims.lock();
-        if let Some(claim) = claims.get(name) {
-            let is_older = (claim.created, &claim.owner.uid) <= (created, &us.uid);
-            // One of the same name and another uid is its successor.
-            if claim.owner.uid == us.uid
-                || (is_older && !claim.owner.is_namesake_of(us) && exists(&claim.owner))
-            {
-                return;
-            }
-        }
-        let owner = us.clone();
-        claims.insert(name.to_owned(), Claim { created, owner });
-        self.reconciler
-            .storage()
-            .topics()
-            .recall(name, recalled(topic, us));
-    }
-
-    fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
-        let topics = self.reconciler.storage().topics();
-        self.claims.lock().retain(|name, claim| {
-            let exists = exists(&claim.owner);
-            if !exists {
-                topics.release(name);
-            }
-            exists
-        });
-    }
-}
-
-/// What a cluster does not store about the topic of a Topic, from the Topic and its status.
-fn recalled(topic: &Topic, us: &Owner) -> ManagedTopic {
-    let status = topic.status.clone().unwrap_or_default();
-    let desired = desired::checked(topic, us.clone()).unwrap_or_default();
-    let ms = |time: Option<&String>| Some(time?.parse::<Timestamp>().ok()?.as_millisecond());
-    // What waited is checked again with the next poll; until then the last verdict stands.
-    let waits = status
-        .plan
-        .as_ref()
-        .filter(|_| status.observed_generation == topic.metadata.generation);
-    let pending = waits.map(|plan| {
-        let blocked = topic.condition(RETENTION_APPLIED);
-        let (reason, message) = blocked.map_or((Reason::Progressing, String::new()), |blocked| {
-            (blocked.known_reason(), blocked.message.clone())
-        });
-        PendingChange {
-            request_id: String::new(),
-            since_ms: ms(plan.since.as_ref()).unwrap_or(0),
-            deletion: false,
-            config: desired.config.clone(),
-            partition_config: Vec::new(),
-            verdict: Verdict::of(Outcome::Refused, reason, message),
-        }
-    });
-    ManagedTopic {
-        owner: Some(us.clone()),
-        readers: desired.readers,
-        deletion_policy: desired.deletion_policy,
-        paused: topic.is_paused(),
-        owned_keys: status.owned_keys,
-        note: status.note,
-        clamped: status
-            .clamped_from
-            .map(|before| ClampedLimits { at_ms: 0, before }),
-        pending,
-        last_applied_ms: ms(status.last_applied_time.as_ref()),
-        ..ManagedTopic::default()
     }
 }

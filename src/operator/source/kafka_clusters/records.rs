@@ -1,6 +1,7 @@
 //! What a Kafka cluster does not store about its topics, in the statuses of the resources.
 //!
-//! These fields have a writer of their own: a reconciliation applies the rest of a status and never touches them.
+//! These fields have a writer of their own: a reconciliation applies the rest of a status and never touches
+//! them.
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use kube::api::{Api, Patch, PatchParams};

@@ -1,11 +1,10 @@
 //! The status of a KafkaCluster: a pure function of the resource and of the last poll.
-use crate::cluster::{ClusterState, ReadersIncomplete};
+use crate::cluster::ClusterState;
 use crate::operator::status::time;
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
 use crate::resource::contract::NotApplied;
 use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterStatus};
 use crate::resource::reason::{Progress, Reason};
-use crate::resource::status::MOST_LISTED;
 use crate::resource::units;
 
 /// The longest check interval of the brokers, ms, or why it is not known.
@@ -71,15 +70,9 @@ pub fn status(
 }
 
 fn missing_rights(state: &ClusterState, interval: &CheckInterval) -> Vec<String> {
-    let groups = state.groups.incomplete.iter().filter(|incomplete| {
-        matches!(
-            incomplete,
-            ReadersIncomplete::MayNotDescribeCluster | ReadersIncomplete::MayNotDescribeGroup(_)
-        )
-    });
-    let groups = groups.map(ToString::to_string);
+    let groups = state.groups.incomplete.iter().filter(|why| why.is_denied());
     groups
+        .map(ToString::to_string)
         .chain(interval.as_ref().err().cloned())
-        .take(MOST_LISTED)
         .collect()
 }

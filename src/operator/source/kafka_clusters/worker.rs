@@ -11,18 +11,21 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::connection::{SecretData, options};
+use super::kafka_topics::{self, KafkaTopic};
 use super::records::StatusRecords;
+use super::served_cluster::{ServedCluster, owner};
 use super::status::{CheckInterval, status};
-use super::{Connection, ServedCluster, Shared};
+use super::{Connection, Shared};
 use crate::cluster::client::{BrokerEndpoint, ClusterClient, KafkaClient};
 use crate::cluster::managed::ManagedTopics;
+use crate::cluster::metrics::ClusterMetrics;
 use crate::cluster::{CHECK_INTERVAL, ClusterState};
 use crate::operator::cluster_storage::ClusterStorage;
 use crate::operator::plan::blocked_by_error;
 use crate::operator::source::scan::Key;
 use crate::operator::source::writes;
 use crate::operator::storage::Storage as _;
-use crate::resource::contract::{EngineEvent, EventKind, NotApplied, Owner};
+use crate::resource::contract::{EngineEvent, EventKind, NotApplied};
 use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterStatus};
 use crate::resource::keys::Unit;
 use crate::resource::reason::Reason;
@@ -47,6 +50,10 @@ pub struct Worker {
     served: Option<Arc<ServedCluster>>,
     /// The check interval, and of which brokers.
     interval: (Vec<BrokerEndpoint>, CheckInterval),
+    /// The KafkaTopics that the storage knows of.
+    kafka_topics: Vec<KafkaTopic>,
+    /// Why they may not be listed.
+    kafka_topics_denied: Option<String>,
     written: KafkaClusterStatus,
 }
 
@@ -69,6 +76,8 @@ impl Worker {
             connected_as: None,
             served: None,
             interval: (Vec::new(), Ok(0)),
+            kafka_topics: Vec::new(),
+            kafka_topics_denied: None,
             written: present.status.clone().unwrap_or_default(),
         }
     }
@@ -104,12 +113,42 @@ impl Worker {
             return Err(blocked);
         };
         let storage = served.reconciler.storage();
-        if storage.set_manages(cluster.spec.mode == Some(ClusterMode::Manage)) {
+        let manages = cluster.spec.mode == Some(ClusterMode::Manage);
+        self.kafka_topics_denied = None;
+        if manages {
+            self.read_kafka_topics(storage).await;
+        }
+        if storage.set_manages(manages) {
             self.wake_topics();
         }
         let polled = storage.poll().await.map_err(|error| blocked_by_error(&error));
         self.set_connection(Connection::Serving(served));
         connected.and(polled)
+    }
+
+    /// Finds out which topics Strimzi manages. Where that fails, what is known stays.
+    async fn read_kafka_topics(&mut self, storage: &ClusterStorage<KafkaClient>) {
+        let mut all = Vec::new();
+        for namespace in &self.shared.namespaces {
+            let listed = kafka_topics::list(&self.shared.client, namespace.as_deref()).await;
+            self.shared.metrics.request("kafkatopics", listed.is_ok());
+            match listed {
+                Ok(listed) => all.extend(listed),
+                Err(kube::Error::Api(answer)) if answer.code == 403 => {
+                    self.kafka_topics_denied = Some(format!(
+                        "conflicts with Strimzi are not detected: {}",
+                        answer.message
+                    ));
+                }
+                Err(error) => return tracing::warn!(cluster = self.name(), %error, "cannot list KafkaTopics"),
+            }
+        }
+        if all != self.kafka_topics
+            && let Ok(by_topic) = kafka_topics::of_cluster(storage.client(), &all).await
+        {
+            storage.set_kafka_topics(by_topic);
+            self.kafka_topics = all;
+        }
     }
 
     /// Has every Topic of the cluster reconciled if this is another state than before.
@@ -175,18 +214,19 @@ impl Worker {
             .and_then(|status| status.cluster_id.clone());
         let topics = ManagedTopics::new(Box::new(records), known);
         let clock = Arc::clone(&self.shared.clock);
-        let storage = ClusterStorage::new(client, topics, Arc::clone(&clock));
+        let metrics = ClusterMetrics::new(&self.name(), client.traffic());
+        self.shared.collector.add(&metrics);
+        let storage = ClusterStorage::new(client, topics, Arc::clone(&clock)).with_metrics(metrics);
         let served = Arc::new(ServedCluster::new(storage, clock));
-        for topic in self.topics.iter().flat_map(Store::state) {
-            let namespace = topic.namespace().unwrap_or_default();
-            if topic.cluster().as_ref() == Some(&self.key) && cluster.admits(&namespace) {
-                served.claim(&topic, &owner(&*topic), |_| true);
-            }
-        }
-        let name = format!("{}/{}", self.key.0, self.key.1);
+        let mut topics: Vec<Arc<Topic>> = self.topics.iter().flat_map(Store::state).collect();
+        topics.retain(|topic| {
+            topic.cluster().as_ref() == Some(&self.key)
+                && cluster.admits(&topic.namespace().unwrap_or_default())
+        });
+        served.restore(&self.written.topic_owners, topics);
         self.shared
             .storages
-            .insert(&name, served.reconciler.storage(), stop);
+            .insert(&self.name(), served.reconciler.storage(), stop);
         if let Ok(mut events) = served.reconciler.storage().watch().await {
             let (key, sender, stop) = (self.key.clone(), self.shared.events.clone(), stop.clone());
             tokio::spawn(async move {
@@ -217,7 +257,13 @@ impl Worker {
             self.read_interval(state).await;
         }
         let known = polled.as_ref().map(|state| (&**state, &self.interval.1));
-        let status = status(cluster, &self.written, known, self.shared.clock.wall_ms());
+        let mut status = status(cluster, &self.written, known, self.shared.clock.wall_ms());
+        if polled.is_ok() {
+            status.missing_rights.extend(self.kafka_topics_denied.clone());
+        }
+        if let Some(served) = &self.served {
+            status.topic_owners = served.owners();
+        }
         if status == self.written {
             return;
         }
@@ -233,10 +279,10 @@ impl Worker {
         }
     }
 
-    /// Reads the check interval where the brokers are others than before.
+    /// Reads the check interval where the brokers are others than before, or it is not known.
     async fn read_interval(&mut self, state: &ClusterState) {
         let brokers = &state.cluster.brokers;
-        if self.interval.0 == *brokers {
+        if self.interval.0 == *brokers && self.interval.1.is_ok() {
             return;
         }
         let Some(served) = &self.served else { return };
@@ -259,7 +305,7 @@ impl Worker {
                 (Ok(longest), Ok(interval)) => Ok(interval.unwrap_or(0).max(longest)),
                 (Err(error), _) => Err(error),
                 (_, Err(error)) => Err(format!(
-                    "the check interval of the brokers cannot be read, and 5 minutes are assumed: {error}; it takes DescribeConfigs on the cluster"
+                    "the check interval of the brokers cannot be read, and 5 minutes are assumed: {error}"
                 )),
             };
         }
@@ -280,14 +326,6 @@ fn every_topic() -> EngineEvent {
         topic: String::new(),
         owner: None,
         message: String::new(),
-    }
-}
-
-fn owner<K: kube::Resource>(resource: &K) -> Owner {
-    Owner {
-        uid: resource.uid().unwrap_or_default(),
-        namespace: resource.namespace().unwrap_or_default(),
-        name: resource.name_any(),
     }
 }
 
