@@ -1,4 +1,5 @@
-//! What is proved of a topic, against the log start that a real broker takes. `TIDEMARK_LONG=1` tries ten times as many topics.
+//! What is proved of a topic, against the log start that a real broker takes. `TIDEMARK_LONG=1` tries ten times as many topics,
+//! and the oldest release as well.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,12 +9,13 @@ use kafka_protocol::messages::{DeleteRecordsRequest, FindCoordinatorRequest, Top
 use kafka_protocol::protocol::StrBytes;
 use tidemark::cluster::client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark::cluster::{ClusterState, plan};
-use tidemark::resource::contract::{DesiredTopic, Outcome, WhenNone};
+use tidemark::resource::contract::{DeclaredReader, DesiredTopic, Outcome, WhenNone};
+use tidemark::retention::Known;
 use tidemark::telemetry::clock::{Clock, SystemClock};
 use tidemark::wire::broker::{ConfigEdit, ConfigOperation, NewTopic};
 use tidemark::wire::client::{Client, ClientError, ClientRecord, encode_batch};
 
-use crate::support::kafka::Kafka;
+use crate::support::kafka::{Kafka, Release};
 use crate::support::tidemark::tidemark;
 
 const MINUTE: i64 = 60_000;
@@ -25,23 +27,29 @@ struct Cluster {
     client: KafkaClient,
     wire: Client,
     now: i64,
+    release: Release,
 }
 
 type Config = Vec<(&'static str, i64)>;
 
 impl Cluster {
-    async fn connect(kafka: &Kafka) -> Self {
+    async fn connect(kafka: &Kafka, release: Release) -> Self {
         Self {
             client: KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])),
             wire: Client::connect(kafka.bootstrap(), "test").await.unwrap(),
+            release,
             now: SystemClock::new().wall_ms(),
         }
     }
 
     /// A topic without limits. Each record is a batch of its own, so many bytes long and so many ms old.
     async fn topic(&mut self, name: &str, segment_bytes: i64, records: &[(usize, i64)]) {
+        let segment_key = match self.release {
+            Release::Newest => "internal.segment.bytes",
+            Release::Oldest => "segment.bytes",
+        };
         let config = [
-            ("internal.segment.bytes", segment_bytes),
+            (segment_key, segment_bytes),
             ("segment.ms", i64::MAX),
             ("message.timestamp.after.max.ms", i64::MAX),
             ("retention.ms", -1),
@@ -146,8 +154,8 @@ impl Cluster {
     /// its topic: the first may be in a pass under way, the second ends the pass that began after that, and the third the one after.
     async fn pass(&mut self) {
         for _ in 0..3 {
-            self.produce("expires", 100, 2 * HOUR).await;
             let end = self.log_starts(&["expires"]).await[0] + 1;
+            self.produce("expires", 100, 2 * HOUR).await;
             while self.log_starts(&["expires"]).await[0] < end {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
@@ -158,14 +166,22 @@ impl Cluster {
 /// One test, since a broker takes seconds to start.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_reader_that_is_proved_safe_is_below_the_log_start_that_the_broker_takes() {
-    let kafka = Kafka::start(&[]);
-    let mut cluster = Cluster::connect(&kafka).await;
+    if std::env::var_os("TIDEMARK_LONG").is_none() {
+        return against(Release::Newest, 40).await;
+    }
+    against(Release::Newest, 400).await;
+    against(Release::Oldest, 400).await;
+}
+
+async fn against(release: Release, topics: usize) {
+    let kafka = Kafka::start_release(release, &[]);
+    let mut cluster = Cluster::connect(&kafka, release).await;
     cluster.topic("expires", 1_000, &[]).await;
     cluster.alter("expires", &vec![("retention.ms", HOUR)]).await;
     cluster.coordinate().await;
     size_takes_the_segment_that_stopped_time(&mut cluster).await;
     deleted_records_hide_the_first_that_is_kept(&mut cluster).await;
-    random_topics(&mut cluster).await;
+    random_topics(&mut cluster, &kafka, topics).await;
     commands(kafka.bootstrap());
 }
 
@@ -246,18 +262,35 @@ async fn deleted_records_hide_the_first_that_is_kept(cluster: &mut Cluster) {
         !cluster.is_safe_at("deleted", 3, &change).await,
         "without need: m(t) is hidden"
     );
+    // The same answer, −1, must not put a declared reader at the end of the log.
+    let state = ClusterState::observe(&cluster.client, None).await.unwrap();
+    for (behind_at_most_ms, position) in [(HOUR, 1), (0, 12)] {
+        let name = "spark".to_owned();
+        let declared = [(
+            "deleted".into(),
+            vec![DeclaredReader {
+                name,
+                behind_at_most_ms,
+            }],
+        )]
+        .into();
+        let mut state = state.clone();
+        state
+            .read_declared(&cluster.client, &declared, cluster.now + 1)
+            .await;
+        assert_eq!(
+            state.declared["deleted"].as_ref().unwrap()[0].position(0).known,
+            Known::At(position)
+        );
+    }
     cluster.alter("deleted", &change).await;
     cluster.pass().await;
     assert_eq!(cluster.log_starts(&["deleted"]).await, [1]);
 }
 
 /// Ages are even tens of minutes and limits odd fives, so that the time a test takes decides nothing.
-async fn random_topics(cluster: &mut Cluster) {
-    let count = if std::env::var_os("TIDEMARK_LONG").is_some() {
-        400
-    } else {
-        40
-    };
+async fn random_topics(cluster: &mut Cluster, kafka: &Kafka, count: usize) {
+    cluster.now = SystemClock::new().wall_ms();
     let mut random = 1_u64;
     let mut below = |bound: i64| {
         random = random
@@ -265,7 +298,7 @@ async fn random_topics(cluster: &mut Cluster) {
             .wrapping_add(1_442_695_040_888_963_407);
         i64::try_from(random >> 33).unwrap() % bound
     };
-    let mut topics = Vec::new();
+    let (mut topics, mut in_order) = (Vec::new(), Vec::new());
     for number in 0..count {
         let name = format!("random-{number}");
         let length = 4 + below(16);
@@ -287,6 +320,7 @@ async fn random_topics(cluster: &mut Cluster) {
             ("retention.ms", (below(length) * 10 + 5) * MINUTE),
             ("retention.bytes", bytes),
         ];
+        in_order.extend((ordered && !future).then(|| name.clone()));
         topics.push((name, position, change));
     }
     let state = ClusterState::observe(&cluster.client, None).await.unwrap();
@@ -307,10 +341,20 @@ async fn random_topics(cluster: &mut Cluster) {
             !(safe && loses),
             "{name} at {position}, log start {start}, under {change:?}"
         );
+        if !safe && in_order.contains(name) {
+            let second = kafka.base_offsets(name).into_iter().find(|base| *base > start);
+            assert!(
+                second.is_none_or(|second| *position < second),
+                "{name} is refused beyond its first segment"
+            );
+        }
         proved += usize::from(safe);
         lost += usize::from(loses);
         in_vain += usize::from(!safe && !loses);
     }
-    println!("{count} topics: {proved} proved safe, {lost} lost records, {in_vain} refused without need");
+    println!(
+        "{:?}, {count} topics: {proved} proved safe, {lost} lost records, {in_vain} refused without need",
+        cluster.release
+    );
     assert!(proved > 0 && lost > 0);
 }

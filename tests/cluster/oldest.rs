@@ -14,10 +14,17 @@ use crate::support::wait::{PATIENCE, eventually};
 /// One test, since a broker takes seconds to start. No retention pass runs within it.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_oldest_release_is_asked_changed_and_watched() {
-    let properties = [("log.retention.check.interval.ms", "3600000")];
+    let properties = [
+        ("log.retention.check.interval.ms", "3600000"),
+        ("log.retention.hours", "1"),
+    ];
     let mut kafka = Kafka::start_release(Release::Oldest, &properties);
     let orders = Orders::create(vec![kafka.bootstrap().to_owned()], 1, 100).await;
+    // Less than Kafka 4 allows.
+    orders.set("segment.bytes", 100_000).await;
     plans(kafka.bootstrap());
+    crate::commands::of_a_pull_request(kafka.bootstrap());
+    crate::commands::of_the_readme(kafka.bootstrap()).await;
     let storage = orders.storage(|_| Box::pin(async { Ok(()) }));
     let verdict = orders.retain(&storage, 24 * HOUR).await;
     assert_eq!(verdict.verdict, Outcome::Applied, "{}", verdict.message);
@@ -61,9 +68,9 @@ fn plans(bootstrap: &str) {
     };
     let (code, text) = strimzi("orders", "{retention.ms: 86400000}");
     assert_eq!(code, Some(0), "{text}");
-    // Strimzi's operator removes what the manifest lacks; the broker's own default is a week.
+    // Strimzi's operator removes what the manifest lacks; the broker's own default is an hour.
     let (code, text) = strimzi("orders", "{}");
-    assert_eq!(code, Some(0), "{text}");
+    assert_eq!(code, Some(2), "{text}");
     let (code, text) = strimzi("orders", "{retention.ms: \"60000\"}");
     assert_eq!(code, Some(2), "{text}");
     let (code, text) = strimzi("payments", "{retention.ms: 1}");

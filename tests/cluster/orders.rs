@@ -3,13 +3,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark::cluster::apply::Note;
+use tidemark::cluster::apply::{Note, edits};
 use tidemark::cluster::change::overrides;
 use tidemark::cluster::client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark::cluster::managed::ManagedTopics;
 use tidemark::operator::cluster_storage::ClusterStorage;
 use tidemark::operator::storage::Storage;
 use tidemark::resource::contract::{DesiredTopic, Owner, Verdict, WhenNone};
+use tidemark::resource::settings::Overrides;
 use tidemark::telemetry::clock::{Clock, SystemClock};
 use tidemark::wire::broker::{ConfigResource, NewTopic};
 use tidemark::wire::client::{Client, ClientRecord};
@@ -103,7 +104,7 @@ impl Orders {
         ClusterStorage::new(client, self.managed(), Arc::new(SystemClock::new()))
     }
 
-    fn managed(&self) -> ManagedTopics {
+    pub fn managed(&self) -> ManagedTopics {
         // One that is dropped closes the file a moment later.
         eventually("the file to be closed", PATIENCE, || {
             ManagedTopics::open(&self.home.join("cluster.store"))
@@ -117,17 +118,7 @@ impl Orders {
 
     /// Applies another `retention.ms`, again and again until the answer is no error.
     pub async fn retain(&self, storage: &ClusterStorage<Interfering>, retention_ms: i64) -> Verdict {
-        let mut desired = DesiredTopic {
-            owner: Some(Owner {
-                uid: "1".to_owned(),
-                namespace: "default".to_owned(),
-                name: "orders".to_owned(),
-            }),
-            request_id: retention_ms.to_string(),
-            config: [("retention.ms".to_owned(), retention_ms.to_string())].into(),
-            ..DesiredTopic::default()
-        };
-        desired.readers.when_none = WhenNone::Refuse;
+        let desired = declared(&[("retention.ms", retention_ms)]);
         self.until("an answer to the change", async || {
             let answer = storage.apply("orders", &desired).await;
             answer
@@ -139,13 +130,30 @@ impl Orders {
 
     /// The topic's own `retention.ms`.
     pub async fn retention_ms(&self) -> i64 {
+        self.setting("retention.ms").await.unwrap()
+    }
+
+    /// A setting of the topic's own.
+    pub async fn setting(&self, key: &str) -> Option<i64> {
         let resource = [ConfigResource::Topic("orders".to_owned())];
-        self.until("the setting", async || {
+        let own = self.until("the settings", async || {
             let broker = self.leader_of("orders").await?.0;
             let settings = self.client.settings(broker, &resource, &[]).await.ok()?.pop()?;
-            overrides(&settings.ok()?).get("retention.ms")?.parse().ok()
-        })
-        .await
+            Some(overrides(&settings.ok()?))
+        });
+        own.await.get(key)?.parse().ok()
+    }
+
+    /// Changes a setting as another client does.
+    pub async fn set(&self, key: &str, value: i64) {
+        let edits = edits(&Overrides::new(), &declared(&[(key, value)]).config);
+        self.client.alter_topic("orders", &edits, false).await.unwrap();
+        self.until_setting(key, Some(value)).await;
+    }
+
+    pub async fn until_setting(&self, key: &str, value: Option<i64>) {
+        let is_set = async || (self.setting(key).await == value).then_some(());
+        self.until(&format!("{key} to be {value:?}"), is_set).await;
     }
 
     /// The log start on the leader.
@@ -173,6 +181,25 @@ impl Orders {
         });
         found.await.unwrap_or_else(|_| panic!("waited for {what}"))
     }
+}
+
+/// What the Topic `default/orders` asks for with these settings.
+pub fn declared(config: &[(&str, i64)]) -> DesiredTopic {
+    let config = config
+        .iter()
+        .map(|(key, value)| ((*key).to_owned(), value.to_string()));
+    let mut desired = DesiredTopic {
+        owner: Some(Owner {
+            uid: "1".to_owned(),
+            namespace: "default".to_owned(),
+            name: "orders".to_owned(),
+        }),
+
+        config: config.collect(),
+        ..DesiredTopic::default()
+    };
+    desired.readers.when_none = WhenNone::Refuse;
+    desired
 }
 
 fn options(bootstrap: &[String]) -> ConnectOptions {

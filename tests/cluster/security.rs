@@ -27,6 +27,11 @@ fn broker(certificates: &Certificates, sasl: &str, tls: &str) -> Kafka {
                 "listener.security.protocol.map",
                 "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_SSL:SASL_SSL,SSL:SSL",
             ),
+            (
+                "authorizer.class.name",
+                "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            ),
+            ("super.users", "User:ANONYMOUS"),
             ("ssl.keystore.type", "PEM"),
             ("ssl.keystore.location", &file("broker-both.pem")),
             ("ssl.truststore.type", "PEM"),
@@ -124,12 +129,18 @@ async fn brokers_ask_who_is_there_and_say_what_they_take() {
         token.display()
     );
     assert_eq!(connected(&sasl, &bearer).await, Ok(CLUSTER_ID.to_owned()));
-    std::fs::write(&token, "no token").unwrap();
-    let refused = connected(&sasl, &bearer).await.unwrap_err();
-    assert!(
-        matches!(refused, ClusterError::Authentication { .. }),
-        "{refused:?}"
-    );
+    // The second one ended in 1970.
+    for invalid in [
+        "no token",
+        "eyJhbGciOiJub25lIn0.eyJzdWIiOiJ0aWRlbWFyayIsImlhdCI6MSwiZXhwIjoyfQ.",
+    ] {
+        std::fs::write(&token, invalid).unwrap();
+        let refused = connected(&sasl, &bearer).await.unwrap_err();
+        assert!(
+            matches!(refused, ClusterError::Authentication { .. }),
+            "{refused:?}"
+        );
+    }
 
     let own = certificates.file("client-both.pem").display().to_string();
     let mutual =
@@ -173,4 +184,7 @@ async fn brokers_ask_who_is_there_and_say_what_they_take() {
         let error = connected(address, &properties).await.unwrap_err().to_string();
         assert!(error.contains(expected) && error.contains(address), "{error}");
     }
+
+    let scram = with_sasl("SCRAM-SHA-512", SCRAM_LOGIN, "scram secret");
+    crate::rights::each_is_named_and_enough(kafka.bootstrap(), (&sasl, &scram), (&tls, &mutual)).await;
 }

@@ -8,12 +8,13 @@ use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData
 use kafka_protocol::messages::{DescribeQuorumRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use tidemark::cluster::client::{ClusterClient, TopicPartition};
+use tidemark::operator::storage::Storage as _;
 use tidemark::resource::contract::Outcome;
 use tidemark::wire::client::Client;
 use tokio::task::JoinHandle;
 
 use crate::interfering::Moment;
-use crate::orders::{FIRST_NEW, HOUR, Orders};
+use crate::orders::{FIRST_NEW, HOUR, Orders, declared};
 use crate::support::kafka::{Kafka, NODE_ID};
 
 /// What a broker is at the moment.
@@ -62,15 +63,7 @@ fn with_id(brokers: &Brokers, id: i32) -> Arc<Mutex<Kafka>> {
 
 /// The first offset of each replica, by the names of its files.
 fn first_offsets(brokers: &Brokers) -> Vec<i64> {
-    let first = |broker: &Arc<Mutex<Kafka>>| {
-        let folder = broker.lock().unwrap().partition("orders", 0);
-        let names = std::fs::read_dir(folder).unwrap().flatten();
-        let segments = names.filter_map(|entry| {
-            let name = entry.file_name().into_string().unwrap();
-            name.strip_suffix(".log")?.parse::<i64>().ok()
-        });
-        segments.min().unwrap()
-    };
+    let first = |broker: &Arc<Mutex<Kafka>>| broker.lock().unwrap().base_offsets("orders")[0];
     brokers.iter().map(first).collect()
 }
 
@@ -202,4 +195,17 @@ async fn another_replica_leads(orders: &Orders, brokers: &Brokers) {
     };
     let next = orders.client.fetch(&partition, FIRST_NEW, 1_000).await.unwrap();
     assert!(!next.batches.is_empty());
+
+    // With a replica down nothing is lowered, and a raise goes in at once.
+    let storage = orders.storage(|_| Box::pin(async { Ok(()) }));
+    assert_ne!(
+        orders.retain(&storage, 168 * HOUR).await.verdict,
+        Outcome::Refused
+    );
+    orders.until_setting("retention.ms", Some(168 * HOUR)).await;
+    let lowered = storage
+        .apply("orders", &declared(&[("retention.ms", 100 * HOUR)]))
+        .await;
+    assert!(lowered.is_err(), "{lowered:?}");
+    assert_eq!(orders.retention_ms().await, 168 * HOUR);
 }

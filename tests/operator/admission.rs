@@ -22,13 +22,13 @@ use crate::with_engine::{fill, read, spec};
 const BLOCKED: &str = "blocked: billing would lose ";
 
 /// A cluster whose API server finds the webhook as in a real one: by the Service, and the certificate by the Service's name.
-struct Scene {
-    kube: KubeApi,
-    port: u16,
+pub struct Scene {
+    pub kube: KubeApi,
+    pub port: u16,
 }
 
 impl Scene {
-    fn start() -> Self {
+    pub fn start() -> Self {
         // There is no network of Services here, so the API server connects to the endpoint itself.
         let kube = KubeApi::start_with(&["--enable-aggregator-routing=true"]);
         install(&kube);
@@ -70,7 +70,7 @@ impl Scene {
     }
 
     /// Asks until the API server knows the webhook; answers the warnings.
-    fn warned(&self, name: &str, spec: &str) -> Vec<String> {
+    pub fn warned(&self, name: &str, spec: &str) -> Vec<String> {
         eventually("a warning", PATIENCE, || {
             let output = self.apply(name, spec, true);
             let warnings = warnings(&output);

@@ -10,9 +10,10 @@ use tidemark::wire::broker::{ConfigEdit, ConfigOperation, ConfigResource};
 use tidemark::wire::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
 
+use crate::admission::Scene;
 use crate::certificates::Certificates;
 use crate::running::{
-    NAMESPACE, Operator, PATIENCE, apply, condition, event, install, kubectl, notes, ready, topic,
+    NAMESPACE, Operator, PATIENCE, apply, condition, event, gone, kubectl, notes, pause, ready, topic,
 };
 use crate::stub::Stub;
 use crate::support::kafka::{CLUSTER_ID, Kafka, NODE_ID};
@@ -149,15 +150,15 @@ fn orders(retention: &str) -> String {
 
 #[test]
 fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
-    let kube = KubeApi::start();
-    install(&kube);
-    what_the_api_server_refuses(&kube);
+    let scene = Scene::start();
+    let kube = &scene.kube;
+    what_the_api_server_refuses(kube);
     let certificates = Certificates::new();
     let mut cluster = Cluster::start(&certificates);
     let stub = Stub::start();
     let authority = std::fs::read_to_string(certificates.file("ca.pem")).unwrap();
-    secret(&kube, "prod-ca", "ca.crt", &authority);
-    secret(&kube, "prod-user", "password", PASSWORD);
+    secret(kube, "prod-ca", "ca.crt", &authority);
+    secret(kube, "prod-user", "password", PASSWORD);
     let spec = |mode: &str| {
         format!(
             "{{bootstrapServers: ['{}'], mode: {mode}, poll: 1s, tls: {{caSecretRef: {{name: prod-ca}}}}, \
@@ -166,41 +167,44 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
         )
     };
     let (observe, manage) = (spec("Observe"), spec("Manage"));
-    declare_cluster(&kube, "prod", &observe);
-    declare_cluster(&kube, "away", "{bootstrapServers: ['127.0.0.1:1'], poll: 1s}");
-    let mut operator = Operator::start(&kube, &stub.control());
+    declare_cluster(kube, "prod", &observe);
+    declare_cluster(kube, "away", "{bootstrapServers: ['127.0.0.1:1'], poll: 1s}");
+    let rights = kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
+    let admission = ["--admission", &format!("0.0.0.0:{}", scene.port)];
+    let mut operator = Operator::start_with(kube, &stub.control(), rights, "operator", &admission);
 
     // Observed: said what would be, and nothing done. One that is away holds up neither this one nor the engine.
-    apply(&kube, "orders", &orders("7d"));
-    apply(&kube, "lost", "{clusterRef: {name: away}}");
-    apply(&kube, "clicks", "{config: {retention.ms: 7d}}");
-    ready(&kube, "clicks", "True/Applied");
-    ready(&kube, "orders", "False/ObserveOnly");
-    ready(&kube, "lost", "Unknown/ClusterUnreachable");
-    let prod = cluster_ready(&kube, "prod", "True/Healthy");
+    apply(kube, "orders", &orders("7d"));
+    apply(kube, "lost", "{clusterRef: {name: away}}");
+    apply(kube, "clicks", "{config: {retention.ms: 7d}}");
+    ready(kube, "clicks", "True/Applied");
+    ready(kube, "orders", "False/ObserveOnly");
+    ready(kube, "lost", "Unknown/ClusterUnreachable");
+    let prod = cluster_ready(kube, "prod", "True/Healthy");
     assert_eq!(prod["status"]["clusterId"], CLUSTER_ID);
     assert_eq!(
         (&prod["status"]["brokers"], &prod["status"]["checkInterval"]),
         (&json!(1), &json!("10m"))
     );
-    cluster_ready(&kube, "away", "Unknown/ClusterUnreachable");
+    cluster_ready(kube, "away", "Unknown/ClusterUnreachable");
     assert_eq!(cluster.setting("retention.ms"), None);
 
     // Managed: created, and a lowering blocked by a slow reader until it has read on.
-    declare_cluster(&kube, "prod", &manage);
-    ready(&kube, "orders", "True/Applied");
+    declare_cluster(kube, "prod", &manage);
+    ready(kube, "orders", "True/Applied");
     assert_eq!(cluster.setting("retention.ms").as_deref(), Some(WEEK));
     cluster.fill();
     cluster.commit(3);
-    apply(&kube, "orders", &orders("1d"));
-    let blocked = ready(&kube, "orders", "False/SlowReader");
+    a_slow_reader_is_in_warnings_and_metrics(&scene, &operator);
+    apply(kube, "orders", &orders("1d"));
+    let blocked = ready(kube, "orders", "False/SlowReader");
     assert_eq!(
         blocked["status"]["plan"]["readersAtRisk"][0]["name"], "billing",
         "{blocked}"
     );
     assert_eq!(cluster.setting("retention.ms").as_deref(), Some(WEEK));
     cluster.commit(10);
-    let applied = ready(&kube, "orders", "True/Applied");
+    let applied = ready(kube, "orders", "True/Applied");
     assert_eq!(applied["status"]["ownedKeys"], json!(["retention.ms"]));
     assert_eq!(cluster.setting("retention.ms").as_deref(), Some(DAY));
 
@@ -209,32 +213,37 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     cluster.set("retention.ms", "1000");
     cluster.until_setting("retention.ms", DAY);
     until("the other setting to be listed", PATIENCE, || {
-        topic(&kube, "orders")["status"]["unmanagedConfig"] == json!({"max.message.bytes": "2000000"})
+        topic(kube, "orders")["status"]["unmanagedConfig"] == json!({"max.message.bytes": "2000000"})
     });
 
     // The oldest Topic has the topic.
-    apply(&kube, "second", "{clusterRef: {name: prod}, topicName: orders}");
-    ready(&kube, "second", "False/Conflict");
-    kubectl(&kube, ["delete", "topic", "second"]).run();
+    apply(kube, "second", "{clusterRef: {name: prod}, topicName: orders}");
+    ready(kube, "second", "False/Conflict");
+    kubectl(kube, ["delete", "topic", "second"]).run();
 
-    // A Topic that gets a finalizer first is still none of the engine's.
+    a_changed_password_is_picked_up(kube);
     apply(
-        &kube,
-        "final",
-        "{clusterRef: {name: prod}, deletionPolicy: Delete}",
+        kube,
+        "first",
+        "{clusterRef: {name: prod}, topicName: kept, deletionPolicy: Delete}",
     );
-    ready(&kube, "final", "True/Applied");
-    assert!(!stub.engine().changes.contains(&"PUT final".to_owned()));
-
-    a_changed_password_is_picked_up(&kube);
-    killed_before_a_change_is_verified(&kube, &mut operator, &cluster);
+    ready(kube, "first", "True/Applied");
+    assert!(
+        !stub.engine().topics.contains_key("kept"),
+        "it is no topic of the engine"
+    );
+    a_kafka_topic_is_a_conflict(kube);
+    a_kept_topic_is_taken_by_adoption_only(kube, || {
+        killed_before_a_change_is_verified(kube, &mut operator, &cluster);
+    });
+    a_pause_lets_others_lower(kube, &cluster);
 
     cluster.kafka.kill();
-    ready(&kube, "orders", "Unknown/ClusterUnreachable");
-    apply(&kube, "clicks", "{config: {retention.ms: 8d}}");
-    ready(&kube, "clicks", "True/Applied");
+    ready(kube, "orders", "Unknown/ClusterUnreachable");
+    apply(kube, "clicks", "{config: {retention.ms: 8d}}");
+    ready(kube, "clicks", "True/Applied");
     cluster.kafka.start_again();
-    ready(&kube, "orders", "False/SlowReader");
+    ready(kube, "orders", "False/SlowReader");
     operator.stop();
 }
 
@@ -311,9 +320,107 @@ fn killed_before_a_change_is_verified(kube: &KubeApi, operator: &mut Operator, c
     cluster.until_setting("retention.ms", DAY);
     let told = event(kube, "orders", "RolledBack");
     assert!(told.contains("retention.ms 1d → 12h was in force for"), "{told}");
+    assert!(
+        told.contains("no record was deleted that a reader had not read"),
+        "{told}"
+    );
+    let rolled_back = r#"tidemark_apply_rolled_back_total{cluster="tidemark/prod",lost="false"}"#;
+    assert_eq!(operator.metric(rolled_back), 1.0);
     ready(kube, "orders", "False/SlowReader");
     until("the note to be gone", PATIENCE, || {
         topic(kube, "orders")["status"]["note"].is_null()
     });
     assert_eq!(notes(kube, "orders", "RolledBack").len(), 1);
+}
+
+fn a_slow_reader_is_in_warnings_and_metrics(scene: &Scene, operator: &Operator) {
+    let billing = r#"{cluster="tidemark/prod",topic="orders",partition="0",reader="billing",kind="group"}"#;
+    until("the lag of the reader", PATIENCE, || {
+        operator.metric(&format!("tidemark_reader_lag_records{billing}")) == 7.0
+    });
+    let page = operator.get("/metrics").body;
+    for (cluster, up) in [("prod", 1), ("away", 0)] {
+        assert!(
+            page.contains(&format!(
+                "tidemark_cluster_up{{cluster=\"tidemark/{cluster}\"}} {up}"
+            )),
+            "{page}"
+        );
+    }
+    eventually("the verdict at kubectl apply", PATIENCE, || {
+        let warning = scene.warned("orders", &orders("1d")).remove(0);
+        warning
+            .starts_with("blocked: billing may lose up to 7 records")
+            .then_some(())
+            .ok_or(warning)
+    });
+}
+
+/// With the definition of Strimzi's resource only; its operator does not run.
+fn a_kafka_topic_is_a_conflict(kube: &KubeApi) {
+    let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+    let definition = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "kafkatopics.kafka.strimzi.io"},
+        "spec": {"group": "kafka.strimzi.io", "scope": "Namespaced", "names": {"kind": "KafkaTopic", "plural": "kafkatopics"},
+            "versions": [{"name": "v1beta2", "served": true, "storage": true, "schema": schema}]}});
+    kube.apply(&definition.to_string());
+    let id = topic(kube, "first")["status"]["topicId"].clone();
+    for (id, managed, expected) in [
+        (&Value::Null, "true", "False/Conflict"),
+        (&json!("of another cluster"), "true", "True/Applied"),
+        (&id, "true", "False/Conflict"),
+        (&id, "false", "True/Applied"),
+    ] {
+        let theirs = json!({"apiVersion": "kafka.strimzi.io/v1beta2", "kind": "KafkaTopic",
+            "metadata": {"name": "theirs", "annotations": {"strimzi.io/managed": managed}},
+            "spec": {"topicName": "kept"}, "status": {"topicId": id}});
+        until("the definition to be served", PATIENCE, || {
+            kubectl(kube, ["apply", "-f", "-"])
+                .output_with(theirs.to_string().as_bytes())
+                .status
+                .success()
+        });
+        ready(kube, "first", expected);
+    }
+    let note = event(kube, "first", "Conflict");
+    assert!(note.contains("KafkaTopic tidemark/theirs"), "{note}");
+}
+
+/// The Topic `first` goes and leaves its topic. That is remembered over a `restart` of the operator.
+fn a_kept_topic_is_taken_by_adoption_only(kube: &KubeApi, restart: impl FnOnce()) {
+    let spec = |more: &str| format!("{{clusterRef: {{name: prod}}, topicName: kept, {more}}}");
+    apply(kube, "first", &spec("deletionPolicy: Retain"));
+    ready(kube, "first", "True/Applied");
+    kubectl(kube, ["delete", "topic", "first"]).run();
+    gone(kube, "first");
+    apply(kube, "stranger", &spec("partitions: 1"));
+    ready(kube, "stranger", "False/Conflict");
+    restart();
+    apply(kube, "stranger", &spec("partitions: 2"));
+    let refused = ready(kube, "stranger", "False/Conflict");
+    assert!(refused.to_string().contains("set spec.adopt"), "{refused}");
+    apply(kube, "heir", &spec("adopt: true"));
+    ready(kube, "heir", "True/Applied");
+    // That it is the older one gives it no right either.
+    apply(kube, "stranger", &spec("partitions: 3"));
+    ready(kube, "stranger", "False/Conflict");
+}
+
+/// `billing` has unread records.
+fn a_pause_lets_others_lower(kube: &KubeApi, cluster: &Cluster) {
+    let reported = |effect: &str| {
+        until(effect, PATIENCE, || {
+            let notes = notes(kube, "orders", "LoweredBehindReader");
+            notes.iter().any(|note| note.contains(effect))
+        });
+    };
+    cluster.set("retention.bytes", "1");
+    reported("the limits were set back");
+    assert_eq!(cluster.setting("retention.bytes"), None);
+    pause(kube, "orders", true);
+    ready(kube, "orders", "False/Paused");
+    cluster.set("retention.bytes", "2");
+    reported("the next retention pass may delete unread records");
+    assert_eq!(cluster.setting("retention.bytes").as_deref(), Some("2"));
+    pause(kube, "orders", false);
 }

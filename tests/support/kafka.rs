@@ -216,9 +216,7 @@ impl Kafka {
     #[track_caller]
     fn launch(&mut self) -> usize {
         assert!(self.process.is_none(), "the broker already runs");
-        let mut start = java_of(self.release, "kafka", "broker.jsa", "kafka.Kafka")
-            .arg(&self.properties)
-            .directory(self.state.path());
+        let mut start = self.command();
         if std::mem::take(&mut self.killed) && self.alone {
             // It may come back only when its old session is over.
             start = start.args(["--override", "broker.session.timeout.ms=10000"]);
@@ -274,6 +272,24 @@ impl Kafka {
     /// The folder of one partition.
     pub fn partition(&self, topic: &str, partition: i32) -> PathBuf {
         self.logs.join(format!("{topic}-{partition}"))
+    }
+
+    /// The base offsets of the segments of a topic's partition 0, in ascending order.
+    pub fn base_offsets(&self, topic: &str) -> Vec<i64> {
+        let files = std::fs::read_dir(self.partition(topic, 0))
+            .expect("a replica")
+            .flatten();
+        let bases = files.filter_map(|file| file.file_name().to_str()?.strip_suffix(".log")?.parse().ok());
+        let mut bases: Vec<i64> = bases.collect();
+        bases.sort_unstable();
+        bases
+    }
+
+    /// The command that runs the broker.
+    pub fn command(&self) -> Start {
+        java_of(self.release, "kafka", "broker.jsa", "kafka.Kafka")
+            .arg(&self.properties)
+            .directory(self.state.path())
     }
 
     pub fn process(&mut self) -> &mut ProcessGuard {

@@ -68,6 +68,14 @@ impl Start {
         self
     }
 
+    /// Has this program, such as `env` or `nsenter`, run `inner`.
+    #[must_use]
+    pub fn running(mut self, inner: Self) -> Self {
+        self.env.extend(inner.env);
+        self.directory = inner.directory.or(self.directory);
+        self.named(&inner.name).arg(inner.program).args(inner.args)
+    }
+
     fn command(&self) -> Command {
         let mut command = Command::new("setpriv");
         command

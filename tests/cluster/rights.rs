@@ -1,0 +1,144 @@
+//! A user without any ACL is granted one after the other, each by the command that Tidemark prints for it.
+use std::path::Path;
+use std::sync::Arc;
+
+use tidemark::cluster::client::{CommandConfig, KafkaClient};
+use tidemark::operator::cluster_storage::ClusterStorage;
+use tidemark::operator::storage::{Storage as _, StorageError};
+use tidemark::resource::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, Verdict};
+use tidemark::resource::reason::Reason;
+use tidemark::telemetry::clock::{Clock as _, SystemClock};
+
+use crate::commands::until_printed;
+use crate::orders::{FIRST_NEW, HOUR, Orders, declared};
+use crate::support::kafka::{tool, tool_on};
+use crate::support::manual_clock::ManualClock;
+use crate::support::process::Start;
+use crate::support::temp::TempDir;
+use crate::support::tidemark::tidemark;
+
+const ACLS: &str = "org.apache.kafka.tools.AclCommand";
+const PLAN: &str = "plan --topic orders --set retention.ms=1d";
+
+/// A listener, and the client properties of a user on it.
+pub type Login<'a> = (&'a str, &'a str);
+
+/// Runs the command in `message` that ends with `acl`, for every user.
+fn grant(admin: &str, message: &str, acl: &str) {
+    let line = message.split('`').find(|part| part.ends_with(acl));
+    let line = line.unwrap_or_else(|| panic!("no command for {acl}: {message}"));
+    let line = line
+        .replace("HOST:PORT", admin)
+        .replace("NAME", "*")
+        .replace('\'', "");
+    tool(ACLS)
+        .args(line.strip_prefix("kafka-acls.sh ").unwrap().split(' '))
+        .run();
+}
+
+fn command(line: &str, (address, properties): Login<'_>, file: &Path) -> Start {
+    std::fs::write(file, properties).unwrap();
+    tidemark(line.split(' '))
+        .args(["--kafka", address, "--command-config"])
+        .arg(file)
+}
+
+/// `admin` is the listener of a super user.
+pub async fn each_is_named_and_enough(admin: &str, scram: Login<'_>, mutual_tls: Login<'_>) {
+    let orders = Orders::create(vec![admin.to_owned()], 1, 100).await;
+    let home = TempDir::new("rights");
+    let file = home.join("client.properties");
+    for (line, code, acl) in [
+        (PLAN, 1, "Describe --topic 'orders'"),
+        (PLAN, 1, "DescribeConfigs --topic 'orders'"),
+        (PLAN, 2, "Describe --cluster"),
+        (PLAN, 2, "Describe --topic '__consumer_offsets'"),
+        (PLAN, 2, "Describe --group '*'"),
+        // Proved without reading a record.
+        (PLAN, 0, "DescribeConfigs --cluster"),
+        ("readers orders --below 1h", 1, "Read --topic 'orders'"),
+    ] {
+        until_printed(&command(line, mutual_tls, &file), code, acl);
+        let printed = until_printed(&command(line, scram, &file), code, acl);
+        assert_eq!(printed.contains("(ReadersIncomplete)"), code == 2, "{printed}");
+        if code == 0 {
+            let reset =
+                "{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: orders}, spec: {}}";
+            std::fs::write(home.join("reset.yaml"), reset).unwrap();
+            let plan = command("plan -f reset.yaml", scram, &file).directory(home.path());
+            until_printed(&plan, 1, "default of retention.ms cannot be read");
+        }
+        grant(admin, &printed, acl);
+    }
+    until_printed(&command("readers orders --below 1h", scram, &file), 0, "billing");
+
+    let hidden = "--add --deny-principal User:CN=client --operation Describe --group billing";
+    tool_on(admin, ACLS).args(hidden.split(' ')).run();
+    until_printed(
+        &command(PLAN, mutual_tls, &file),
+        2,
+        "may not Describe group billing",
+    );
+    let printed = until_printed(&command(PLAN, scram, &file), 0, "1 reader checked");
+    assert!(!printed.contains("kafka-acls.sh"), "{printed}");
+
+    let client = KafkaClient::new(CommandConfig::read(scram.0, &file).unwrap().options);
+    to_manage(admin, &orders, client).await;
+}
+
+async fn to_manage(admin: &str, orders: &Orders, client: KafkaClient) {
+    let clock = Arc::new(ManualClock::at(SystemClock::new().wall_ms()));
+    let storage = ClusterStorage::new(client, orders.managed(), Arc::<ManualClock>::clone(&clock));
+    let lowered = declared(&[("retention.ms", 100 * HOUR)]);
+    let widened = DesiredTopic {
+        partitions: Some(2),
+        ..lowered.clone()
+    };
+    needs(admin, orders, "AlterConfigs", async || {
+        storage.apply("orders", &lowered).await
+    })
+    .await;
+    needs(admin, orders, "Alter", async || {
+        storage.apply("orders", &widened).await
+    })
+    .await;
+    orders.commit(2 * FIRST_NEW).await;
+    let deletion = DeleteTopic {
+        owner: "1".to_owned(),
+        policy: Some(DeletionPolicy::Delete),
+        ..DeleteTopic::default()
+    };
+    let delete = async || {
+        clock.advance_ms(60_000);
+        storage.delete("orders", &deletion).await
+    };
+    needs(admin, orders, "Delete", delete).await;
+    needs(admin, orders, "Create", async || {
+        storage.apply("orders", &lowered).await
+    })
+    .await;
+}
+
+/// The call is `NotAuthorized` until this operation on the topic is granted.
+async fn needs(
+    admin: &str,
+    orders: &Orders,
+    operation: &str,
+    call: impl AsyncFn() -> Result<Verdict, StorageError>,
+) {
+    let denied = async || match call().await {
+        Err(StorageError::Refused(problem)) if problem.reason == Some(Reason::NotAuthorized) => {
+            Some(problem.detail)
+        }
+        _ => None,
+    };
+    let message = orders.until(&format!("{operation} to be denied"), denied).await;
+    grant(admin, &message, &format!("{operation} --topic 'orders'"));
+    let applied = async || {
+        call()
+            .await
+            .ok()
+            .filter(|verdict| verdict.verdict != Outcome::Refused)
+    };
+    orders.until(&format!("{operation} to be enough"), applied).await;
+}
