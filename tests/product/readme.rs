@@ -99,7 +99,7 @@ fn every_command_has_a_test() {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
     let embedded = std::fs::read_to_string(root.join("tests/product/embedded.rs")).unwrap();
     let mut elsewhere = String::new();
-    for tier in ["operator", "node"] {
+    for tier in ["cluster", "operator", "node"] {
         for entry in std::fs::read_dir(root.join("tests").join(tier))
             .into_iter()
             .flatten()
@@ -110,7 +110,8 @@ fn every_command_has_a_test() {
     for command in commands() {
         // The command that runs the tests is being run.
         let itself = command == "tests/run";
-        let in_cluster = command.starts_with("kubectl ") && elsewhere.contains(&command);
+        let in_cluster = (command.starts_with("kubectl ") || command.contains(" --kafka "))
+            && elsewhere.contains(&command);
         let here = embedded.contains(&command.replace('"', "\\\""));
         assert!(
             itself || in_cluster || here,
