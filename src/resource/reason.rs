@@ -20,6 +20,7 @@ macro_rules! reasons {
     ($($(#[$doc:meta])+ $name:ident => $progress:ident,)+) => {
         /// Why a condition has its status, or a verdict its outcome.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+        #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
         pub enum Reason {
             $($(#[$doc])+ $name,)+
             /// One that this version does not know: written by a newer one.

@@ -27,6 +27,7 @@ impl Owner {
 
 /// Overrides for one partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct PartitionConfig {
     pub partition: i32,
@@ -59,6 +60,7 @@ pub enum WhenNone {
 
 /// Groups that do not count as readers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct IgnoredReader {
     /// A group name in which `*` stands for any characters.
@@ -69,6 +71,7 @@ pub struct IgnoredReader {
 
 /// A reader that commits nowhere, and how far it is behind at most.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct DeclaredReader {
     /// What messages call it.
@@ -79,6 +82,7 @@ pub struct DeclaredReader {
 
 /// The guard's settings of one topic.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct ReadersPolicy {
     /// What happens to a change under which a reader would lose records.
@@ -107,12 +111,14 @@ pub enum DeletionPolicy {
 
 /// The whole desired state of a topic: body of `PUT /v1/topics/{topic}` and of `POST /v1/topics/{topic}/plan`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct DesiredTopic {
     /// The resource that declares it; `None` for a topic without an owner.
     pub owner: Option<Owner>,
     /// The uid of an earlier owner that is known to be gone; lets `owner` take the topic over from it. A topic of any other
     /// owner stays where it is (`conflict`), and so does one that was kept for another resource.
+    /// In a plan, an empty uid stands for the resource that the topic was kept for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub takes_over: Option<String>,
     /// Repeating a request with the same id answers the same and does nothing twice. Empty means none.
@@ -145,6 +151,7 @@ fn is_false(value: &bool) -> bool {
 /// takes the owner off the topic, `Delete` removes the topic, past the guard. A topic that is not there is success
 /// ([`Outcome::Unchanged`](super::Outcome::Unchanged)).
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct DeleteTopic {
     /// Uid of the deleted resource; a topic of another owner is not touched (`conflict`).

@@ -5,6 +5,7 @@ use super::desired::Owner;
 
 /// What happened to a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub enum EventKind {
     TopicCreated,
     TopicDeleted,
@@ -60,6 +61,7 @@ impl EventKind {
 
 /// Body of `GET /v1/events/history`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct EventList {
     /// Oldest first. The newest 10,000 are kept, also over a restart.
@@ -68,6 +70,7 @@ pub struct EventList {
 
 /// One event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct EngineEvent {
     /// Grows by one with each event. After a crash, the numbers of the last second may be used again.

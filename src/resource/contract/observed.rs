@@ -11,6 +11,7 @@ use crate::resource::settings::Overrides;
 const MOST_WARNINGS: usize = 3;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ObservedPartition {
     pub partition: i32,
@@ -39,6 +40,7 @@ pub struct ObservedPartition {
 
 /// The slowest reader of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct SlowestReader {
     pub kind: ReaderKind,
@@ -49,6 +51,7 @@ pub struct SlowestReader {
 
 /// Who reads a topic, in short.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct ReadersSummary {
     pub checked: u32,
@@ -62,6 +65,7 @@ pub struct ReadersSummary {
 
 /// Whether storage serves, and if not, why.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Health {
     /// `Healthy`, or `DiskFull`, `ReadOnly`, `IdentityMismatch`, `LockUnsupported`, `Corrupt`, `StateMissing`, `Recovering`.
@@ -84,6 +88,7 @@ impl Health {
 
 /// The size of the volume the data directory is on, bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct Volume {
     /// Size of the file system, as it reports it, not as a claim requests it.
@@ -102,6 +107,7 @@ pub struct Grant {
 
 /// A topic as it is: `GET /v1/topics/{topic}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ObservedTopic {
     pub name: String,
@@ -184,6 +190,7 @@ impl ObservedTopic {
 
 /// Body of `GET /v1/topics`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicList {
     /// Every topic, by name.
@@ -192,6 +199,7 @@ pub struct TopicList {
 
 /// One reader on one partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ReaderPosition {
     pub partition: i32,
@@ -217,6 +225,7 @@ pub struct ReaderPosition {
 
 /// One reader of a topic: an element of `GET /v1/topics/{topic}/readers`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ObservedReader {
     pub kind: ReaderKind,
@@ -237,6 +246,7 @@ pub struct ObservedReader {
 
 /// Body of `GET /v1/topics/{topic}/readers`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct ReaderList {
     /// Every reader, by kind and name.
@@ -248,6 +258,7 @@ pub struct ReaderList {
 
 /// A reader of a topic in short: an element of `GET /v1/readers`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ReaderOverview {
     /// The topic.
@@ -310,6 +321,7 @@ impl ReaderOverview {
 
 /// Body of `GET /v1/readers`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct ReaderOverviews {
     /// Readers of all topics, those with least headroom first.
@@ -320,6 +332,7 @@ pub struct ReaderOverviews {
 
 /// One segment: an element of `GET /v1/topics/{topic}/partitions/{n}/segments`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ObservedSegment {
     pub base_offset: i64,
@@ -344,6 +357,7 @@ pub struct ObservedSegment {
 
 /// Body of `GET /v1/topics/{topic}/partitions/{n}/segments`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct SegmentList {
     /// The segments, oldest first.

@@ -12,6 +12,7 @@ const SIMILAR_ABOVE: f64 = 0.7;
 
 /// How topics are sorted. Equal ones are sorted by name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum TopicOrder {
     /// Those with a pending change first, then by least headroom.
@@ -28,6 +29,7 @@ pub enum TopicOrder {
 
 /// Query of `GET /v1/overview`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct TopicQuery {
     /// Part of a name, in any case.
@@ -95,6 +97,7 @@ impl TopicQuery {
 
 /// A topic in short.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct TopicOverview {
     /// The topic with one of its partitions: that on which a reader has least headroom.
@@ -149,6 +152,7 @@ impl TopicOverview {
 
 /// Body of `GET /v1/overview`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicOverviews {
     /// The topics of the page.

@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 
 /// What a pass did to one partition.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct PartitionPass {
     pub topic: String,
@@ -27,6 +28,7 @@ pub struct PartitionPass {
 
 /// Answer of `POST /v1/retention/pass`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct PassReport {
     /// When the pass ran, ms.

@@ -8,6 +8,7 @@ use crate::resource::reason::Reason;
 
 /// The stable name of a problem, for programs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum ProblemCode {
     /// Another resource owns the topic.
@@ -86,6 +87,7 @@ impl fmt::Display for ProblemCode {
 
 /// An `application/problem+json` document (RFC 9457).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Problem {
     /// `about:blank`, because `code` is the stable name.

@@ -11,6 +11,7 @@ const MOST_APART: usize = 32;
 
 /// Query of `POST /v1/topics/{topic}/plan`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct PlanQuery {
     /// Checks as if it were this time, ms, and no record or commit had come. An earlier time means now.
@@ -19,6 +20,7 @@ pub struct PlanQuery {
 
 /// Query of `GET /v1/topics/{topic}/readers`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct PositionQuery {
     /// Lists positions on this partition only.
@@ -27,6 +29,7 @@ pub struct PositionQuery {
 
 /// Query of `GET /v1/readers`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct ReaderQuery {
     /// How many readers to skip.
@@ -50,6 +53,7 @@ impl ReaderQuery {
 
 /// Query of `GET /v1/topics/{topic}/partitions/{n}/segments`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct SegmentQuery {
     /// Joins neighbours so that the list has at most this many elements; less than 100 means 100.
@@ -79,6 +83,7 @@ impl SegmentQuery {
 
 /// Query of `GET /v1/events/history`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct EventQuery {
     /// Lists events of this topic only.

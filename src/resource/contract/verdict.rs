@@ -14,6 +14,7 @@ pub const MOST_READERS_LISTED: usize = 10;
 
 /// The outcome of an apply, a plan or a deletion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub enum Outcome {
     /// In force as asked.
     Applied,
@@ -41,6 +42,7 @@ impl Outcome {
 
 /// What one partition would come to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct PartitionVerdict {
     pub partition: i32,
@@ -66,6 +68,7 @@ fn is_yes(value: &bool) -> bool {
 
 /// Where a reader is known from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub enum ReaderKind {
     /// A consumer group with a committed offset or an assignment.
     Group,
@@ -108,6 +111,7 @@ impl ReaderKind {
 
 /// A reader that would lose records.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ReaderAtRisk {
     pub kind: ReaderKind,
@@ -133,6 +137,7 @@ pub type EffectiveConfig = BTreeMap<String, EffectiveValue>;
 
 /// Values in force on a partition that has overrides of its own: only those keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct PartitionInForce {
     pub partition: i32,
@@ -141,6 +146,7 @@ pub struct PartitionInForce {
 
 /// What is in force on a topic, read back from the engine.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct InForce {
     /// The overridden keys and the retention keys; every other key has Kafka's default.
@@ -150,6 +156,7 @@ pub struct InForce {
 
 /// The answer to an apply, a plan or a deletion.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Verdict {
     pub verdict: Outcome,
@@ -194,6 +201,7 @@ pub struct Verdict {
 
 /// The lowest value of a lowered limit under which no reader loses a record at the time of the check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct SafeLimit {
     /// `retention.ms` or `retention.bytes`.
     pub key: String,
@@ -262,6 +270,7 @@ impl Verdict {
 
 /// Why the desired state, or a part of it, is not applied.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct NotApplied {
     pub reason: Reason,
@@ -279,6 +288,7 @@ impl NotApplied {
 
 /// A pending change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct PendingChange {
     /// The request that asked for it.
