@@ -403,6 +403,15 @@ pub fn differences(desired: &DesiredTopic, found: &ObservedTopic) -> Vec<Setting
     all
 }
 
+/// Whether the topic has the declared settings and partitions, and no pending change.
+pub fn is_in_force(desired: &DesiredTopic, found: &ObservedTopic) -> bool {
+    differences(desired, found).is_empty()
+        && found.pending.is_none()
+        && desired
+            .partitions
+            .is_none_or(|count| count == found.partition_count())
+}
+
 /// Compares the overrides of one layer, whose values in force have this `source`.
 fn compare(
     declared: &Overrides,

@@ -40,9 +40,18 @@ pub async fn verdict(storage: &impl Storage, change: ManifestChange<'_>) -> Resu
 /// As [`verdict`].
 pub async fn verdict_of(storage: &impl Storage, change: ManifestChange<'_>) -> Result<Verdict, StorageError> {
     match change {
-        ManifestChange::Declared(topic, desired) => storage.plan(topic.topic_name(), desired).await,
+        ManifestChange::Declared(topic, desired) => {
+            storage.plan(topic.topic_name(), &requested(topic, desired)).await
+        }
         ManifestChange::Deleted(topic) => match kept(topic) {
             Some(verdict) => Ok(verdict),
+            None if belongs_to_another(storage, topic).await? => {
+                let message = format!(
+                    "the Topic is deleted; it does not own topic {}, which stays",
+                    topic.topic_name()
+                );
+                Ok(Verdict::of(Outcome::Applied, Reason::Applied, message))
+            }
             None => {
                 let request = DeleteTopic {
                     policy: Some(DeletionPolicy::Delete),
@@ -75,4 +84,20 @@ pub fn kept(topic: &Topic) -> Option<Verdict> {
         topic.topic_name()
     );
     Some(Verdict::of(Outcome::Applied, Reason::Applied, message))
+}
+
+/// The desired state with what the operator adds for `spec.adopt`.
+pub fn requested(topic: &Topic, desired: &DesiredTopic) -> DesiredTopic {
+    DesiredTopic {
+        takes_over: (topic.spec.adopt == Some(true)).then(String::new),
+        ..desired.clone()
+    }
+}
+
+/// Whether a Topic of another name owns the topic. The namespace is not compared: that of a manifest may be
+/// a default, and a wrong one must not make a deletion look harmless.
+async fn belongs_to_another(storage: &impl Storage, topic: &Topic) -> Result<bool, StorageError> {
+    let found = storage.observe(topic.topic_name()).await?;
+    let holder = found.and_then(|found| found.owner.or(found.retained_for));
+    Ok(holder.is_some_and(|holder| holder.name != owner(topic).name))
 }

@@ -120,6 +120,7 @@ impl<S: Storage> Reconciler<S> {
         }
         let removal = removal(topic, us, owners).await;
         let retained = matches!(removal, Removal::Uninstall(_)).then(|| retained(topic));
+        let retained = before_rename(topic).filter(|_| deleting).or(retained);
         let topic = retained.as_ref().unwrap_or(topic);
         let name = topic.topic_name();
         let before = self.observe(name).await;
@@ -357,6 +358,17 @@ fn result(facts: &Facts<'_>, status: &TopicStatus) -> &'static str {
         None if status.plan.is_some() => "refused",
         None => "settled",
     }
+}
+
+/// A Topic whose `spec.topicName` was changed, with the name of the topic that it still owns. Its deletion
+/// releases that topic and keeps the data, since the manifest does not name it.
+fn before_rename(topic: &Topic) -> Option<Topic> {
+    let owned = topic.status.as_ref()?.topic_name.as_deref()?;
+    (owned != topic.topic_name()).then(|| {
+        let mut topic = retained(topic);
+        topic.spec.topic_name = Some(owned.to_owned());
+        topic
+    })
 }
 
 #[cfg(test)]

@@ -6,7 +6,9 @@
 use jiff::Timestamp;
 
 use super::notes;
-use super::plan::{DRIFT_REQUEST, Observation, PAUSED_MESSAGE, ReconcilePlan, blocked_by_error, differences};
+use super::plan::{
+    DRIFT_REQUEST, Observation, PAUSED_MESSAGE, ReconcilePlan, blocked_by_error, differences, is_in_force,
+};
 use super::storage::StorageError;
 use crate::resource::conditions::{
     self, CAPACITY_OK, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RECONCILING, RETENTION_APPLIED,
@@ -111,8 +113,13 @@ pub fn time(ms: i64) -> String {
 }
 
 fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) {
-    status.topic_name = Some(found.name.clone());
-    status.topic_id = Some(found.id.clone()).filter(|id| !id.is_empty());
+    // A name in the status cannot be changed, which is wrong for a topic that this Topic never got.
+    let is_not_taken =
+        found.owner.is_none() && (facts.topic.is_paused() || matches!(facts.answer, Some(Err(_))));
+    if !is_not_taken {
+        status.topic_name = Some(found.name.clone());
+        status.topic_id = Some(found.id.clone()).filter(|id| !id.is_empty());
+    }
     status.partitions = Some(found.partition_count());
     status.retention = limit(found, "retention.ms", duration);
     status.retention_size = limit(found, "retention.bytes", size);
@@ -370,11 +377,7 @@ fn is_as_declared(facts: &Facts<'_>) -> bool {
     let (Some(desired), Some(found)) = (&facts.plan.desired, facts.after.topic()) else {
         return false;
     };
-    differences(desired, found).is_empty()
-        && found.pending.is_none()
-        && desired
-            .partitions
-            .is_none_or(|count| count == found.partition_count())
+    is_in_force(desired, found)
 }
 
 /// Why the topic does not have the declared number of partitions.

@@ -128,7 +128,7 @@ fn a_pull_request_is_planned_against_its_base() {
     let sarif: Value = serde_json::from_str(&read("plan.sarif")).unwrap();
     assert_eq!(sarif["runs"][0]["results"].as_array().map(Vec::len), Some(2));
     assert!(
-        read("plan.xml").contains("tests=\"3\" skipped=\"0\" failures=\"2\""),
+        read("plan.xml").contains("tests=\"3\" failures=\"2\""),
         "{}",
         read("plan.xml")
     );

@@ -3,11 +3,11 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::planned::Planned;
 
-/// A test case a Topic; a refusal is a failure.
+/// A test case a Topic; a refusal is a failure, and an invalid manifest an error.
 ///
 /// # Errors
 /// The report cannot be written as XML.
-pub fn report(planned: &[Planned]) -> anyhow::Result<String> {
+pub fn report(planned: &[Planned], errors: &[String]) -> anyhow::Result<String> {
     let mut suite = TestSuite::new("retention plan");
     for one in planned {
         let mut status = TestCaseStatus::success();
@@ -21,9 +21,14 @@ pub fn report(planned: &[Planned]) -> anyhow::Result<String> {
         case.set_classname(one.topic.as_str());
         suite.add_test_case(case);
     }
+    for error in errors {
+        let status = TestCaseStatus::non_success(NonSuccessKind::Error);
+        suite.add_test_case(TestCase::new(error.as_str(), status));
+    }
     let mut report = Report::new("tidemark plan");
     report.add_test_suite(suite);
-    Ok(report.to_string()?)
+    // The schema of Jenkins (junit-10.xsd) allows `skipped` on a suite, but not on the root element.
+    Ok(report.to_string()?.replacen(" skipped=\"0\"", "", 1))
 }
 
 #[cfg(test)]
@@ -33,11 +38,8 @@ mod tests {
 
     #[test]
     fn a_refusal_fails_its_test_case() {
-        let report = report(&examples::three()).unwrap();
-        assert!(
-            report.contains("tests=\"3\" skipped=\"0\" failures=\"1\""),
-            "{report}"
-        );
+        let report = report(&examples::three(), &[]).unwrap();
+        assert!(report.contains("tests=\"3\" failures=\"1\""), "{report}");
         assert!(
             report.contains("type=\"SlowReader\"") && report.contains("group &lt;b&gt;billing"),
             "{report}"

@@ -9,9 +9,17 @@ const MARKER: &str = "<!-- tidemark-plan -->";
 /// The longest comment, bytes: GitHub takes 65,536 characters.
 const LONGEST: usize = 60_000;
 
-/// A verdict table, then a section a Topic, folded where it applies.
-pub fn document(planned: &[Planned]) -> String {
-    let mut text = format!("{MARKER}\n### Retention plan: {}\n\n", sum(planned));
+/// Validation errors, a verdict table, then a section a Topic, folded where it applies.
+pub fn document(planned: &[Planned], errors: &[String]) -> String {
+    let sum = if errors.is_empty() {
+        sum(planned)
+    } else {
+        "invalid manifests".to_owned()
+    };
+    let mut text = format!("{MARKER}\n### Retention plan: {sum}\n\n");
+    for error in errors {
+        let _ = writeln!(text, "❌ {}\n", cell(error));
+    }
     text.push_str("| | Topic | Changes | Reason |\n|---|---|---|---|\n");
     for one in planned {
         let mark = if one.is_refused() { "❌" } else { "✅" };
@@ -83,7 +91,7 @@ mod tests {
 
     #[test]
     fn a_comment_can_be_found_again_and_no_name_becomes_markup() {
-        let text = document(&examples::three());
+        let text = document(&examples::three(), &[]);
         assert!(
             text.starts_with("<!-- tidemark-plan -->\n### Retention plan: 1 refused, 1 apply, 1 unchanged\n")
         );
@@ -104,7 +112,7 @@ mod tests {
     #[test]
     fn a_comment_fits() {
         let many: Vec<Planned> = (0..2_000).flat_map(|_| examples::three()).collect();
-        let text = document(&many);
+        let text = document(&many, &[]);
         assert!(
             text.len() <= LONGEST && text.contains("does not fit"),
             "{}",

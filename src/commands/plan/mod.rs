@@ -14,10 +14,12 @@ use super::kafka::with_progress;
 use super::output::{self, Tip, show};
 use super::shared::{EngineAddress, runtime};
 use crate::engine::offline::AtRest;
+use crate::operator::plan::is_in_force;
 use crate::operator::preview::{self, ManifestChange};
 use crate::operator::source::scan::Key;
 use crate::operator::storage::{Storage, StorageError};
-use crate::resource::contract::Verdict;
+use crate::resource::contract::{Outcome, ProblemCode, Verdict};
+use crate::resource::reason::Reason;
 use crate::resource::topic::Topic;
 use crate::telemetry::clock::SystemClock;
 use crate::telemetry::text;
@@ -27,11 +29,13 @@ mod junit;
 mod kafka;
 mod manifests;
 mod markdown;
+mod operator_rules;
 mod planned;
 pub mod render;
 mod sarif;
 
 use manifests::{Declared, Kinds, Read};
+use operator_rules::ClaimedNames;
 use planned::Planned;
 
 const EXAMPLES: &str = "\
@@ -46,7 +50,7 @@ On an Apache Kafka cluster:
   tidemark plan --kafka localhost:9092 --topic orders --set retention.ms=1d
   tidemark plan --kafka localhost:9092 -f topics/    Topics, and KafkaTopics of Strimzi
 
-Exit code: 0 everything applies safely, 2 something would be refused, 1 error.";
+Exit code: 0 everything applies safely, 2 something would be refused or applied in part only, 1 error.";
 
 /// How verdicts are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -98,6 +102,9 @@ pub struct PlanView {
     /// Manifests, directories of them with their folders, or - for standard input
     #[arg(short, long = "file", num_args = 1.., value_name = "FILE", group = "subject")]
     files: Vec<PathBuf>,
+    /// Accepted as in kubectl; folders are always read
+    #[arg(short = 'R', long = "recursive")]
+    _recursive: bool,
     /// The manifests before the change: Topics that did not change are left out, and those that are gone are planned as deletions
     #[arg(long, value_name = "PATH")]
     base: Vec<PathBuf>,
@@ -219,17 +226,26 @@ impl PlanView {
 
     /// What to plan: without a base every Topic, else those that changed or are gone.
     fn read(&self, kinds: Kinds, namespace: &str) -> anyhow::Result<Subject> {
+        let paths = self.files.iter().chain(&self.base);
+        if paths.filter(|path| path.as_os_str() == "-").count() > 1 {
+            bail!("standard input can be read once: name - for only one of --file and --base");
+        }
         let mut read = manifests::read(&self.files, kinds, namespace)?;
         self.check_missing(&read)?;
         if read.topics.is_empty() && self.base.is_empty() && !read.errors.is_empty() {
             return Err(invalid(&read.errors));
         }
         let base = manifests::read(&self.base, kinds, namespace)?;
+        // A misspelt base would hide every deletion.
+        self.check_missing(&base)?;
         let mut before: BTreeMap<Key, Declared> = base.topics;
         read.note_removed_keys(&before);
         let mut questions = Vec::new();
         for (key, declared) in read.topics {
-            let is_same = |before: Declared| before.topic.spec == declared.topic.spec;
+            let is_same = |before: Declared| {
+                before.topic.spec == declared.topic.spec
+                    && before.topic.is_paused() == declared.topic.is_paused()
+            };
             if !before.remove(&key).is_some_and(is_same) {
                 questions.push(Question::Declared(Box::new(declared)));
             }
@@ -255,7 +271,7 @@ impl PlanView {
     /// Prints the verdicts, also where other manifests are invalid.
     fn print(&self, planned: &[Planned], errors: &[String]) -> anyhow::Result<ExitStatus> {
         for output in &self.output {
-            output.write(planned)?;
+            output.write(planned, errors)?;
         }
         if !errors.is_empty() {
             return Err(invalid(errors));
@@ -272,14 +288,14 @@ fn invalid(errors: &[String]) -> anyhow::Error {
 }
 
 impl Output {
-    fn write(&self, planned: &[Planned]) -> anyhow::Result<()> {
+    fn write(&self, planned: &[Planned], errors: &[String]) -> anyhow::Result<()> {
         let text = match self.format {
             PlanFormat::Json => text::escaped_json(&serde_json::to_string_pretty(planned)?) + "\n",
             PlanFormat::Table => table(planned, self.file.is_none().then(output::columns).flatten()),
-            PlanFormat::Markdown => markdown::document(planned),
+            PlanFormat::Markdown => markdown::document(planned, errors),
             PlanFormat::Github => github::commands(planned),
             PlanFormat::Sarif => serde_json::to_string_pretty(&sarif::log(planned))? + "\n",
-            PlanFormat::Junit => junit::report(planned)?,
+            PlanFormat::Junit => junit::report(planned, errors)?,
         };
         match &self.file {
             None => {
@@ -306,11 +322,7 @@ fn table(planned: &[Planned], columns: Option<usize>) -> String {
         })
         .collect();
     if planned.len() != 1 {
-        let sum = match planned::sum(planned) {
-            sum if sum.is_empty() => "nothing changes".to_owned(),
-            sum => sum,
-        };
-        texts.push(sum + "\n");
+        texts.push(planned::sum(planned) + "\n");
     }
     texts.join("\n")
 }
@@ -326,11 +338,14 @@ fn read_at_rest(
     // It is open, or of no use: without a name it goes with the process, however that ends.
     let _ = std::fs::remove_dir_all(&scratch);
     let at_rest = at_rest?;
+    let mut claimed = ClaimedNames::default();
     let plan = |question: Question| {
         let verdict = match &question {
-            Question::Declared(declared) => at_rest
-                .plan(declared.topic.topic_name(), &declared.desired)
-                .with_context(|| format!("plan {}:{}", declared.file, declared.line))?,
+            Question::Declared(declared) => {
+                let verdict = verdict_at_rest(&at_rest, declared)
+                    .with_context(|| format!("plan {}:{}", declared.file, declared.line))?;
+                claimed.check(declared, verdict)
+            }
             Question::Deleted(topic, _) => match preview::kept(topic) {
                 Some(verdict) => verdict,
                 None => bail!(
@@ -344,23 +359,54 @@ fn read_at_rest(
     questions.into_iter().map(plan).collect()
 }
 
+fn verdict_at_rest(at_rest: &AtRest, declared: &Declared) -> anyhow::Result<Verdict> {
+    let Declared { topic, desired, .. } = declared;
+    let verdict = at_rest.plan(topic.topic_name(), &preview::requested(topic, desired))?;
+    if !topic.is_paused() {
+        return Ok(verdict);
+    }
+    let has_partitions = desired
+        .partitions
+        .is_none_or(|count| count == verdict.partition_count);
+    let in_force = verdict.verdict == Outcome::Unchanged && has_partitions;
+    Ok(operator_rules::paused(verdict, in_force))
+}
+
 async fn ask(storage: &impl Storage, questions: Vec<Question>) -> anyhow::Result<Vec<Planned>> {
     let mut planned = Vec::with_capacity(questions.len());
+    let mut claimed = ClaimedNames::default();
     for question in questions {
-        let (change, subject) = match &question {
-            Question::Declared(declared) => (
-                ManifestChange::Declared(&declared.topic, &declared.desired),
-                format!("plan {}:{}", declared.file, declared.line),
-            ),
-            Question::Deleted(topic, file) => (
-                ManifestChange::Deleted(topic),
-                format!("plan the deletion of what {file} declared"),
-            ),
+        let verdict = match &question {
+            Question::Declared(declared) => {
+                let verdict = verdict_on(storage, declared)
+                    .await
+                    .with_context(|| format!("plan {}:{}", declared.file, declared.line))?;
+                claimed.check(declared, verdict)
+            }
+            Question::Deleted(topic, file) => preview::verdict(storage, ManifestChange::Deleted(topic))
+                .await
+                .with_context(|| format!("plan the deletion of what {file} declared"))?,
         };
-        let verdict = preview::verdict(storage, change).await.context(subject)?;
         planned.push(question.planned(verdict));
     }
     Ok(planned)
+}
+
+async fn verdict_on(storage: &impl Storage, declared: &Declared) -> Result<Verdict, StorageError> {
+    let Declared { topic, desired, .. } = declared;
+    let verdict = match preview::verdict(storage, ManifestChange::Declared(topic, desired)).await {
+        // A condition of this Topic; an error would hide the verdicts on the others.
+        Err(error) if error.code() == Some(ProblemCode::Invalid) => {
+            Verdict::of(Outcome::Refused, Reason::Invalid, error.to_string())
+        }
+        verdict => verdict?,
+    };
+    if !topic.is_paused() || topic.cluster().is_some() {
+        return Ok(verdict);
+    }
+    let found = storage.observe(topic.topic_name()).await?;
+    let in_force = found.is_some_and(|found| is_in_force(desired, &found));
+    Ok(operator_rules::paused(verdict, in_force))
 }
 
 impl Question {

@@ -59,7 +59,7 @@ impl Planned {
 
     /// Whether an apply would leave the Topic not ready.
     pub fn is_refused(&self) -> bool {
-        self.verdict.verdict == Outcome::Refused
+        matches!(self.verdict.verdict, Outcome::Refused | Outcome::Clamped)
     }
 
     /// The line to annotate: that of the first changed setting, else of the document.
@@ -86,7 +86,10 @@ pub fn sum(planned: &[Planned]) -> String {
     ];
     let parts = parts.iter().filter(|(count, _)| *count > 0);
     let parts: Vec<String> = parts.map(|(count, what)| format!("{count} {what}")).collect();
-    parts.join(", ")
+    match parts.is_empty() {
+        true => "nothing changes".to_owned(),
+        false => parts.join(", "),
+    }
 }
 
 #[cfg(test)]

@@ -20,6 +20,14 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
     };
     let mut text = String::new();
     let _ = match verdict.verdict {
+        Outcome::Applied if !verdict.readers_at_risk.is_empty() => {
+            writeln!(
+                text,
+                "{topic}: {} ({})",
+                painted(PARTLY, "applies and deletes unread records"),
+                verdict.reason
+            )
+        }
         Outcome::Applied | Outcome::Unchanged if verdict.reason == Reason::Applied => {
             writeln!(text, "{topic}: {}", headline(verdict.verdict))
         }

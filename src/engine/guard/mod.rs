@@ -210,7 +210,9 @@ impl Guard {
             return Ok(answer.clone());
         }
         let (topic, not_applied) = self.grow(&lock, topic, desired.partitions, is_dry_run)?;
-        declare::check_partitions(&target, topic.record.partitions)?;
+        // A dry run has not added the partitions.
+        let grown = desired.partitions.filter(|_| not_applied.is_empty());
+        declare::check_partitions(&target, grown.unwrap_or(topic.record.partitions))?;
         let declaration = DeclaredTopic::new(desired, target, &self.config.defaults, not_applied);
         self.change_or_plan(&lock, &topic, Change::Declare(Box::new(declaration)), plan)
     }

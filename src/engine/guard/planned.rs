@@ -22,6 +22,10 @@ pub(crate) fn as_requested(record: Option<&TopicRecord>, desired: &DesiredTopic)
         (None, Some(owner)) => desired.owner = Some(owner.clone()),
         _ => {}
     }
+    if desired.takes_over.as_deref() == Some("") {
+        let former = record.and_then(|record| record.retained_for.as_ref());
+        desired.takes_over = former.map(|former| former.uid.clone());
+    }
     desired
 }
 
@@ -53,7 +57,7 @@ pub(crate) fn verdict(answer: Result<Verdict, Refusal>) -> Result<Verdict, Refus
     match answer {
         Ok(mut verdict) => {
             if let Some(part) = verdict.not_applied.first()
-                && verdict.verdict != Outcome::Refused
+                && !matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped)
             {
                 verdict.verdict = Outcome::Refused;
                 verdict.reason = part.reason;
