@@ -12,9 +12,8 @@ use clap_complete::env::Shells;
 use clap_complete::{CompleteEnv, Shell};
 
 use super::output::show;
-use super::shared::runtime;
+use super::shared::{ControlCredentials, EngineAddress, runtime};
 use super::{Cli, ExitStatus, kubectl};
-use crate::operator::control_client::ControlClient;
 use crate::resource::reason::Reason;
 use crate::resource::topic::Topic;
 
@@ -92,8 +91,13 @@ fn names(name: impl Fn(&Topic) -> String) -> Vec<String> {
 
 fn topics_of_engine() -> anyhow::Result<Vec<Topic>> {
     let control = std::env::var("TIDEMARK_CONTROL").unwrap_or_else(|_| "127.0.0.1:9097".to_owned());
-    let token = std::env::var_os("TIDEMARK_CONTROL_TOKEN_FILE").map(PathBuf::from);
-    let client = ControlClient::new(&control, token)?.with_deadline(ANSWERED_WITHIN);
+    let file = |variable| std::env::var_os(variable).map(PathBuf::from);
+    let credentials = ControlCredentials {
+        control_token_file: file("TIDEMARK_CONTROL_TOKEN_FILE"),
+        control_ca: file("TIDEMARK_CONTROL_CA"),
+    };
+    let client = EngineAddress::new(control, credentials).client()?;
+    let client = client.with_deadline(ANSWERED_WITHIN);
     runtime()?.block_on(super::status::from_engine(&client))
 }
 

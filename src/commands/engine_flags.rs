@@ -57,6 +57,9 @@ pub struct EngineFlags {
     /// Serve the control API to other machines without TLS; its token can then be read on the network
     #[arg(long, env = "TIDEMARK_CONTROL_PLAINTEXT")]
     control_plaintext: bool,
+    /// Write a random token to --control-token-file if that file does not exist
+    #[arg(long, env = "TIDEMARK_CREATE_CONTROL_TOKEN", requires = "control_token_file")]
+    create_control_token: bool,
     /// Time between two retention passes, such as 30s or 5m; a plain number is in milliseconds
     #[arg(long, env = "TIDEMARK_CHECK_INTERVAL", default_value = "5m", value_name = "DURATION", value_parser = duration)]
     check_interval: Duration,
@@ -200,6 +203,10 @@ impl EngineFlags {
     /// # Errors
     /// When the file cannot be read or is empty.
     pub fn control_token(&self) -> anyhow::Result<Option<String>> {
+        if let (Some(file), true) = (&self.control_token_file, self.create_control_token) {
+            super::shared::create_token(file)
+                .with_context(|| format!("--create-control-token: write {}", file.display()))?;
+        }
         self.control_token_file
             .as_deref()
             .map(super::shared::read_token)

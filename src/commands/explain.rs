@@ -2,9 +2,12 @@
 use anyhow::bail;
 use clap::Args;
 
-use super::ExitStatus;
-use super::output::show;
+use super::output::{columns, show};
+use super::{ExitStatus, terminal_page};
 use crate::resource::reason::Reason;
+
+/// Longer lines are hard to read, however wide the terminal is.
+const WIDEST: usize = 100;
 
 /// Prints what a condition's reason means and what to do about it.
 #[derive(Debug, Args)]
@@ -16,7 +19,7 @@ pub struct Explain {
 }
 
 impl Explain {
-    /// Prints the page of the reason, or the names of all.
+    /// Prints the page of the reason, or the names of all. A pipe gets the Markdown.
     ///
     /// # Errors
     /// When there is no such reason.
@@ -32,7 +35,10 @@ impl Explain {
         };
         let mut known = Reason::ALL.iter();
         match known.find(|known| known.as_str().eq_ignore_ascii_case(&reason)) {
-            Some(known) => show(known.page())?,
+            Some(known) => match columns() {
+                Some(columns) => show(&terminal_page::render(known.page(), columns.min(WIDEST)))?,
+                None => show(known.page())?,
+            },
             None => bail!("no condition has the reason {reason:?}; `tidemark explain` lists all of them"),
         };
         Ok(ExitStatus::Done)

@@ -6,8 +6,9 @@ use clap::{Args, ValueEnum};
 
 use super::ExitStatus;
 use super::output::show;
+use super::progress_line::ProgressLine;
 use crate::log::files::DiskFiles;
-use crate::log::inspect::{self, Depth, text};
+use crate::log::inspect::{self, Depth, InspectProgress, text};
 use crate::resource::keys;
 use crate::resource::settings::{Overrides, TopicSettings};
 use crate::telemetry::clock::{Clock, SystemClock};
@@ -65,7 +66,7 @@ impl Inspect {
             verify: self.verify,
             now_ms,
         };
-        let mut report = inspect::inspect(&DiskFiles, &self.directory, depth)?;
+        let mut report = self.inspect(depth)?;
         if self.plan {
             for partition in &mut report.partitions {
                 partition.plan = Some(partition.planned(&settings, now_ms));
@@ -79,6 +80,24 @@ impl Inspect {
             bail!("the files are damaged; the report shows where");
         }
         Ok(ExitStatus::Done)
+    }
+
+    fn inspect(&self, depth: Depth) -> anyhow::Result<inspect::Report> {
+        let (reported, latest) = tokio::sync::watch::channel(None);
+        let _progress = ProgressLine::show(move || {
+            let InspectProgress { partition, segment } = (*latest.borrow())?;
+            Some(format!(
+                "partition {} of {}, segment {} of {}",
+                partition.0, partition.1, segment.0, segment.1
+            ))
+        });
+        let report = |progress| reported.send_modify(|latest| *latest = Some(progress));
+        Ok(inspect::inspect_with_progress(
+            &DiskFiles,
+            &self.directory,
+            depth,
+            &report,
+        )?)
     }
 
     fn settings(&self) -> anyhow::Result<TopicSettings> {

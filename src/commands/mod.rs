@@ -12,6 +12,7 @@ pub mod admission_flags;
 mod authentication_flags;
 mod authorization_flags;
 pub mod complete;
+pub mod confirm;
 pub mod console;
 pub mod crd;
 pub mod demo;
@@ -27,11 +28,14 @@ pub mod operator;
 pub mod output;
 pub mod plan;
 pub mod probe;
+mod progress_line;
 pub mod readers;
+pub mod release_topics;
 pub mod run;
 pub mod shared;
 pub mod status;
 mod table;
+mod terminal_page;
 
 /// The version that `--version` prints: the release and the commit it was built from.
 const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("TIDEMARK_COMMIT"), ")");
@@ -87,6 +91,11 @@ enum Command {
     Explain(explain::Explain),
     /// Inspect partition directories of Tidemark or Kafka; changes nothing
     Inspect(inspect::Inspect),
+    /// Resume retention after a clock jump or a lost state store
+    Confirm(confirm::ConfirmCommand),
+    /// Remove Tidemark's finalizer from Topics before an uninstall
+    #[command(hide = true)]
+    ReleaseTopics(release_topics::ReleaseTopics),
     /// Check whether an engine is alive or ready, for a kubelet
     #[command(hide = true)]
     Probe(probe::Probe),
@@ -178,6 +187,8 @@ fn dispatch(cli: Cli) -> anyhow::Result<ExitStatus> {
         Command::Crd(command) => command.run(),
         Command::Explain(command) => command.run(),
         Command::Inspect(command) => command.run(),
+        Command::Confirm(command) => command.run(),
+        Command::ReleaseTopics(command) => command.run(),
         Command::Probe(command) => command.run(),
         Command::Completions(command) => command.run(),
         Command::Man(command) => command.run(),

@@ -40,7 +40,8 @@ pub fn columns() -> Option<usize> {
     columns_of(std::io::stdout())
 }
 
-fn columns_of(stream: impl AsFd) -> Option<usize> {
+/// The same for any stream; at least 1.
+pub fn columns_of(stream: impl AsFd) -> Option<usize> {
     let size = termios::tcgetwinsize(stream).ok()?;
     (size.ws_col > 0).then_some(usize::from(size.ws_col))
 }
@@ -79,9 +80,9 @@ pub fn wrapped(lead: &str, text: &str, columns: usize) -> String {
 
 /// Prints a note on standard error.
 pub fn note(text: &str) {
-    let _ = anstream::stderr()
-        .lock()
-        .write_all(format!("{} {text}\n", painted(PARTLY, "note:")).as_bytes());
+    let columns = columns_of(std::io::stderr()).unwrap_or(usize::MAX);
+    let lines = wrapped(&format!("{} ", painted(PARTLY, "note:")), text, columns) + "\n";
+    let _ = anstream::stderr().lock().write_all(lines.as_bytes());
 }
 
 /// What to do about an error: its outermost context, printed below it.

@@ -1,4 +1,7 @@
 //! Flags that several commands have in common, under one name and one environment variable each.
+use std::fs::File;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
@@ -6,8 +9,9 @@ use clap::{Args, ValueEnum};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::output::Tip;
-use crate::operator::control_client::ControlClient;
+use crate::operator::control_client::{ControlClient, base_url};
 use crate::operator::storage::StorageError;
+use crate::wire::secret::read_small;
 
 /// Where the data directory is.
 #[derive(Debug, Clone, Args)]
@@ -20,7 +24,7 @@ pub struct DataFlag {
 /// The address of an engine.
 #[derive(Debug, Clone, Args)]
 pub struct EngineAddress {
-    /// The engine's control API
+    /// The engine's control API, or its read-only API (the URL of a console with /api)
     #[arg(
         long,
         env = "TIDEMARK_CONTROL",
@@ -29,18 +33,25 @@ pub struct EngineAddress {
         value_parser = control_url
     )]
     pub control: String,
-    /// A file with the bearer token of the control API
+    #[command(flatten)]
+    credentials: ControlCredentials,
+}
+
+/// How client and engine authenticate each other.
+#[derive(Debug, Clone, Args)]
+pub struct ControlCredentials {
+    /// A file with the bearer token for --control
     #[arg(long, env = "TIDEMARK_CONTROL_TOKEN_FILE", value_name = "FILE")]
-    control_token_file: Option<PathBuf>,
+    pub control_token_file: Option<PathBuf>,
+    /// PEM certificates to trust where --control uses HTTPS; those of the system when left out
+    #[arg(long, env = "TIDEMARK_CONTROL_CA", value_name = "FILE")]
+    pub control_ca: Option<PathBuf>,
 }
 
 impl EngineAddress {
-    /// The engine at this URL, with the token in a file where there is one.
-    pub fn new(control: String, control_token_file: Option<PathBuf>) -> Self {
-        Self {
-            control,
-            control_token_file,
-        }
+    /// The engine at this URL.
+    pub fn new(control: String, credentials: ControlCredentials) -> Self {
+        Self { control, credentials }
     }
 
     /// Adds what to do where no engine answers.
@@ -58,12 +69,18 @@ impl EngineAddress {
     /// A client for it. The token is read when something is asked.
     ///
     /// # Errors
-    /// When the address is no HTTP URL.
+    /// When there are no certificates to trust, or they are named for an address without TLS.
     pub fn client(&self) -> anyhow::Result<ControlClient> {
-        Ok(ControlClient::new(
-            &self.control,
-            self.control_token_file.clone(),
-        )?)
+        let ControlCredentials {
+            control_token_file,
+            control_ca,
+        } = self.credentials.clone();
+        let Some(file) = control_ca else {
+            return Ok(ControlClient::new(&self.control, control_token_file)?);
+        };
+        let roots = read_small(&file).map_err(|error| anyhow!("--control-ca: {error}"))?;
+        ControlClient::trusting(&self.control, control_token_file, Some(&roots))
+            .map_err(|error| anyhow!("--control-ca {}: {error}", file.display()))
     }
 }
 
@@ -72,8 +89,7 @@ impl EngineAddress {
 /// # Errors
 /// It is none.
 pub fn control_url(text: &str) -> anyhow::Result<String> {
-    ControlClient::new(text, None)
-        .map_err(|_| anyhow!("a control API is at http://HOST:PORT, such as http://127.0.0.1:9097"))?;
+    base_url(text).map_err(anyhow::Error::msg)?;
     Ok(text.to_owned())
 }
 
@@ -124,6 +140,19 @@ pub fn read_token(file: &Path) -> anyhow::Result<String> {
         bail!("{} is empty; put the bearer token in it", file.display());
     }
     Ok(token.to_owned())
+}
+
+/// Writes a token of 122 random bits to `file`, for its owner only, unless it holds one.
+///
+/// # Errors
+/// When the file cannot be written.
+pub fn create_token(file: &Path) -> std::io::Result<()> {
+    // A process that was killed between creating and writing leaves an empty file.
+    if file.metadata().is_ok_and(|found| found.len() > 0) {
+        return Ok(());
+    }
+    let mut file = File::options().append(true).create(true).mode(0o600).open(file)?;
+    file.write_all(uuid::Uuid::new_v4().to_string().as_bytes())
 }
 
 /// A runtime for a command that serves.

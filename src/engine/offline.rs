@@ -27,6 +27,7 @@ use crate::log::inspect::partition::PartitionReport;
 use crate::log::inspect::{Depth, partition, plan};
 use crate::log::names::partition_directory;
 use crate::resource::contract::{DesiredTopic, Outcome, Verdict};
+use crate::resource::names::collide;
 use crate::retention::{
     CheckPeriod, PartitionView, ProjectedPartition, Proposed, Rules, SegmentProfile, check_readers,
 };
@@ -146,6 +147,10 @@ impl AtRest {
             return Ok(verdict);
         }
         let Some(record) = self.records.get(topic) else {
+            if let Some(other) = self.records.keys().find(|other| collide(topic, other)) {
+                let (name, other) = (topic.to_owned(), other.clone());
+                return Ok(planned::verdict(Err(Refusal::NameCollision { name, other }))?);
+            }
             let partitions = desired.partitions.unwrap_or(1);
             let record = TopicRecord::new(topic, Uuid::nil(), partitions, Layers::default(), 0);
             return Ok(declare::would_be_created(&record));
@@ -202,7 +207,7 @@ impl AtRest {
             now_ms: self.clock.wall_ms(),
             ..Depth::default()
         };
-        let mut report = partition::inspect(DiskFiles::shared().as_ref(), &directory, depth)?;
+        let mut report = partition::inspect(DiskFiles::shared().as_ref(), &directory, depth, &|_| {})?;
         report.log_start = report
             .log_start
             .max(self.log_starts.get(topic, number))

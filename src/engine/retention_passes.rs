@@ -145,7 +145,7 @@ impl RetentionPasses {
                 if !was_held {
                     let message = format!(
                         "the wall clock shows {} where {} was expected; nothing is deleted for {} s, until the clock is back or \
-                         POST /v1/retention/clock confirms it",
+                         `tidemark confirm clock` confirms it",
                         jump.wall_ms,
                         jump.expected_ms,
                         jump.remaining.as_secs()

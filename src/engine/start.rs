@@ -95,6 +95,11 @@ impl Starting {
         self.control.metrics()
     }
 
+    /// How far [`Self::finish`] is with the logs.
+    pub fn recovery(&self) -> Arc<crate::log::recovery_progress::RecoveryProgress> {
+        self.control.recovery()
+    }
+
     /// Reads what there is, and serves it.
     ///
     /// # Errors

@@ -73,7 +73,7 @@ impl StateCheck {
         );
         let message = format!(
             "the state store {} is {found}: settings and positions of readers are not known, so no retention is lowered and nothing is deleted on \
-             {} topics; stop the engine and put the latest copy of the file back, or confirm the state as it is with POST /v1/retention/state",
+             {} topics; stop the engine and put the latest copy of the file back, or confirm the state as it is with `tidemark confirm state`",
             path.display(),
             topics.len()
         );

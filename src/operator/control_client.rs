@@ -12,9 +12,6 @@ use futures::stream::{self, BoxStream, Stream, StreamExt as _, TryStreamExt as _
 use http::{Method, Request, StatusCode, Uri, header};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Serialize;
@@ -27,6 +24,7 @@ use crate::resource::contract::ProblemCode;
 use crate::resource::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, Grant, ObservedTopic, Problem, Verdict,
 };
+use crate::wire::http_client::{HttpClient, http_client};
 
 /// The longest that a call may take.
 pub const DEADLINE: Duration = Duration::from_secs(10);
@@ -55,7 +53,25 @@ pub struct ControlClient {
     observed_within: Duration,
     listened_within: Duration,
     hang: Arc<Hang>,
-    http: Client<HttpConnector, Full<Bytes>>,
+    http: HttpClient,
+}
+
+/// The URL that paths are appended to, of `HOST:PORT` or of an HTTP or HTTPS URL.
+///
+/// # Errors
+/// It is none of them.
+pub fn base_url(address: &str) -> Result<String, String> {
+    let base = match address.contains("://") {
+        true => address.to_owned(),
+        false => format!("http://{address}"),
+    };
+    let has_host = base.parse::<Uri>().is_ok_and(|uri| uri.authority().is_some());
+    if !has_host || !(base.starts_with("http://") || base.starts_with("https://")) {
+        return Err(format!(
+            "control address {address:?} must be http://HOST:PORT or https://HOST:PORT"
+        ));
+    }
+    Ok(base.trim_end_matches('/').to_owned())
 }
 
 /// Whether the engine answers in time.
@@ -77,31 +93,29 @@ enum Answers {
 }
 
 impl ControlClient {
-    /// A client for the control API at `address`: `127.0.0.1:9097`, or `http://host:port`.
+    /// A client for the control API at `address`: `127.0.0.1:9097`, or an HTTP or HTTPS URL.
     ///
     /// # Errors
     /// An address that is no HTTP URL.
     pub fn new(address: &str, token_file: Option<PathBuf>) -> Result<Self, StorageError> {
-        let base = if address.contains("://") {
-            address.to_owned()
-        } else {
-            format!("http://{address}")
-        };
-        let base = base.trim_end_matches('/').to_owned();
-        let uri: Uri = base.parse().map_err(|error| {
-            StorageError::InvalidAnswer(format!("control address {address:?} is no URL: {error}"))
-        })?;
-        if uri.scheme_str() != Some("http") || uri.authority().is_none() {
-            return Err(StorageError::InvalidAnswer(format!(
-                "control address {address:?} must be http://HOST:PORT"
-            )));
+        Self::trusting(address, token_file, None).map_err(StorageError::InvalidAnswer)
+    }
+
+    /// The same, trusting the PEM certificates of `roots` instead of those of the system.
+    ///
+    /// # Errors
+    /// An invalid address; no usable certificate; `roots` for an address without TLS.
+    pub fn trusting(
+        address: &str,
+        token_file: Option<PathBuf>,
+        roots: Option<&[u8]>,
+    ) -> Result<Self, String> {
+        let base = base_url(address)?;
+        if roots.is_some() && !base.starts_with("https://") {
+            return Err(format!("{base} does not use TLS; write https://"));
         }
-        let mut connector = HttpConnector::new();
-        connector.set_connect_timeout(Some(Duration::from_secs(3)));
-        connector.set_nodelay(true);
-        let http = Client::builder(TokioExecutor::new())
-            .pool_idle_timeout(Duration::from_secs(20))
-            .build(connector);
+        let url = base.parse::<Uri>().map_err(|error| error.to_string())?;
+        let http = http_client(&url, roots)?;
         Ok(Self {
             base,
             token_file,

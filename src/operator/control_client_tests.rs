@@ -57,7 +57,7 @@ async fn answers_refusals_and_silence_are_told_apart() {
         nobody.observe("x").await,
         Err(StorageError::Unreachable(_))
     ));
-    assert!(ControlClient::new("https://x", None).is_err());
+    assert!(ControlClient::new("ftp://x", None).is_err());
     assert!(ControlClient::new("", None).is_err());
 }
 

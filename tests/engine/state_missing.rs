@@ -51,7 +51,7 @@ async fn nothing_is_lowered(scene: &mut Scene, lower: &Desired) {
     assert_eq!(health(scene).await, "StateMissing");
     let verdict = scene.judged("t", lower, Outcome::Refused, "ReaderUnknown").await;
     assert!(
-        verdict.message.contains("POST /v1/retention/state"),
+        verdict.message.contains("tidemark confirm state"),
         "{}",
         verdict.message
     );

@@ -14,7 +14,7 @@ use crate::support::tidemark::{BINARY, Tidemark, tidemark};
 use crate::support::wait::{PATIENCE, eventually, until};
 
 /// The commands that nobody types, and so are not listed.
-const HIDDEN: [&str; 2] = ["man", "probe"];
+const HIDDEN: [&str; 3] = ["man", "probe", "release-topics"];
 
 fn stdout(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
@@ -31,7 +31,7 @@ fn shell(home: &Path, command: &str) -> Start {
 }
 
 /// Runs `tidemark ARGS` on a terminal of so many columns and answers what appears on it.
-fn on_a_terminal(home: &Path, columns: u32, environment: &[(&str, &str)], args: &str) -> String {
+pub fn on_a_terminal(home: &Path, columns: u32, environment: &[(&str, &str)], args: &str) -> String {
     let command = format!("unset CI; stty cols {columns}; exec '{BINARY}' {args}");
     let mut start = Start::new("script", "script")
         .args(["-qec", &command, "/dev/null"])
@@ -243,8 +243,8 @@ fn a_slip_is_answered_with_what_to_do() {
             &["127.0.0.1:1", "refused", "tidemark run", "--control", "--data"],
         ),
         (
-            "plan -f good.yaml --control https://127.0.0.1:1",
-            &["--control", "https://127.0.0.1:1", "http://HOST:PORT"],
+            "plan -f good.yaml --control ftp://127.0.0.1:1",
+            &["--control", "ftp://127.0.0.1:1", "http://HOST:PORT"],
         ),
         (
             "plan -f good.yaml --data empty",
@@ -477,7 +477,9 @@ fn a_narrow_terminal_is_filled_and_not_overrun() {
     let status = on_a_terminal(home.path(), 60, &plain, "status");
     let why = status.split("\n\n").nth(1).unwrap();
     assert!(
-        why.lines().count() > 2 && why.lines().all(|line| line.chars().count() <= 60),
+        why.lines().count() > 2
+            && status.contains("REASON")
+            && status.lines().all(|line| line.chars().count() <= 60),
         "{status}"
     );
     let demo = on_a_terminal(home.path(), 60, &plain, "demo");

@@ -16,9 +16,10 @@ use super::console::ConsoleFlags;
 use super::engine_flags::EngineFlags;
 use super::kafka::KafkaConnection;
 use super::output::{self, Tip, show};
+use super::progress_line::ProgressLine;
 use super::shared::{runtime, stop_signal};
 use crate::console::serve::ConsoleContent;
-use crate::engine::{Engine, Platform};
+use crate::engine::{Engine, EngineError, Platform, Starting};
 use crate::operator::control_client::ControlClient;
 use crate::operator::metrics::OperatorMetrics;
 use crate::operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
@@ -117,7 +118,7 @@ impl Run {
         let browsing = console.map(|console| console.spawn(ConsoleContent::of(Arc::clone(&client)), &stop));
         let source = DirectorySource::new(settings, client, clock, reporter());
         let reconcile = source.run(stop.clone());
-        let loading = starting.finish();
+        let loading = load(starting);
         tokio::pin!(loading);
         let (engine, reconciling) = match tokio::time::timeout(STARTS_WITHIN, &mut loading).await {
             Ok(loaded) => {
@@ -158,6 +159,13 @@ impl Run {
         reconciled.context("the operator stopped unexpectedly")?;
         Ok(ExitStatus::Done)
     }
+}
+
+/// Loads the logs, and shows the progress of a recovery.
+async fn load(starting: Starting) -> Result<Arc<Engine>, EngineError> {
+    let recovery = starting.recovery();
+    let _progress = ProgressLine::show(move || recovery.has_begun().then(|| format!("recovery: {recovery}")));
+    starting.finish().await
 }
 
 /// The address to connect to for what listens on `address`: loopback where it listens on all.

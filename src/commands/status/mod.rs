@@ -1,7 +1,6 @@
 //! `tidemark status`: what `kubectl get topics` shows, without a cluster.
 //!
 //! It reads the statuses that `tidemark run` writes to the data directory, also when that does not run; or it asks an engine.
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::bail;
@@ -10,7 +9,7 @@ use clap::{Args, ValueEnum};
 use super::ExitStatus;
 use super::complete::resource_names;
 use super::output;
-use super::shared::{DataFlag, EngineAddress, runtime};
+use super::shared::{ControlCredentials, DataFlag, EngineAddress, runtime};
 use crate::operator::control_client::ControlClient;
 use crate::operator::storage_view;
 use crate::resource::contract::TopicList;
@@ -70,9 +69,8 @@ pub struct Status {
     /// Ask the engine at this URL instead of reading a data directory; spec then shows what is in force
     #[arg(long, value_name = "URL", value_parser = super::shared::control_url)]
     control: Option<String>,
-    /// With --control: a file with its bearer token
-    #[arg(long, env = "TIDEMARK_CONTROL_TOKEN_FILE", value_name = "FILE")]
-    control_token_file: Option<PathBuf>,
+    #[command(flatten)]
+    credentials: ControlCredentials,
 }
 
 impl Status {
@@ -84,7 +82,7 @@ impl Status {
         match self.control {
             None => StatusDirectory::new(&self.data.data, &self.view).show()?,
             Some(control) => {
-                let engine = EngineAddress::new(control, self.control_token_file);
+                let engine = EngineAddress::new(control, self.credentials);
                 let client = engine.client()?;
                 runtime()?
                     .block_on(self.view.show(async || from_engine(&client).await))

@@ -10,6 +10,9 @@ use crate::commands::table::Layout;
 use crate::resource::columns::{self, Column};
 use crate::resource::topic::Topic;
 
+/// The columns that a narrow terminal does without, the least important first.
+const OPTIONAL: [&str; 4] = ["Partitions", "Size", "Slowest reader", "Retention"];
+
 /// Topics by namespace and name.
 pub type Shown = BTreeMap<(String, String), Topic>;
 
@@ -71,7 +74,7 @@ impl Screen {
     /// A Topic cannot be written, which no known one is.
     pub fn first(&mut self, topics: &Shown) -> anyhow::Result<String> {
         Ok(match self {
-            Self::Table(table) => table.rows(topics)? + &reasons(topics),
+            Self::Table(table) => table.fitted_rows(topics)? + &reasons(topics),
             Self::Wide(table) => table.rows(topics)?,
             Self::Yaml => topics
                 .values()
@@ -112,6 +115,22 @@ impl Table {
             columns,
             layout: None,
         }
+    }
+
+    /// [`Self::rows`] with the columns that fit the terminal the first time.
+    fn fitted_rows(&mut self, topics: &Shown) -> anyhow::Result<String> {
+        if let (None, Some(width)) = (&self.layout, output::columns()) {
+            for optional in OPTIONAL {
+                let rows = self.rows(topics)?;
+                if rows.lines().all(|line| output::width(line) <= width) {
+                    return Ok(rows);
+                }
+                self.columns
+                    .retain(|column| !column.name.eq_ignore_ascii_case(optional));
+                self.layout = None;
+            }
+        }
+        self.rows(topics)
     }
 
     /// Headers the first time, and rows in columns as wide as then.

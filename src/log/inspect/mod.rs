@@ -58,10 +58,34 @@ impl Report {
 /// If the directory cannot be read, or holds nothing of the kind. What is wrong with a partition is in its
 /// report instead.
 pub fn inspect(files: &dyn Files, directory: &Path, depth: Depth) -> Result<Report, LogError> {
+    inspect_with_progress(files, directory, depth, &|_| {})
+}
+
+/// How far an inspection is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct InspectProgress {
+    /// The partition that is being read, from 1, and how many there are.
+    pub partition: (usize, usize),
+    /// The same for its segments.
+    pub segment: (usize, usize),
+}
+
+/// [`inspect`], which calls `report` before each segment.
+///
+/// # Errors
+/// As [`inspect`].
+pub fn inspect_with_progress(
+    files: &dyn Files,
+    directory: &Path,
+    depth: Depth,
+    report: &dyn Fn(InspectProgress),
+) -> Result<Report, LogError> {
     let (paths, marked) = find_partitions(files, directory)?;
     let mut partitions = Vec::with_capacity(paths.len());
-    for path in paths {
-        partitions.push(partition::inspect(files, &path, depth)?);
+    for (number, path) in (1..).zip(&paths) {
+        let partition = (number, paths.len());
+        let report = |segment| report(InspectProgress { partition, segment });
+        partitions.push(partition::inspect(files, path, depth, &report)?);
     }
     partitions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
     Ok(Report {

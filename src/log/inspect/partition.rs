@@ -70,11 +70,16 @@ impl PartitionReport {
     }
 }
 
-/// Inspects one partition directory.
+/// Inspects one partition directory. `report` gets the number of each segment, from 1, and their count.
 ///
 /// # Errors
 /// Only if something cannot be read; what is wrong with its content is in the report.
-pub fn inspect(files: &dyn Files, directory: &Path, depth: Depth) -> Result<PartitionReport, LogError> {
+pub fn inspect(
+    files: &dyn Files,
+    directory: &Path,
+    depth: Depth,
+    report: &dyn Fn((usize, usize)),
+) -> Result<PartitionReport, LogError> {
     // The path as given may end in "." or a link; the name is that of what it leads to.
     let real = directory.canonicalize().unwrap_or_else(|_| directory.to_owned());
     let name = real
@@ -87,6 +92,7 @@ pub fn inspect(files: &dyn Files, directory: &Path, depth: Depth) -> Result<Part
 
     let mut segments = Vec::with_capacity(entries.bases.len());
     for base_offset in &entries.bases {
+        report((segments.len() + 1, entries.bases.len()));
         let active = entries.bases.last() == Some(base_offset);
         segments.push(segment::inspect(files, directory, *base_offset, active, depth)?);
     }
