@@ -47,6 +47,9 @@ spec:
             - {name: TIDEMARK_DATA, value: /data}
             - {name: TIDEMARK_LISTEN, value: "0.0.0.0:9092"}
             - {name: TIDEMARK_CONTROL, value: "127.0.0.1:9097"}
+            # A forwarded port reaches the loopback address too; only the two containers have this token.
+            - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /control/token}
+            - {name: TIDEMARK_CREATE_CONTROL_TOKEN, value: "true"}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             # The name of the Service; see names.yaml.
@@ -79,6 +82,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
+            - {name: control, mountPath: /control}
             - {name: data, mountPath: /data}
       containers:
         - name: operator
@@ -87,6 +91,7 @@ spec:
           args: [operator]
           env:
             - {name: TIDEMARK_CONTROL, value: "http://127.0.0.1:9097"}
+            - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /control/token}
             - {name: TIDEMARK_PROBES, value: "0.0.0.0:9098"}
             # For `kubectl tidemark`, which forwards a port to it.
             - {name: TIDEMARK_READ_API, value: "127.0.0.1:9096"}
@@ -110,8 +115,11 @@ spec:
             limits: {memory: 256Mi}
           securityContext: *restricted
           volumeMounts:
+            - {name: control, mountPath: /control, readOnly: true}
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
+        - name: control
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
         # The operator's way to the API server; the engine has none.
         - name: api-access
           projected:

@@ -34,6 +34,26 @@ rules:
     resources: [kafkaclusters]
     verbs: [create, update, patch, delete, deletecollection]
 ---
+# All that `kubectl tidemark` needs, for a pipeline or a person; bind it in the namespace of the engine. A forwarded port does not
+# give the control API, which has a token. It does reach the Kafka port, so the role is part of `edit` and not of `view`.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: tidemark-plugin
+  labels:
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+rules:
+  - apiGroups: [tidemark.dev]
+    resources: [topics]
+    verbs: [list]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list]
+  - apiGroups: [""]
+    resources: [pods/portforward]
+    resourceNames: [tidemark-0]
+    verbs: [get, create]
+---
 # For every operator: whether the definition is being removed. Topics that go with it keep their data, whatever their
 # deletionPolicy, and an operator that cannot check deletes nothing. The definition is no secret, so one binding serves all
 # installations, and none of them has a part outside of its namespace.

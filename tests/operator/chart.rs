@@ -101,7 +101,7 @@ fn compare(overlay: &str, args: &[&str]) {
     // `helm install --create-namespace` makes it.
     expected.remove(r#""Namespace" "tidemark""#).expect("a namespace");
 
-    let mut charted = objects(&template("tidemark", args).run());
+    let mut charted = objects(&template("tidemark", args).arg("--no-hooks").run());
     for (name, object) in &mut charted {
         let once = ["ClusterRole", "CustomResourceDefinition"]
             .iter()
@@ -199,7 +199,8 @@ fn a_release_comes_and_goes_and_topics_stay() {
         &kube,
         &format!("install blue deploy/helm/tidemark -n tidemark --set {values}"),
     );
-    helm(&kube, "uninstall tidemark -n tidemark");
+    // The hook needs a node.
+    helm(&kube, "uninstall tidemark -n tidemark --no-hooks");
     for left in [
         "topic/orders",
         "statefulset/blue-tidemark",

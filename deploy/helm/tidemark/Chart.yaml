@@ -14,6 +14,9 @@ annotations:
   artifacthub.io/license: Apache-2.0
   artifacthub.io/operator: "true"
   artifacthub.io/operatorCapabilities: Seamless Upgrades
+  artifacthub.io/changes: |
+    - kind: added
+      description: First version
   artifacthub.io/images: |
     - name: tidemark
       image: tidemark:0.1.0
