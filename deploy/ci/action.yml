@@ -5,7 +5,7 @@
 #   - uses: ./deploy/ci            # or this folder in the repository that you keep it in
 #     with:
 #       path: topics
-#       control: https://tidemark.example.com
+#       control: https://tidemark.example.com/api
 #       token: ${{ secrets.TIDEMARK_TOKEN }}
 #
 # The job needs `pull-requests: write` for the comment.
@@ -16,10 +16,10 @@ inputs:
     description: Directory of Topic manifests
     required: true
   control:
-    description: URL of the engine's control API
+    description: URL of the read-only API, which is that of the console with /api
     required: true
   token:
-    description: Bearer token of the control API
+    description: Bearer token of the console, which can read and plan only
     default: ""
   base:
     description: Commit that the change is merged into

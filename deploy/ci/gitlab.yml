@@ -1,17 +1,16 @@
 # A job for GitLab that plans the Topics of a merge request; the merge request shows its test report. Include this file, set the variables, and
-# give the job an image with `tidemark`, git and bash. TIDEMARK_CONTROL_TOKEN_FILE is a CI/CD variable of type File.
+# give the job an image with `tidemark`, git and bash. TIDEMARK_CONTROL_TOKEN_FILE is a CI/CD variable of type File with the token of the
+# console, which can read and plan only. With `allow_failure: {exit_codes: 2}` a change that would be refused is only a warning.
 tidemark-plan:
   stage: test
   variables:
     GIT_DEPTH: "0"
     TOPICS: topics
-    TIDEMARK_CONTROL: https://tidemark.example.com
+    TIDEMARK_CONTROL: https://tidemark.example.com/api
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   script:
     - deploy/ci/plan "$CI_MERGE_REQUEST_DIFF_BASE_SHA" "$TOPICS" plan
-  allow_failure:
-    exit_codes: 2
   artifacts:
     when: always
     paths: [plan/plan.md, plan/plan.sarif]
