@@ -12,6 +12,7 @@ mod bounds;
 mod calls;
 mod certificates;
 mod commands;
+mod documented;
 mod drift;
 mod interfering;
 mod interrupted;

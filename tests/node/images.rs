@@ -44,6 +44,7 @@ fn write_next_release() {
         ("Cargo.toml", "name = \"tidemark\"\nversion = \""),
         ("Cargo.lock", "name = \"tidemark\"\nversion = \""),
         ("deploy/kustomization.yaml", "newTag: "),
+        ("deploy/helm/tidemark/Chart.yaml", "appVersion: "),
     ] {
         let file = copy.join(file);
         let text = std::fs::read_to_string(&file).expect("it was copied");

@@ -9,8 +9,10 @@
 mod support;
 
 mod client;
+mod helm;
 mod images;
 mod outages;
+mod plugin_role;
 mod policy;
 mod secure;
 mod slow_reader;
@@ -37,6 +39,7 @@ fn a_life_on_a_node() {
     metrics_come_through_their_service(&node);
     HeldEdit::new(&node, &mut client, "payments", "billing").goes_in(&node, &mut client);
     kubectl_asks_the_engine(&node);
+    plugin_role::plans_and_cannot_control(&node);
 
     policy::is_enforced(&node);
 
@@ -66,6 +69,9 @@ fn a_life_on_a_node() {
     assert_eq!(client.read("Orders.v1", 0, 3), kept);
     uninstall::the_namespace_with_everything_in_it(&node, &mut client);
     uninstall::the_definition_at_the_very_end(&node);
+
+    uninstall::free_the_volume(&node);
+    helm::from_install_to_uninstall(&node);
 }
 
 /// What a cluster has before anybody installs something: a default storage class and a disk.

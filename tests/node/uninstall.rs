@@ -1,6 +1,6 @@
 //! Ways to take Tidemark off a cluster, and what stays on its volume.
 use crate::client::Client;
-use crate::support::documentation::command;
+use crate::support::documentation::{command, script};
 use crate::support::node::{NODE_PATIENCE, Node};
 use crate::support::wait::eventually;
 use crate::{claim_uid, now_ms, records, topic_id, topics_are_ready};
@@ -30,14 +30,19 @@ pub fn the_namespace_last(node: &Node) {
         "the volume keeps what was on it"
     );
 
+    free_the_volume(node);
+    install_again(node);
+    assert_eq!(topic_id(node, "orders"), before);
+}
+
+/// Makes the volume of a deleted claim available again, with its data.
+pub fn free_the_volume(node: &Node) {
     node.eventually(
         "the volume to be free of its claim",
         &["get", "pv", "disk", "-o", "jsonpath={.status.phase}"],
         |phase| phase == "Released",
     );
     node.shell(&command("claimRef").replace("NAME", "disk"));
-    install_again(node);
-    assert_eq!(topic_id(node, "orders"), before);
 }
 
 /// After the last installation: with the definition goes what Topics there are, and still no data.
@@ -59,9 +64,9 @@ fn topics_and_the_rest(node: &Node) {
 }
 
 fn install_again(node: &Node) {
-    node.shell("kubectl apply -k deploy/");
-    node.shell("kubectl -n tidemark rollout status statefulset/tidemark --timeout=5m");
-    node.shell("kubectl -n tidemark apply -f deploy/examples/");
+    node.shell(&script(
+        "rollout status statefulset/tidemark\nkubectl -n tidemark apply -f deploy/examples",
+    ));
     topics_are_ready(node);
 }
 
@@ -121,7 +126,7 @@ pub fn the_namespace_with_everything_in_it(node: &Node, client: &mut Client) {
     assert_eq!(data(), kept, "the volume keeps what was on it");
 }
 
-fn data_of(node: &Node, topic: &str) -> u64 {
+pub fn data_of(node: &Node, topic: &str) -> u64 {
     let folder = node.volume().join(format!("logs/{topic}-0"));
     let logs = std::fs::read_dir(folder).into_iter().flatten().flatten();
     logs.filter(|entry| entry.path().extension().is_some_and(|ending| ending == "log"))

@@ -50,7 +50,7 @@ fn replace(node: &Node, client: &mut Client, tree: &Path, version: &str, held: H
 }
 
 /// Engine and operator that answer are of this version.
-fn runs(node: &Node, version: &str) {
+pub fn runs(node: &Node, version: &str) {
     for (path, metric) in [
         ("/metrics", "tidemark_operator_build_info"),
         ("/engine/metrics", "tidemark_build_info"),

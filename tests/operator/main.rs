@@ -17,6 +17,7 @@ mod cases;
 mod certificates;
 mod chart;
 mod clock;
+mod documented;
 mod faults;
 mod fleet;
 mod gitops;

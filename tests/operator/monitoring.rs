@@ -13,7 +13,7 @@ use tidemark::wire::client::{Client, ClientRecord};
 use crate::alerts::{dashboard_queries, made_up_series, rules};
 use crate::running::{Operator, PATIENCE, apply, install, kubectl, ready};
 use crate::scraped::{Scraped, each_gives_series, is_openmetrics, promtool};
-use crate::support::documentation::pages;
+use crate::support::documentation::{pages, script};
 use crate::support::kube::KubeApi;
 use crate::support::peers;
 use crate::support::secured::Secured;
@@ -42,6 +42,7 @@ fn monitoring_is_taken_and_names_what_there_is() {
     let output = kubectl(&kube, ["apply", "--validate=strict", "-k", &folder]).output();
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && told.is_empty(), "{told}");
+    kube.shell(&script("apply -k deploy/monitoring"));
     the_service_is_found(&kube);
 
     let Secured { home, engine, .. } = Secured::start(&[]);

@@ -5,9 +5,9 @@ use tidemark::resource::keys::{ConfigType, TOPIC_KEYS, Unit};
 use tidemark::resource::schema::{allowed, spec_range};
 
 use crate::running::{NAMESPACE, kubectl, manifest};
+use crate::support::documentation::script;
 use crate::support::kube::KubeApi;
 use crate::support::peers;
-use crate::support::process::Start;
 
 /// A Topic that must be refused, and words that the refusal must have.
 struct Refused {
@@ -526,19 +526,7 @@ fn a_version_is_followed_by_the_next(kube: &KubeApi) {
         "{told}"
     );
 
-    let documentation =
-        std::fs::read_to_string(peers::source("deploy/docs/how-to/kubernetes.md")).expect("a file");
-    let commands = documentation
-        .split("```sh")
-        .filter_map(|block| block.split("```").next())
-        .find(|block| block.contains("storedVersions"))
-        .expect("the documentation tells how");
-    let path = std::env::var("PATH").expect("a path");
-    Start::new("migration", "bash")
-        .args(["-euo", "pipefail", "-c", commands])
-        .env("PATH", format!("{}:{path}", peers::folder("kubectl").display()))
-        .env("KUBECONFIG", kube.kubeconfig())
-        .run();
+    kube.shell(&script("storedVersions"));
     let answer = replace(&dropped);
     assert!(
         answer.status.success(),

@@ -1,7 +1,8 @@
-//! The templates for pipelines: their one script, run in a repository against an engine.
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+//! The templates for pipelines, run in a repository against the read-only API of an engine.
+use std::path::Path;
+use std::sync::Arc;
 
+use serde_json::Value;
 use tidemark::engine::Engine;
 use tidemark::engine::config::EngineConfig;
 use tidemark::operator::control_client::ControlClient;
@@ -9,66 +10,20 @@ use tidemark::operator::storage::Storage as _;
 use tidemark::resource::contract::{DesiredTopic, Owner};
 use tidemark::wire::client::{Client, ClientRecord};
 
+use crate::certificates::Certificates;
+use crate::support::documentation::script;
+use crate::support::ports::free_port;
+use crate::support::process::Start;
+use crate::support::shell::{Shell, ends_with};
+use crate::support::{peers, schemas};
+
 const HOUR_MS: i64 = 3600 * 1000;
 
-fn folder() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("deploy/ci")
-}
+/// GitHub is out of reach. This notes the methods that are called, and lists a comment once there is one.
+const GH: &str =
+    r#"gh() { if [ "$2" != --paginate ]; then echo "$4 $5" >>calls; elif [ -e calls ]; then echo 77; fi; }"#;
 
-struct Repository {
-    home: tempfile::TempDir,
-    control: String,
-}
-
-impl Repository {
-    fn git(&self, arguments: &str) {
-        let mut command = Command::new("git");
-        command.args(["-c", "user.name=test", "-c", "user.email=test@example.com"]);
-        let done = command
-            .args(arguments.split(' '))
-            .current_dir(self.home.path())
-            .output()
-            .unwrap();
-        assert!(
-            done.status.success(),
-            "{arguments}: {}",
-            String::from_utf8_lossy(&done.stderr)
-        );
-    }
-
-    fn write(&self, retention: &str) {
-        let manifest = format!(
-            "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: orders}}\nspec:\n  deletionPolicy: Delete\n  config: \
-             {{retention.ms: {retention}, segment.ms: 1h}}\n"
-        );
-        std::fs::create_dir_all(self.home.path().join("topics")).unwrap();
-        std::fs::write(self.home.path().join("topics/orders.yaml"), manifest).unwrap();
-    }
-
-    fn plan(&self) -> Output {
-        let binary = Path::new(env!("CARGO_BIN_EXE_tidemark")).parent().unwrap();
-        let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap());
-        let mut command = Command::new(folder().join("plan"));
-        command
-            .args(["main", "topics", "out"])
-            .current_dir(self.home.path());
-        command
-            .env("PATH", path)
-            .env("TIDEMARK_CONTROL", &self.control)
-            .output()
-            .unwrap()
-    }
-
-    fn expect(&self, code: i32, printed: &str) {
-        let planned = self.plan();
-        let text =
-            String::from_utf8_lossy(&planned.stdout).into_owned() + &String::from_utf8_lossy(&planned.stderr);
-        assert_eq!(planned.status.code(), Some(code), "{text}");
-        assert!(text.contains(printed), "{text}");
-    }
-}
-
-async fn engine(data: &Path) -> std::sync::Arc<Engine> {
+async fn engine(data: &Path) -> Arc<Engine> {
     let mut config = EngineConfig::new(data);
     config.listen.set_port(0);
     config.control = Some(([127, 0, 0, 1], 0).into());
@@ -91,7 +46,7 @@ async fn engine(data: &Path) -> std::sync::Arc<Engine> {
     let mut client = Client::connect(engine.listening().unwrap(), "test")
         .await
         .unwrap();
-    let written = jiff::Timestamp::now().as_millisecond() - 10 * HOUR_MS;
+    let written = jiff::Timestamp::now().as_millisecond() - 240 * HOUR_MS;
     client
         .produce("orders", 0, &[ClientRecord::new(written, "a record")])
         .await
@@ -100,40 +55,142 @@ async fn engine(data: &Path) -> std::sync::Arc<Engine> {
     engine
 }
 
-#[test]
-fn the_script_of_the_templates_plans_a_change() {
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    let home = tempfile::tempdir().unwrap();
-    let engine = runtime.block_on(engine(&home.path().join("data")));
-    let control = format!("http://{}", engine.control_address().unwrap());
-    let repository = Repository { home, control };
-    repository.write("30d");
-    for arguments in ["init -q -b main", "add topics", "commit -q -m base"] {
-        repository.git(arguments);
-    }
-    repository.expect(0, "nothing changes");
-    repository.write("20d");
-    repository.expect(0, "retention.ms 30d → 20d");
-    repository.write("1h");
-    repository.expect(2, "SlowReader");
-    let comment = std::fs::read_to_string(repository.home.path().join("out/plan.md")).unwrap();
-    assert!(comment.starts_with("<!-- tidemark-plan -->"), "{comment}");
-    repository.write("1.5h");
-    repository.expect(1, "orders.yaml: line 6: spec.config.retention.ms");
-    std::fs::remove_file(repository.home.path().join("topics/orders.yaml")).unwrap();
-    repository.expect(2, "SlowReader");
-    runtime.block_on(engine.shutdown());
+fn declare(shell: &Shell, retention: &str) {
+    let manifest = format!(
+        "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: orders}}\nspec:\n  deletionPolicy: Delete\n  config: \
+         {{retention.ms: {retention}, segment.ms: 1h}}\n"
+    );
+    std::fs::write(shell.join("topics/orders.yaml"), manifest).unwrap();
+}
+
+/// The shell of a template that conforms to its schema.
+fn template(file: &str, schema: &str, pointer: &str) -> String {
+    let text = std::fs::read_to_string(peers::source("deploy/ci").join(file)).unwrap();
+    let template: Value = serde_yaml::from_str(&text).unwrap();
+    schemas::validate(schema, &template);
+    template.pointer(pointer).unwrap().as_str().unwrap().to_owned()
+}
+
+/// The jobs of GitHub and GitLab, with what their runners set.
+fn jobs(shell: &Shell) -> [Start; 2] {
+    let both = "export TIDEMARK_CONTROL=https://tidemark.example.com/api TIDEMARK_CONTROL_CA=ca.pem";
+    let github = "TOKEN=$(cat token) PLAN_BASE=main PLAN_PATH=topics PULL_REQUEST=5 GITHUB_ACTIONS=true \
+                  GITHUB_ACTION_PATH=deploy/ci GITHUB_STEP_SUMMARY=summary GITHUB_REPOSITORY=shop/topics";
+    let gitlab = "TIDEMARK_CONTROL_TOKEN_FILE=token CI_MERGE_REQUEST_DIFF_BASE_SHA=main TOPICS=topics";
+    [
+        (
+            github,
+            template("action.yml", "github-actions.json", "/runs/steps/0/run"),
+        ),
+        (
+            gitlab,
+            template("gitlab.yml", "gitlab-ci.json", "/tidemark-plan/script/0"),
+        ),
+    ]
+    .map(|(variables, script)| shell.start(&format!("{GH}\n{both} {variables}\n{script}")))
 }
 
 #[test]
-fn both_templates_run_that_script() {
-    for file in ["action.yml", "gitlab.yml"] {
-        let text = std::fs::read_to_string(folder().join(file)).unwrap();
-        let template: serde_json::Value = serde_yaml::from_str(&text).unwrap();
+fn pipelines_plan_over_https() {
+    let (console, ingress, certificates) = (free_port(), free_port(), Certificates::new());
+    let shell = Shell::new("pipeline")
+        .replacing("tidemark.example.com", &format!("127.0.0.1:{ingress}"))
+        .replacing("ca.pem", certificates.file("ca.pem").to_str().unwrap());
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let engine = runtime.block_on(engine(&shell.join("data")));
+    let control = engine.control_address().unwrap().to_string();
+    std::os::unix::fs::symlink(peers::source("deploy"), shell.join("deploy")).unwrap();
+    shell.run("mkdir topics; echo a-token-that-can-only-read > token");
+    let _console = shell.serve(&format!(
+        "tidemark console --control {control} --console 127.0.0.1:{console} --console-token-file token"
+    ));
+    let _ingress = shell.serve(&format!(
+        "socat OPENSSL-LISTEN:{ingress},bind=127.0.0.1,reuseaddr,fork,verify=0,cert={} TCP:127.0.0.1:{console}",
+        certificates.file("broker-both.pem").display()
+    ));
+    declare(&shell, "30d");
+    shell.run("git init -b main; git add topics; git -c user.name=test -c user.email=test@example.com commit -m base");
+
+    only_a_trusted_server_is_asked(&shell, ingress);
+    let by_hand = shell
+        .start(&script("git worktree add"))
+        .env("TIDEMARK_CONTROL", control);
+    ends_with(&by_hand, 0, "nothing changes").unwrap();
+    both_jobs_report_each_kind_of_change(&shell);
+    ends_with(
+        &shell.start("deploy/ci/plan mian topics plan"),
+        1,
+        "no commit 'mian'",
+    )
+    .unwrap();
+    runtime.block_on(engine.shutdown());
+}
+
+fn only_a_trusted_server_is_asked(shell: &Shell, port: u16) {
+    let plan = script("--control https://tidemark.example.com/api");
+    shell.until(&plan, "orders: ");
+    let by_system = plan.replace("--control-ca ca.pem", "");
+    shell.run(&format!("SSL_CERT_FILE=ca.pem {by_system}"));
+    for (wrong, error) in [
+        (by_system, "certificate"),
+        (
+            plan.replace("tidemark.example.com", &format!("localhost:{port}")),
+            "not valid for name",
+        ),
+        (
+            plan.replace("ca.pem", "token"),
+            "--control-ca token: there is no certificate",
+        ),
+        (plan.replace("https:", "http:"), "does not use TLS"),
+        (plan.replace("--control-token-file token", ""), "token"),
+    ] {
+        ends_with(&shell.start(&wrong), 1, error).unwrap();
+    }
+}
+
+fn both_jobs_report_each_kind_of_change(shell: &Shell) {
+    let [github, gitlab] = jobs(shell);
+    let junit = peers::folder("schemas").join("junit-10.xsd");
+    for (retention, code, text) in [
+        (Some("30d"), 0, "nothing changes"),
+        (Some("20d"), 0, "retention.ms 30d → 20d"),
+        (Some("1.5h"), 1, "orders.yaml: line 6: spec.config.retention.ms"),
+        (None, 2, "SlowReader"),
+        (Some("1h"), 2, "SlowReader"),
+    ] {
+        shell.run("rm -rf topics/* summary plan");
+        if let Some(retention) = retention {
+            declare(shell, retention);
+        }
+        ends_with(&github, code, text).unwrap();
+        ends_with(&gitlab, code, text).unwrap();
+        let comment = shell.read("summary");
         assert!(
-            template.to_string().contains("/plan\\\" \\\"$")
-                || template.to_string().contains("deploy/ci/plan"),
-            "{file}"
+            comment.starts_with("<!-- tidemark-plan -->") && comment.contains(text),
+            "{comment}"
+        );
+        let sarif = serde_json::from_str(&shell.read("plan/plan.sarif")).unwrap();
+        schemas::validate("sarif-2.1.0.json", &sarif);
+        shell.run(&format!(
+            "xmllint --noout --schema '{}' plan/plan.xml",
+            junit.display()
+        ));
+    }
+    let updates = "PATCH repos/shop/topics/issues/comments/77\n".repeat(4);
+    assert_eq!(
+        shell.read("calls"),
+        format!("POST repos/shop/topics/issues/5/comments\n{updates}")
+    );
+    for file in ["plan.md", "plan.xml"] {
+        crate::reference::is_current(
+            &format!("tests/product/golden/{file}"),
+            &shell.read(&format!("plan/{file}")),
         );
     }
+    ends_with(
+        &github.env("ALLOW_REFUSED", "true"),
+        0,
+        "::error file=topics/orders.yaml,line=6",
+    )
+    .unwrap();
 }

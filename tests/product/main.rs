@@ -6,18 +6,33 @@
 )]
 
 mod architecture;
+#[cfg(feature = "peers")]
+mod book;
+#[cfg(feature = "peers")]
+#[path = "../cluster/certificates.rs"]
+mod certificates;
+#[cfg(feature = "peers")]
 mod ci_templates;
 mod demo;
 #[cfg(feature = "peers")]
 mod embedded;
 mod hostile_names;
 mod manners;
+mod plan_against_apply;
 mod plan_at_rest;
 mod plan_changes;
 #[cfg(feature = "peers")]
 mod questions;
 mod readme;
 mod reasons;
+#[cfg(feature = "peers")]
+mod reference;
+#[cfg(feature = "peers")]
+mod release;
 mod runner;
 #[path = "../support/mod.rs"]
 mod support;
+#[cfg(feature = "peers")]
+mod terminal;
+#[cfg(feature = "peers")]
+mod tutorial;

@@ -106,3 +106,16 @@ pub fn script(text: &str) -> String {
     assert_eq!(found.len(), 1, "shell blocks with {text} in them: {found:?}");
     found.remove(0).text
 }
+
+/// All shell blocks of a page below `deploy/docs`. A block that is added fails the test until it is run.
+#[track_caller]
+pub fn steps<const COUNT: usize>(page: &str) -> [String; COUNT] {
+    let page = format!("deploy/docs/{page}");
+    let own = blocks()
+        .into_iter()
+        .filter(|block| block.info == "sh" && block.page == page);
+    let steps: Vec<String> = own.map(|block| block.text).collect();
+    steps
+        .try_into()
+        .unwrap_or_else(|steps| panic!("{page} has not {COUNT} shell blocks: {steps:#?}"))
+}

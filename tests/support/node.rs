@@ -51,6 +51,7 @@ impl Node {
             "etcd",
             "kube-apiserver",
             "kubectl",
+            "helm",
             "kube-controller-manager",
             "kube-scheduler",
             "kubelet",

@@ -1,0 +1,85 @@
+//! The tutorial on a release of the chart, which is upgraded and rolled back while its change is blocked.
+use crate::images::{THIS, next, next_release};
+use crate::support::documentation::{script, steps};
+use crate::support::node::{NODE_PATIENCE, Node};
+use crate::support::shell::{PATIENT_KCAT, ends_with};
+use crate::support::temp::TempDir;
+use crate::support::wait::eventually;
+use crate::uninstall::data_of;
+use crate::upgrade::runs;
+use crate::{claim_uid, topic_ids, topics_are_ready};
+
+const WARNING: &str =
+    "Warning: blocked: reports would lose 6 records (partition 0); tidemark explain SlowReader";
+/// The address of the node, for the name in the documentation.
+const NODE: &str = "10.98.0.1";
+
+pub fn from_install_to_uninstall(node: &Node) {
+    let [install, forward, lag, dry_run, lower, catch_up] = steps("tutorials/kubernetes.md");
+    assert!(
+        node.shell(&install)
+            .contains("Kafka clients connect to 127.0.0.1:9092")
+    );
+    let logs = TempDir::new("forward");
+    // kubectl gives up when a client resets its connection.
+    let forwarding = node
+        .command("bash")
+        .args(["-c", &format!("while :; do {forward} done")])
+        .spawn(logs.path());
+    prints(node, "kcat -b 127.0.0.1:9092 -L", "visits");
+    node.shell(&format!("{PATIENT_KCAT}\n{lag}"));
+    drop(forwarding);
+    prints(node, &dry_run, WARNING);
+    assert!(node.shell(&lower).contains("SlowReader"));
+
+    let before = (claim_uid(node), topic_ids(node));
+    node.shell(&format!(
+        "cd {}\n{}",
+        next_release().display(),
+        script("--reset-then-reuse-values")
+    ));
+    runs(node, &next());
+    node.shell(&script("helm rollback"));
+    runs(node, THIS);
+
+    let [expose, list] =
+        steps("how-to/outside-clients.md").map(|step| step.replace("kafka.example.org", NODE));
+    let outside = format!("{NODE}:30092");
+    node.shell(&expose);
+    prints(node, &list, &format!("at {outside}"));
+    prints(node, "kubectl -n tidemark get topics", "SlowReader");
+    let read = node.shell(&format!(
+        "{PATIENT_KCAT}\n{}",
+        catch_up.replace("127.0.0.1:9092", &outside)
+    ));
+    assert!(read.starts_with("5\n6\n7\n8\n9\n10\n"), "{read}");
+    assert_eq!((claim_uid(node), topic_ids(node)), before);
+    an_uninstall_releases_topics_and_keeps_their_data(node);
+}
+
+fn an_uninstall_releases_topics_and_keeps_their_data(node: &Node) {
+    node.apply("apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: kept, namespace: tidemark}\nspec: {deletionPolicy: Delete}\n");
+    topics_are_ready(node);
+    node.shell(&format!(
+        "{PATIENT_KCAT}\necho record | kcat -b {NODE}:30092 -t kept -P"
+    ));
+    let finalizers = || node.shell("kubectl -n tidemark get topic kept -o jsonpath={.metadata.finalizers}");
+    assert_ne!(finalizers(), "");
+    let claim = claim_uid(node);
+    node.shell(&script("helm uninstall"));
+    assert_eq!(finalizers(), "");
+    node.eventually(
+        "the pods to be gone",
+        &["-n", "tidemark", "get", "pods", "-o", "name"],
+        str::is_empty,
+    );
+    node.shell("kubectl -n tidemark delete topics --all");
+    assert_eq!(claim_uid(node), claim);
+    assert!(data_of(node, "kept") > 0);
+}
+
+#[track_caller]
+fn prints(node: &Node, script: &str, text: &str) {
+    let command = node.command("bash").args(["-ec", script]);
+    eventually(script, NODE_PATIENCE, || ends_with(&command, 0, text));
+}

@@ -1,0 +1,228 @@
+//! For random manifests and states, the verdict of `tidemark plan` is the condition that an apply then sets.
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use fastrand::Rng;
+use serde_json::{Value, json};
+use tidemark::operator::control_client::ControlClient;
+use tidemark::operator::source::directory::{DirectorySettings, DirectorySource};
+use tidemark::operator::source::status_files::StatusFiles;
+use tidemark::telemetry::clock::SystemClock;
+use tidemark::wire::client::{Client, ClientRecord};
+use tokio::runtime::Runtime;
+use tokio_util::sync::CancellationToken;
+
+use crate::support::temp::TempDir;
+use crate::support::tidemark::{Tidemark, tidemark};
+use crate::support::wait::{PATIENCE, eventually};
+
+const DAY_MS: i64 = 24 * 3600 * 1000;
+/// Stands for every reason of a Topic that is ready.
+const READY: &str = "Ready";
+
+/// An engine, and an operator on a directory that does not wait long for a manifest to come back.
+struct Installation {
+    runtime: Runtime,
+    engine: Tidemark,
+    home: TempDir,
+}
+
+impl Installation {
+    fn start() -> Self {
+        let (home, runtime) = (TempDir::new("plan-against-apply"), Runtime::new().unwrap());
+        let engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
+        std::fs::create_dir(home.join("topics")).unwrap();
+        let mut settings = DirectorySettings::new(home.join("topics"), home.join("status"));
+        settings.quiet = Duration::from_millis(5);
+        settings.removal_after = Duration::from_millis(5);
+        let client = Arc::new(ControlClient::new(engine.control(), None).unwrap());
+        let source = DirectorySource::new(settings, client, Arc::new(SystemClock::new()), Arc::new(drop));
+        runtime.spawn(source.run(CancellationToken::new()));
+        let installation = Self {
+            runtime,
+            engine,
+            home,
+        };
+        // A directory that becomes empty deletes nothing.
+        installation.apply(&manifest("stays", &json!({})));
+        installation
+    }
+
+    /// Why each Topic would not be ready, which the exit code must agree with.
+    fn plan(&self, flags: &[&str], manifests: &[&Value]) -> Vec<String> {
+        let documents: Vec<String> = manifests.iter().map(ToString::to_string).collect();
+        let plan = tidemark(["plan", "-R", "-o", "json", "--control", self.engine.control()]);
+        let output = plan.args(flags).output_with(documents.join("\n---\n").as_bytes());
+        let verdicts: Vec<Value> =
+            serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{documents:?}: {output:?}"));
+        let reason = |verdict: &Value| match verdict["verdict"].as_str().unwrap() {
+            "Applied" | "Unchanged" => READY.to_owned(),
+            _ => verdict["reason"].as_str().unwrap().to_owned(),
+        };
+        let reasons: Vec<String> = verdicts.iter().map(reason).collect();
+        let code = if reasons.iter().all(|reason| reason == READY) {
+            0
+        } else {
+            2
+        };
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+        reasons
+    }
+
+    /// The reason of the first status after `generation`; `None` once a Topic that had one is gone.
+    fn reported(&self, name: &str, generation: i64) -> Option<String> {
+        eventually(name, PATIENCE, || {
+            let Some((observed, reason)) = self.status(name) else {
+                return if generation > 0 {
+                    Ok(None)
+                } else {
+                    Err("no status".to_owned())
+                };
+            };
+            if observed > generation && reason != "Progressing" {
+                Ok(Some(reason))
+            } else {
+                Err(reason)
+            }
+        })
+    }
+
+    fn status(&self, name: &str) -> Option<(i64, String)> {
+        let topic =
+            StatusFiles::new(self.home.join("status")).read(&("default".to_owned(), name.to_owned()))?;
+        let ready = topic.condition("Ready")?;
+        let reason = if ready.status == "True" {
+            READY
+        } else {
+            &ready.reason
+        };
+        Some((ready.observed_generation, reason.to_owned()))
+    }
+
+    fn apply(&self, manifest: &Value) -> String {
+        let name = manifest["metadata"]["name"].as_str().unwrap();
+        let generation = self.status(name).map_or(0, |(generation, _)| generation);
+        std::fs::write(self.home.join("next"), manifest.to_string()).unwrap();
+        std::fs::rename(
+            self.home.join("next"),
+            self.home.join(format!("topics/{name}.json")),
+        )
+        .unwrap();
+        self.reported(name, generation).unwrap()
+    }
+
+    fn remove(&self, name: &str) {
+        std::fs::remove_file(self.home.join(format!("topics/{name}.json"))).unwrap();
+        assert_eq!(self.reported(name, i64::MAX), None);
+    }
+
+    /// Three segments, days away from every limit that is drawn, and a reader at `position`.
+    fn fill(&self, topic: &str, position: Option<i64>) {
+        self.runtime.block_on(async {
+            let mut client = Client::connect(self.engine.bootstrap(), "test").await.unwrap();
+            for age in [15, 7, 3] {
+                let written = jiff::Timestamp::now().as_millisecond() - age * DAY_MS;
+                client
+                    .produce(topic, 0, &[ClientRecord::new(written, "a record")])
+                    .await
+                    .unwrap();
+            }
+            if let Some(position) = position {
+                client.commit("billing", topic, 0, position).await.unwrap();
+            }
+        });
+    }
+}
+
+fn manifest(name: &str, spec: &Value) -> Value {
+    json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic", "metadata": {"name": name}, "spec": spec})
+}
+
+fn draw(random: &mut Rng, name: &str, topic: &str) -> Value {
+    let mut spec = json!({
+        "topicName": if random.u8(..7) == 0 { topic.replace('.', "_") } else { topic.to_owned() },
+        "adopt": random.bool(),
+        "config": {"segment.ms": "1h", "retention.ms": random.choice(["1d", "5d", "10d", "30d"])},
+        "readers": {
+            "onLoss": random.choice(["Refuse", "Refuse", "Refuse", "Clamp", "Allow"]),
+            "whenNone": random.choice(["Allow", "Refuse"]),
+            "required": if random.u8(..6) == 0 { vec!["audit"] } else { vec![] },
+            // Makes every edit a new generation.
+            "ignored": [{"group": "scratch", "reason": format!("edit {}", random.u64(..))}],
+        },
+    });
+    let partitions = random.i32(1..=3);
+    if random.bool() {
+        spec["partitions"] = partitions.into();
+    }
+    if random.u8(..3) == 0 {
+        spec["partitionConfig"] = json!([{"partition": partitions - 1, "config": {"retention.bytes": 1}}]);
+    }
+    let mut manifest = manifest(name, &spec);
+    if random.u8(..10) == 0 {
+        manifest["metadata"]["annotations"] = json!({"tidemark.dev/paused": "true"});
+    }
+    manifest
+}
+
+#[test]
+fn a_plan_reports_the_condition_of_the_apply() {
+    let histories = if std::env::var_os("TIDEMARK_LONG").is_some() {
+        300
+    } else {
+        20
+    };
+    let mut reasons = BTreeSet::new();
+    for seed in 0..histories {
+        let (installation, mut random) = (Installation::start(), Rng::with_seed(seed));
+        let spec = json!({"topicName": "a.b", "config": {"segment.ms": "1h", "retention.ms": "30d"}});
+        assert_eq!(installation.apply(&manifest("first", &spec)), READY);
+        installation.fill("a.b", Some(random.i64(-1..=3)).filter(|position| *position >= 0));
+        for step in 0..9 {
+            if step == 6 && random.bool() {
+                installation.remove("first");
+            }
+            let manifest = draw(&mut random, if step < 6 { "first" } else { "second" }, "a.b");
+            let planned = installation.plan(&["-f", "-"], &[&manifest]);
+            assert_eq!(
+                planned,
+                [installation.apply(&manifest)],
+                "seed {seed}, step {step}: {manifest}"
+            );
+            reasons.extend(planned);
+        }
+    }
+    assert_eq!(
+        Vec::from_iter(reasons).join(" "),
+        "Clamped Conflict Immutable Invalid NameCollision NoReadersKnown PartitionDecrease Paused ReaderUnknown Ready SlowReader"
+    );
+}
+
+#[test]
+fn topics_of_one_change_are_planned_together() {
+    let installation = Installation::start();
+    let named = |name, topic| manifest(name, &json!({"topicName": topic, "deletionPolicy": "Delete"}));
+    let invalid = manifest(
+        "a",
+        &json!({"partitionConfig": [{"partition": 5, "config": {"retention.ms": "1d"}}]}),
+    );
+    let manifests = [
+        &invalid,
+        &named("b", "x.y"),
+        &named("c", "x.y"),
+        &named("d", "x_y"),
+    ];
+    let planned = installation.plan(&["-f", "-"], &manifests);
+    assert_eq!(planned, ["Invalid", READY, "Conflict", "NameCollision"]);
+    assert_eq!(planned, manifests.map(|manifest| installation.apply(manifest)));
+
+    // Only the deletion of the owner deletes records.
+    installation.fill("x.y", Some(0));
+    let deleted = installation.plan(
+        &["-f", "/dev/null", "--ignore-missing", "--base", "-"],
+        &manifests[1..3],
+    );
+    assert_eq!(deleted, ["SlowReader", READY]);
+    installation.remove("c");
+}

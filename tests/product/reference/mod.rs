@@ -1,0 +1,209 @@
+//! The generated files are what the code gives. With `TIDEMARK_UPDATE=1` these tests write them.
+use std::fmt::Write as _;
+
+use clap::CommandFactory as _;
+use serde_json::Value;
+use tidemark::resource::crd;
+use tidemark::resource::keys::TOPIC_KEYS;
+use tidemark::resource::reason::{Progress, Reason};
+
+use crate::support::peers;
+
+mod control_api;
+
+#[track_caller]
+pub fn is_current(path: &str, text: &str) {
+    if std::env::var_os("TIDEMARK_UPDATE").is_some() {
+        std::fs::write(peers::source(path), text).unwrap();
+    }
+    let written = std::fs::read_to_string(peers::source(path)).unwrap();
+    let difference = written.lines().zip(text.lines()).find(|(old, new)| old != new);
+    assert!(
+        written == text,
+        "{path} is out of date; run this test with TIDEMARK_UPDATE=1: {difference:?}"
+    );
+}
+
+#[track_caller]
+fn page_is_current(name: &str, text: &str) {
+    let text = format!("<!-- Generated from the code; .github/CONTRIBUTING.md has the command. -->\n{text}");
+    is_current(&format!("deploy/docs/reference/{name}.md"), &text);
+}
+
+/// A line of a table. Outside of code, nothing in a cell becomes markup.
+fn row(cells: &[&str]) -> String {
+    let escaped = |(index, part): (usize, &str)| match index % 2 {
+        0 => part.replace('<', "&lt;").replace('*', "\\*"),
+        _ => part.to_owned(),
+    };
+    let cell = |text: &&str| {
+        let parts: Vec<String> = text.split('`').enumerate().map(escaped).collect();
+        parts.join("`").replace('|', "\\|").replace('\n', " ")
+    };
+    format!("| {} |\n", cells.iter().map(cell).collect::<Vec<_>>().join(" | "))
+}
+
+fn head(names: &[&str]) -> String {
+    format!("\n{}{}|\n", row(names), "|---".repeat(names.len()))
+}
+
+/// `a`, `b`.
+fn code<T: std::fmt::Display>(words: impl IntoIterator<Item = T>) -> String {
+    let words: Vec<String> = words.into_iter().map(|word| format!("`{word}`")).collect();
+    words.join(", ")
+}
+
+#[test]
+fn command_line() {
+    let mut cli = tidemark::commands::Cli::command().disable_help_subcommand(true);
+    cli.build();
+    let mut text =
+        "# Command line\n\nA flag overrides its environment variable. Every command takes these:\n"
+            .to_owned();
+    text += &flags(&cli, true);
+    for command in cli.get_subcommands().filter(|command| !command.is_hide_set()) {
+        let (name, about) = (command.get_name(), command.get_about().unwrap());
+        let (flags, examples) = (flags(command, false), command.get_after_help().unwrap());
+        writeln!(
+            text,
+            "\n## tidemark {name}\n\n{about}.\n{flags}\n```text\n{examples}\n```"
+        )
+        .unwrap();
+    }
+    page_is_current("command-line", &text);
+}
+
+fn flags(command: &clap::Command, global: bool) -> String {
+    let is_listed = |flag: &&clap::Arg| {
+        flag.is_global_set() == global
+            && !flag.is_hide_set()
+            && !["help", "version"].contains(&flag.get_id().as_str())
+    };
+    let line = |flag: &clap::Arg| {
+        let names = flag
+            .get_short()
+            .map(|short| format!("-{short}"))
+            .into_iter()
+            .chain([flag.to_string()]);
+        let mut help = flag.get_help().unwrap().to_string();
+        let values = flag.get_possible_values();
+        if !values.is_empty() {
+            write!(help, ": {}", code(values.iter().map(|value| value.get_name()))).unwrap();
+        }
+        let default = code(flag.get_default_values().iter().map(|value| value.display()));
+        row(&[
+            &code(names),
+            &help,
+            &default,
+            &code(flag.get_env().map(|name| name.display())),
+        ])
+    };
+    match command
+        .get_arguments()
+        .filter(is_listed)
+        .map(line)
+        .collect::<String>()
+    {
+        rows if rows.is_empty() => rows,
+        rows => head(&["argument", "meaning", "default", "variable"]) + &rows,
+    }
+}
+
+#[test]
+fn resources() {
+    let mut text = "# Resources\n\n`kubectl explain` prints the same. The keys of `config` are the [topic settings](settings.md).\n".to_owned();
+    for definition in crd::definitions() {
+        let file = format!("crds/{}.yaml", definition.metadata.name.as_ref().unwrap());
+        is_current(&file, &serde_yaml::to_string(&definition).unwrap());
+        let (spec, version) = (&definition.spec, &definition.spec.versions[0]);
+        writeln!(
+            text,
+            "\n## {}\n\n`apiVersion: {}/{}`",
+            spec.names.kind, spec.group, version.name
+        )
+        .unwrap();
+        text += &head(&["field", "type", "meaning"]);
+        text += &fields(
+            "",
+            &serde_json::to_value(&version.schema).unwrap()["openAPIV3Schema"],
+        );
+    }
+    page_is_current("resources", &text);
+}
+
+fn fields(prefix: &str, schema: &Value) -> String {
+    let mut rows = String::new();
+    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+        let path = format!("{prefix}{name}");
+        let mut kind = match field["enum"].as_array() {
+            Some(values) => code(values.iter().filter_map(Value::as_str)),
+            None if field["x-kubernetes-int-or-string"] == true => "integer or string".to_owned(),
+            None => field["type"].as_str().unwrap_or("any").to_owned(),
+        };
+        if schema["required"]
+            .as_array()
+            .is_some_and(|names| names.contains(&name.as_str().into()))
+        {
+            kind += ", required";
+        }
+        rows += &row(&[
+            &code([&path]),
+            &kind,
+            field["description"].as_str().unwrap_or_default(),
+        ]);
+        if name != "config" {
+            rows += &fields(&format!("{path}."), field);
+            rows += &fields(&format!("{path}[]."), &field["items"]);
+        }
+    }
+    rows
+}
+
+#[test]
+fn settings() {
+    let mut text = "# Topic settings\n\nThe keys of `spec.config` and of `--default`. Times and sizes take [units](../how-to/topics.md#values).\n".to_owned();
+    for (acted_on, title) in [
+        (true, "Settings that the engine acts on"),
+        (false, "Settings that it only validates and stores"),
+    ] {
+        write!(
+            text,
+            "\n## {title}\n{}",
+            head(&["key", "default", "values", "meaning"])
+        )
+        .unwrap();
+        for key in TOPIC_KEYS.iter().filter(|key| key.acted_on == acted_on) {
+            let kind = key.kind.name().to_lowercase();
+            let values = match (key.min, key.max) {
+                _ if !key.allowed.is_empty() => code(key.allowed),
+                (Some(min), Some(max)) => format!("{kind}, {min} to {max}"),
+                (Some(min), None) => format!("{kind}, at least {min}"),
+                (None, _) => kind,
+            };
+            let default = key
+                .default
+                .filter(|value| !value.is_empty())
+                .map(|value| key.display(value));
+            text += &row(&[&code([key.name]), &code(default), &values, key.doc]);
+        }
+    }
+    page_is_current("settings", &text);
+}
+
+#[test]
+fn reasons() {
+    let mut text =
+        "# Reasons\n\nEach condition has a reason, one word. `tidemark explain REASON` prints its page.\n"
+            .to_owned();
+    text += &head(&["reason", "conditions", "a Topic that is not ready needs"]);
+    for reason in Reason::ALL {
+        let needs = match reason.progress() {
+            Progress::Settled => "",
+            Progress::Reconciling => "time",
+            Progress::Stalled => "your action, or a reader's",
+        };
+        let conditions = reason.page().split("\n\n").nth(1).unwrap();
+        text += &row(&[&format!("[{reason}](../reasons/{reason}.md)"), conditions, needs]);
+    }
+    page_is_current("reasons", &text);
+}

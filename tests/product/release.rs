@@ -1,0 +1,105 @@
+//! A release of the binary under test, made and verified as its page says.
+use serde_json::Value;
+
+use crate::support::documentation::steps;
+use crate::support::shell::{Shell, ends_with};
+use crate::support::{peers, schemas};
+
+/// An ELF file whose header says AArch64 (183 at offset 18). It is packed, and never run.
+const BINARIES: &str = r"
+strip -o amd64 $(command -v tidemark)
+cp /sbin/ldconfig arm64
+printf '\267' | dd of=arm64 bs=1 seek=18 conv=notrunc";
+
+#[test]
+fn a_release_is_complete_and_signed() {
+    let shell = Shell::new("release")
+        .with_programs(&peers::folder("publishing").join("env/bin"))
+        .with_programs(&peers::folder("helm"))
+        .replacing("VERSION", env!("CARGO_PKG_VERSION"))
+        .replacing(
+            "release/build",
+            "release/build --with-libraries --binary amd64 --binary arm64",
+        );
+    std::os::unix::fs::symlink(peers::source("deploy"), shell.join("deploy")).unwrap();
+    shell.run(BINARIES);
+    let [build, verify] = steps("how-to/release.md");
+    shell
+        .start(&build)
+        .env("COSIGN_PASSWORD", "")
+        .env("SOURCE_DATE_EPOCH", "1700000000")
+        .run();
+    shell.run(&verify);
+
+    the_krew_manifest_leads_to_the_plugin(&shell);
+    the_image_has_both_architectures(&shell);
+    the_sbom_has_what_is_linked(&shell);
+    assert!(
+        shell
+            .run("helm template dist/tidemark-VERSION.tgz")
+            .contains("name: topics.tidemark.dev")
+    );
+
+    shell.run("sed -i 1d dist/SHA256SUMS");
+    ends_with(&shell.start(&verify), 1, "signature").unwrap();
+    ends_with(
+        &shell.start("deploy/release/build dist"),
+        1,
+        "dist exists already",
+    )
+    .unwrap();
+    let failed = shell.start("deploy/release/build --binary cosign.pub failed");
+    ends_with(&failed, 1, "cosign.pub is no Linux binary").unwrap();
+    assert!(!shell.run("ls").contains("failed"));
+}
+
+fn the_krew_manifest_leads_to_the_plugin(shell: &Shell) {
+    let manifest: Value = serde_yaml::from_str(&shell.read("dist/tidemark.yaml")).unwrap();
+    let platforms = &manifest["spec"]["platforms"];
+    assert_eq!(platforms[1]["selector"]["matchLabels"]["arch"], "arm64");
+    let [uri, sum, bin] = ["uri", "sha256", "bin"].map(|field| platforms[0][field].as_str().unwrap());
+    let archive = uri.rsplit('/').next().unwrap();
+    let help = shell.run(&format!(
+        "echo '{sum}  dist/{archive}' | sha256sum --check
+         tar -xzf dist/{archive}
+         ls LICENSE man/tidemark-plan.1 completions/tidemark.{{bash,zsh,fish}}
+         ln -s {bin} kubectl-tidemark
+         ./kubectl-tidemark --help"
+    ));
+    assert!(help.contains("Usage: kubectl tidemark"), "{help}");
+}
+
+fn the_image_has_both_architectures(shell: &Shell) {
+    for architecture in ["amd64", "arm64"] {
+        let image = shell.run(&format!(
+            "skopeo --override-arch {architecture} inspect oci:dist/oci:VERSION"
+        ));
+        let image: Value = serde_json::from_str(&image).unwrap();
+        assert_eq!(image["Architecture"], architecture);
+        assert_eq!(
+            image["Labels"]["org.opencontainers.image.created"],
+            "2023-11-14T22:13:20Z"
+        );
+    }
+    // A copy verifies every digest.
+    shell.run("skopeo --insecure-policy copy --all oci:dist/oci:VERSION dir:copy");
+    shell.run(
+        "SOURCE_DATE_EPOCH=1700000000 deploy/image/build --with-libraries --binary amd64 again.tar
+         cmp again.tar dist/tidemark-VERSION-image-amd64.tar",
+    );
+    ends_with(
+        &shell.start("deploy/image/build --binary amd64 again.tar"),
+        1,
+        "not static",
+    )
+    .unwrap();
+}
+
+fn the_sbom_has_what_is_linked(shell: &Shell) {
+    let sbom: Value = serde_json::from_str(&shell.run("cat dist/*.cdx.json")).unwrap();
+    schemas::validate("bom-1.6.SNAPSHOT.schema.json", &sbom);
+    let components = sbom["components"].as_array().unwrap();
+    let has = |name: &str| components.iter().any(|component| component["name"] == name);
+    assert!(has("redb") && has("rustls-webpki") && !has("proptest"));
+    assert!(components.iter().all(|component| component["hashes"].is_array()));
+}

@@ -1,0 +1,46 @@
+//! The pages that need nothing but an engine, pasted into a shell.
+use std::os::unix::fs::PermissionsExt as _;
+
+use crate::support::documentation::{script, steps};
+use crate::support::shell::{Shell, ends_with};
+
+#[test]
+fn the_first_blocked_change_and_its_backup() {
+    let shell = Shell::new("tutorial");
+    let [start, status, lag, plan, lower, catch_up, events] = steps("tutorials/first-blocked-change.md");
+    let [back_up, restore, start_restored] = steps("how-to/back-up.md");
+    let mut engine = shell.serve_engine(&start);
+    shell.until(&status, "Applied");
+    assert!(shell.run(&lag).contains("billing"));
+    ends_with(&shell.start(&plan), 2, "6 unread records (4-9) would be deleted").unwrap();
+    assert!(shell.until(&lower, "SlowReader").contains(" 7d "));
+
+    // Records, the position and the pending change all come back.
+    assert!(engine.stop().success());
+    shell.run(&back_up);
+    shell.run(&restore);
+    let _engine = shell.serve_engine(&start_restored);
+
+    assert_eq!(shell.run(&catch_up), "5\n6\n7\n8\n9\n10\n");
+    shell.until(&events, "Resumed");
+    assert!(
+        shell
+            .run(&script("tidemark confirm clock"))
+            .starts_with("confirmed")
+    );
+}
+
+#[test]
+fn a_created_token_is_required_and_outlives_the_engine() {
+    let shell = Shell::new("token");
+    let start = "tidemark engine --control-token-file token --create-control-token";
+    drop(shell.serve_engine(start));
+    assert_eq!(
+        shell.join("token").metadata().unwrap().permissions().mode() & 0o777,
+        0o600
+    );
+    shell.run("cp token first");
+    let _engine = shell.serve_engine(start);
+    ends_with(&shell.start("tidemark confirm state"), 1, "token").unwrap();
+    shell.run("tidemark confirm state --control-token-file first");
+}
