@@ -98,10 +98,12 @@ pub fn command(text: &str) -> String {
     found.remove(0)
 }
 
-/// The one shell block with this text in it.
+/// The one shell block of the book with this text in it.
 #[track_caller]
 pub fn script(text: &str) -> String {
-    let blocks = blocks().into_iter().filter(|block| block.info == "sh");
+    let blocks = blocks()
+        .into_iter()
+        .filter(|block| block.info == "sh" && block.page != "README.md");
     let mut found: Vec<Block> = blocks.filter(|block| block.text.contains(text)).collect();
     assert_eq!(found.len(), 1, "shell blocks with {text} in them: {found:?}");
     found.remove(0).text
