@@ -32,6 +32,8 @@ pub enum AuthenticationError {
     WrongPassword(String),
     #[error("the client asks to act as another user")]
     Impersonation,
+    #[error("the name ANONYMOUS is reserved for clients that do not authenticate")]
+    ReservedName,
     #[error("invalid token: {0}")]
     InvalidToken(&'static str),
     /// The credentials may be right, so the client is to try again.

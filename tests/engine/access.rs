@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tidemark::wire::apis::{text, topic_name};
 use tidemark::wire::client::{Client, ClientError, ClientRecord};
 
-use crate::support::peer::becomes;
+use crate::support::peer::{FAILED, becomes};
 use crate::support::secured::{PASSWORD, Secured, mount};
 use crate::support::tidemark::{Reply, tidemark};
 
@@ -26,7 +26,7 @@ impl Tenants {
         mount(
             &tenants.0.home,
             "users",
-            &["admin", "alice", "mallory"].map(|user| (user, PASSWORD)),
+            &["admin", "alice", "mallory", "ANONYMOUS"].map(|user| (user, PASSWORD)),
         );
         tenants.restart();
         tenants
@@ -355,6 +355,38 @@ async fn a_consumer_without_a_group_is_not_replaced_by_another_principal() {
     assert_eq!(
         mallory.call(11, &as_replica).await.unwrap().responses[0].partitions[0].error_code,
         TOPIC_DENIED
+    );
+}
+
+#[tokio::test]
+async fn positions_on_a_deleted_topic_are_not_for_others_to_remove() {
+    let tenants = Tenants::start();
+    tenants.declare("orders", &json!([rule("alice", &["Read"], &["billing"])]));
+    tenants.declare("evil", &json!([rule("mallory", &["Delete"], &["*"])]));
+    tenants
+        .log_in("alice")
+        .await
+        .commit("billing", "orders", 0, 0)
+        .await
+        .unwrap();
+    tenants
+        .0
+        .engine
+        .http("DELETE", "/v1/topics/orders?owner=orders&policy=Delete", None)
+        .json(200);
+    assert_eq!(
+        delete_group(&mut tenants.log_in("mallory").await, "billing").await,
+        GROUP_DENIED
+    );
+}
+
+#[tokio::test]
+async fn no_user_becomes_the_principal_of_unauthenticated_clients() {
+    let tenants = Tenants::start();
+    let mut client = Client::connect(&tenants.0.sasl_plaintext, "any").await.unwrap();
+    assert_eq!(
+        code(client.authenticate_plain("ANONYMOUS", PASSWORD).await),
+        FAILED
     );
 }
 

@@ -1,11 +1,10 @@
 //! The checks of access that depend on what a group reads.
-use std::sync::Arc;
-
 use kafka_protocol::messages::JoinGroupRequest;
 
 use super::Coordinator;
 use crate::groups::group::Group;
 use crate::groups::member_protocol;
+use crate::groups::memory_budget::weight_of_join;
 use crate::resource::access::Operation;
 use crate::wire::authorization::{GroupTopics, Permissions};
 use crate::wire::error_code::ErrorCode;
@@ -36,6 +35,10 @@ impl Coordinator {
         if !permissions.is_restricted() || *request.protocol_type != *member_protocol::CONSUMER {
             return Ok(());
         }
+        // The budget would reject it too, but only after all of it was parsed here.
+        if weight_of_join(request, "") > self.config.max_group_bytes {
+            return Err(ErrorCode::GroupMaxSizeReached);
+        }
         let subscriptions = request
             .protocols
             .iter()
@@ -45,16 +48,16 @@ impl Coordinator {
             .try_for_each(|topic| permissions.check_reader(Operation::Read, id, &topic))
     }
 
-    /// Deleting a group removes its protection on every topic, also on one that does not name it.
+    /// Deleting a group removes its protection on every topic, also on one that does not name it, and on a
+    /// deleted one that may be created again.
     pub fn authorize_deletion(&self, permissions: &Permissions, id: &str) -> Result<(), ErrorCode> {
         permissions.check_group(Operation::Delete, id, || self.topics_of(id))?;
         if !permissions.is_restricted() || !(self.groups.contains_key(id) || self.offsets.group(id).is_some())
         {
             return Ok(());
         }
-        let exists = |topic: &&Arc<str>| self.topics.by_name(topic).is_some();
         let mut topics = self.topics_of(id).positioned;
-        topics.extend(self.offsets.former_topics(id).filter(exists).cloned());
+        topics.extend(self.offsets.former_topics(id).cloned());
         topics
             .iter()
             .try_for_each(|topic| permissions.check_reader(Operation::Delete, id, topic))

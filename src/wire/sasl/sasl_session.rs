@@ -208,6 +208,7 @@ impl<'a> SaslSession<'a> {
     ) -> Result<SaslOutcome, AuthenticationError> {
         let principal = Principal::user(user);
         match &self.previous {
+            _ if principal.is_anonymous() => Err(AuthenticationError::ReservedName),
             Some(previous) if previous.mechanism != mechanism => Err(AuthenticationError::ChangedMechanism),
             Some(previous) if previous.principal != principal => Err(AuthenticationError::ChangedPrincipal),
             _ => Ok(SaslOutcome::Authenticated(Authenticated {

@@ -28,7 +28,7 @@ impl PrincipalField {
             Self::Dn => signed.subject().to_string(),
             Self::SanUri => only_uri(&signed.get_extension::<SubjectAltName>().ok()??.1)?,
         };
-        (!name.is_empty()).then(|| Principal::user(&name))
+        Some(Principal::user(&name)).filter(|principal| !name.is_empty() && !principal.is_anonymous())
     }
 }
 
