@@ -39,7 +39,6 @@ use std::sync::{Arc, OnceLock};
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::describe_groups_response::DescribedGroup;
-use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
@@ -71,6 +70,7 @@ use crate::retention::Reader;
 use crate::store::Store;
 use crate::telemetry::clock::Clock;
 use crate::wire::api_error::ApiError;
+use crate::wire::apis::once;
 use crate::wire::authorization::GroupTopics;
 use crate::wire::error_code::{self, ErrorCode};
 use crate::wire::group_coordinator::{ClientIdentity, FetchPosition, GroupCoordinator, RequestContext};
@@ -259,12 +259,17 @@ impl Groups {
         self.runtime.coordinator().readers_of(topic)
     }
 
-    /// A member leaves. What it still fetches belongs to its group.
-    fn attribute_leaving(&self, group_id: &str, member_id: &str) {
-        let member = self.runtime.coordinator().member(group_id, member_id);
-        if let Some((client, topics)) = member {
-            let topics = topics.iter().map(String::as_str);
-            self.standalone.attribute(&client, (group_id, member_id), topics);
+    /// Members leave. What they still fetch belongs to their group.
+    fn attribute_leaving(&self, group_id: &str, member_ids: &BTreeSet<&str>) {
+        let coordinator = self.runtime.coordinator();
+        let (members, topics) = (
+            coordinator.clients(group_id, member_ids),
+            coordinator.topics_of(group_id),
+        );
+        drop(coordinator);
+        for (member_id, client) in members {
+            let topics = topics.subscribed.iter().map(String::as_str);
+            self.standalone.attribute(&client, (group_id, &member_id), topics);
         }
     }
 }
@@ -308,9 +313,8 @@ impl GroupCoordinator for Groups {
     }
 
     async fn leave_group(&self, request: LeaveGroupRequest) -> LeaveGroupResponse {
-        for MemberIdentity { member_id, .. } in &request.members {
-            self.attribute_leaving(&request.group_id, member_id);
-        }
+        let member_ids = request.members.iter().map(|member| member.member_id.as_str());
+        self.attribute_leaving(&request.group_id, &member_ids.collect());
         let (response, durable) = self
             .runtime
             .step(|coordinator, step| coordinator.leave_group(&request, step));
@@ -383,19 +387,25 @@ impl GroupCoordinator for Groups {
         context: RequestContext,
         request: DeleteGroupsRequest,
     ) -> DeleteGroupsResponse {
-        let (mut results, durable) = self.runtime.step(|coordinator, step| {
-            step.principal = Some(context.permissions.principal().clone());
-            let groups = request.groups_names.into_iter().map(|id| {
-                let allowed = coordinator.authorize_deletion(&context.permissions, &id);
-                let error = allowed.and_then(|()| coordinator.delete_group(&id, step)).err();
+        // A step each, so that commits come in between.
+        let mut deletions = Vec::new();
+        for id in once(request.groups_names, Clone::clone) {
+            let deletion = self.runtime.step(|coordinator, step| {
+                step.principal = Some(context.permissions.principal().clone());
+                coordinator.authorize_deletion(&context.permissions, &id)?;
+                coordinator.delete_group(&id, step)
+            });
+            deletions.push((id, deletion));
+            tokio::task::coop::consume_budget().await;
+        }
+        let mut results = Vec::new();
+        for (id, (result, durable)) in deletions {
+            let error = result.err().or((!durable.wait().await).then_some(NOT_DURABLE));
+            results.push(
                 DeletableGroupResult::default()
                     .with_group_id(id)
-                    .with_error_code(error_code::number(error))
-            });
-            groups.collect::<Vec<_>>()
-        });
-        if !durable.wait().await {
-            set_not_durable(results.iter_mut().map(|result| &mut result.error_code));
+                    .with_error_code(error_code::number(error)),
+            );
         }
         DeleteGroupsResponse::default().with_results(results)
     }
@@ -406,7 +416,7 @@ impl GroupCoordinator for Groups {
         request: ConsumerGroupHeartbeatRequest,
     ) -> Result<ConsumerGroupHeartbeatResponse, ApiError> {
         if request.member_epoch < 0 {
-            self.attribute_leaving(&request.group_id, &request.member_id);
+            self.attribute_leaving(&request.group_id, &[request.member_id.as_str()].into());
         }
         let heartbeat = ConsumerHeartbeat {
             context,

@@ -9,13 +9,48 @@ use uuid::Uuid;
 /// Elements one request may carry; each costs the decoder at most a few hundred bytes.
 pub const MAX_ELEMENTS: usize = 250_000;
 
+/// The longest string in either form, bytes, as in Kafka.
+const MAX_STRING_BYTES: usize = i16::MAX as usize;
+/// The part of a name that the cost of an element includes, bytes; every topic name fits.
+const ORDINARY_NAME_BYTES: usize = 256;
+/// The most [`RepeatedNames`] of a request, bytes.
+const MAX_REPEATED_BYTES: usize = 1 << 20;
+
+/// What long names cost. Handlers hash or copy the group and the topic for each partition: the first string
+/// of a request, and the one before an array. Only bytes beyond an ordinary name count.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct RepeatedNames {
+    first: Option<usize>,
+    last: usize,
+    bytes: usize,
+}
+
+impl RepeatedNames {
+    fn add_string(&mut self, length: usize) {
+        self.last = length.saturating_sub(ORDINARY_NAME_BYTES);
+        self.first.get_or_insert(self.last);
+    }
+
+    fn add_array(&mut self, elements: usize) {
+        let name = self.first.map_or(0, |first| first.max(self.last));
+        self.bytes = self.bytes.saturating_add(name.saturating_mul(elements));
+    }
+
+    /// For requests only: a response holds names that other clients chose.
+    pub fn check(self) -> Result<(), MalformedRequest> {
+        (self.bytes <= MAX_REPEATED_BYTES)
+            .then_some(())
+            .ok_or(MalformedRequest::LongNames)
+    }
+}
+
 /// Why a request is rejected before it is decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum MalformedRequest {
     /// The request ends before the field does.
     #[error("the message ends {missing} bytes early")]
     Truncated { missing: usize },
-    /// A length below -1, or -1 where the field is not nullable.
+    /// A length below -1, -1 where the field is not nullable, or that of too long a string.
     #[error("a length of {0} is not possible")]
     Length(i64),
     /// A string that is not UTF-8.
@@ -27,6 +62,8 @@ pub enum MalformedRequest {
     /// More elements than one request may carry.
     #[error("the message holds more than {limit} elements")]
     TooMany { limit: usize },
+    #[error("names of more than {ORDINARY_NAME_BYTES} bytes are used with too many partitions")]
+    LongNames,
 }
 
 /// Reads one request's fields in order; `flexible` selects the compact forms (KIP-482).
@@ -37,6 +74,7 @@ pub struct ByteReader<'a> {
     flexible: bool,
     elements: usize,
     limit: usize,
+    names: RepeatedNames,
 }
 
 impl<'a> ByteReader<'a> {
@@ -52,8 +90,13 @@ impl<'a> ByteReader<'a> {
             position: 0,
             flexible,
             elements: 0,
+            names: RepeatedNames::default(),
             limit,
         }
+    }
+
+    pub fn names(&self) -> RepeatedNames {
+        self.names
     }
 
     /// How many bytes were read.
@@ -137,6 +180,7 @@ impl<'a> ByteReader<'a> {
     /// The length of an array, with null as none; never more than the bytes left, as no element is empty.
     pub fn array_length(&mut self) -> Result<usize, MalformedRequest> {
         let length = self.length()?.unwrap_or(0);
+        self.names.add_array(length);
         self.count(length)?;
         Ok(length)
     }
@@ -177,7 +221,13 @@ impl<'a> ByteReader<'a> {
             let length = self.int16()?;
             size(length.into())?
         };
-        length.map(|length| self.take(length)).transpose()
+        let text = length.map(|length| self.take(length)).transpose()?;
+        let length = text.map_or(0, <[u8]>::len);
+        if length > MAX_STRING_BYTES {
+            return Err(MalformedRequest::Length(length as i64));
+        }
+        self.names.add_string(length);
+        Ok(text)
     }
 
     pub fn nullable_string(&mut self) -> Result<Option<&'a str>, MalformedRequest> {
@@ -209,6 +259,7 @@ impl<'a> ByteReader<'a> {
 
     /// Skips the tagged fields at the end of a structure; there are none in plain versions.
     pub fn end_structure(&mut self) -> Result<(), MalformedRequest> {
+        self.names.last = 0;
         if self.flexible {
             self.skip_tagged_fields()
         } else {

@@ -109,6 +109,7 @@ pub(crate) fn read(version: i16, body: &[u8]) -> Result<FetchRequest, MalformedR
         reader.nullable_string()?;
     }
     reader.end_structure()?;
+    reader.names().check()?;
     request.elements = reader.elements();
     Ok(request)
 }

@@ -2,8 +2,8 @@
 //! fetch, and gets only partitions with something new.
 //!
 //! The rules are those of Kafka's `FetchManager`: epoch 0 asks for a session, -1 ends one, any other must be
-//! the next one. The cache has a limit of sessions and one of bytes. If it is full, a session that was not
-//! used for [`EVICTABLE_AFTER`] is removed; otherwise the client gets no session, which it sees by session id
+//! the next one. The cache has a limit of sessions and one of bytes. If it is full, sessions that were not
+//! used for [`EVICTABLE_AFTER`] are removed; otherwise the client gets no session, which it sees by session id
 //! 0.
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -115,7 +115,7 @@ impl Session {
         }
         for (key, partitions) in &request.forgotten {
             for partition in partitions {
-                if self.partitions.shift_remove(&(key.clone(), *partition)).is_some() {
+                if self.partitions.swap_remove(&(key.clone(), *partition)).is_some() {
                     self.weight -= weight(key);
                     self.held.fetch_sub(weight(key), Ordering::Relaxed);
                 }
@@ -190,21 +190,16 @@ impl FetchSessions {
     }
 
     fn create(&self, request: &FetchRequest, by_id: bool, now: Duration) -> FetchContext {
-        if request.topics.is_empty() || !self.fits(weight_of_request(request)) {
+        if request.topics.is_empty() {
             return FetchContext::Sessionless;
         }
-        let mut cache = self.cache.lock();
-        if cache.len() >= self.slots {
-            let oldest = cache
-                .iter()
-                .min_by_key(|(_, slot)| slot.used)
-                .map(|(id, slot)| (*id, slot.used));
-            match oldest {
-                Some((id, used)) if now.saturating_sub(used) > EVICTABLE_AFTER => {
-                    cache.remove(&id);
-                }
-                _ => return FetchContext::Sessionless,
-            }
+        let (weight, mut cache) = (weight_of_request(request), self.cache.lock());
+        let is_full = |sessions: usize| sessions >= self.slots || !self.fits(weight);
+        if is_full(cache.len()) {
+            cache.retain(|_, slot| now.saturating_sub(slot.used) <= EVICTABLE_AFTER);
+        }
+        if is_full(cache.len()) {
+            return FetchContext::Sessionless;
         }
         let id = loop {
             // Random, as in Kafka: a client that knows an id can end that session.

@@ -154,3 +154,11 @@ fn sessions_hold_so_much_and_the_next_client_goes_without() {
     sessions.enter(&forget, false, Duration::ZERO);
     assert!(opened(&sessions, &[("e", 0, 0), ("e", 1, 0)], Duration::ZERO).is_some());
 }
+
+#[test]
+fn abandoned_sessions_give_their_memory_to_a_new_one() {
+    let sessions = FetchSessions::new(1_000, CACHED_PARTITION + 10);
+    assert!(opened(&sessions, &[("a", 0, 0)], Duration::ZERO).is_some());
+    assert_eq!(opened(&sessions, &[("b", 0, 0)], EVICTABLE_AFTER), None);
+    assert!(opened(&sessions, &[("b", 0, 0)], EVICTABLE_AFTER * 2).is_some());
+}

@@ -122,6 +122,7 @@ fn read(version: i16, body: &[u8]) -> Result<Envelope<'_>, MalformedRequest> {
         });
     }
     reader.end_structure()?;
+    reader.names().check()?;
     Ok(envelope)
 }
 

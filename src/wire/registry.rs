@@ -12,7 +12,7 @@ use kafka_protocol::protocol::{HeaderVersion, Request};
 
 use crate::resource::access::Operation;
 use crate::wire::authorization::Permissions;
-use crate::wire::byte_reader::{MAX_ELEMENTS, MalformedRequest};
+use crate::wire::byte_reader::{MAX_ELEMENTS, MalformedRequest, RepeatedNames};
 use crate::wire::codec::{CallError, MessageCodec};
 use crate::wire::error_code::ErrorCode;
 use crate::wire::frame;
@@ -126,10 +126,12 @@ impl<S> ApiEntry<S> {
             return Ok(RequestShape {
                 length: body.len(),
                 elements: 0,
+                names: RepeatedNames::default(),
             });
         }
         let flexible = (self.request_header)(version) >= 2;
-        schema::walk(self.schema, version, flexible, body, MAX_ELEMENTS)
+        let shape = schema::walk(self.schema, version, flexible, body, MAX_ELEMENTS)?;
+        shape.names.check().map(|()| shape)
     }
 }
 

@@ -17,6 +17,7 @@ mod support;
 
 mod access;
 mod agreement;
+mod amplification;
 mod authentication;
 mod away;
 mod changes;

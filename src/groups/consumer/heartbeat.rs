@@ -267,7 +267,7 @@ impl ConsumerGroup {
             Admission::New => {
                 let member = ConsumerMember {
                     id: Arc::clone(id),
-                    instance_id: instance_id.clone(),
+                    instance_id,
                     rack_id: None,
                     client: Arc::clone(&heartbeat.context.client),
                     epoch: JOINING,
@@ -286,7 +286,8 @@ impl ConsumerGroup {
                 self.members.insert(Arc::clone(id), member);
             }
         }
-        if let Some(instance) = instance_id {
+        // The id it joined with, whatever later heartbeats say: only that one is removed with the member.
+        if let Some(instance) = self.members.get(id).and_then(|member| member.instance_id.clone()) {
             self.static_members.insert(instance, Arc::clone(id));
         }
     }

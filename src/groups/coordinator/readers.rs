@@ -14,6 +14,10 @@ use crate::retention::{Known, Position, Reader};
 use crate::wire::group_coordinator::ClientIdentity;
 use crate::wire::principal::Principal;
 
+/// The most patterns and names of absent topics that a group keeps after it has unsubscribed from them. A
+/// client can invent others with every heartbeat.
+const MAX_FUTURE_INTERESTS: usize = 100;
+
 /// A group that has, had or will have a position on a topic.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupReader {
@@ -172,7 +176,25 @@ impl Coordinator {
             };
             CoordinatorRecord::interest(id, &Arc::from(topic.as_str()), Some(interest))
         };
-        before.difference(&self.subscribed(id)).map(record).collect()
+        let subscribed = self.subscribed(id);
+        let exists = |topic: &str| self.topics.by_name(topic).is_some();
+        let (mut left, absent): (Vec<_>, Vec<_>) = before
+            .difference(&subscribed)
+            .partition(|topic| exists(topic) || self.offsets.interest(id, topic).is_some());
+        if !absent.is_empty() && self.free_bytes() > 0 {
+            let known = self
+                .offsets
+                .group(id)
+                .into_iter()
+                .flat_map(|offsets| offsets.interests().keys());
+            let count = known.filter(|topic| !exists(topic)).count();
+            left.extend(
+                absent
+                    .into_iter()
+                    .take(MAX_FUTURE_INTERESTS.saturating_sub(count)),
+            );
+        }
+        left.into_iter().map(record).collect()
     }
 
     /// Members whose client has this id, address and principal, of groups that read the topic, as group and
@@ -195,12 +217,13 @@ impl Coordinator {
         members.collect()
     }
 
-    /// The client of a member, and the topics its group is known to read.
-    pub fn member(&self, group: &str, member_id: &str) -> Option<(Arc<ClientIdentity>, BTreeSet<String>)> {
-        let group = self.groups.get(group)?;
-        let mut members = group.members().into_iter();
-        let (_, client) = members.find(|(id, _)| ***id == *member_id)?;
-        Some((Arc::clone(client), group.subscribed()))
+    /// Those of the ids that are members, with their clients.
+    pub fn clients(&self, group: &str, member_ids: &BTreeSet<&str>) -> Vec<(Arc<str>, Arc<ClientIdentity>)> {
+        let members = self.groups.get(group).into_iter().flat_map(Group::members);
+        let members = members.filter(|(id, _)| member_ids.contains(&***id));
+        members
+            .map(|(id, client)| (Arc::clone(id), Arc::clone(client)))
+            .collect()
     }
 }
 

@@ -1,5 +1,5 @@
 //! DeleteRecords (21): moves log start offsets, and answers where they are now.
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use kafka_protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
@@ -7,6 +7,8 @@ use kafka_protocol::messages::delete_records_response::{
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
 use crate::resource::access::Operation;
+use crate::telemetry::logging::LineLimit;
+use crate::telemetry::text;
 use crate::wire::api_error::ApiError;
 use crate::wire::broker::Broker;
 use crate::wire::error_code::{self, ErrorCode};
@@ -31,8 +33,11 @@ pub(super) async fn handle<S: Broker>(
             partitions.push(match outcome {
                 Ok(log_start) => result.with_low_watermark(log_start),
                 Err(error) => {
-                    tracing::info!(topic = %*topic.name, partition = asked.partition_index, offset = asked.offset,
-                        code = error_code::describe(error.code.code()), message = error.message, "records are not deleted");
+                    static LINES: LazyLock<LineLimit> = LazyLock::new(LineLimit::default);
+if let Some(suppressed) = LINES.pass(broker.clock().monotonic()) {
+let (topic, code) = (text::name(&topic.name), error_code::describe(error.code.code()));
+tracing::info!(%topic, partition = asked.partition_index, offset = asked.offset, code,
+                            message = text::truncated(&error.message, 1_000), suppressed, "records are not deleted"); }
                     result.with_low_watermark(-1).with_error_code(error.code.code())
                 }
             });

@@ -3,10 +3,12 @@
 //!
 //! For transactions the error has the one code that every client takes as final, so that the producer fails
 //! instead of retrying.
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProducerId};
 
+use crate::telemetry::logging::LineLimit;
+use crate::telemetry::text;
 use crate::wire::broker::Broker;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::registry::Call;
@@ -23,8 +25,12 @@ pub(super) async fn handle<S: Broker>(
             .with_producer_epoch(-1)
     };
     if let Some(id) = request.transactional_id {
-        tracing::warn!(transactional_id = %*id, client = %call.client.id,
-            "transactions are not supported by this server; the producer is rejected");
+        static LINES: LazyLock<LineLimit> = LazyLock::new(LineLimit::default);
+        if let Some(suppressed) = LINES.pass(broker.clock().monotonic()) {
+            let (transactional_id, client) = (text::name(&id), text::name(&call.client.id));
+            tracing::warn!(%transactional_id, %client, suppressed,
+                "transactions are not supported by this server; the producer is rejected");
+        }
         return rejected(ErrorCode::TransactionalIdAuthorizationFailed);
     }
     if let Err(code) = call.permissions.check_idempotent_write() {

@@ -43,7 +43,7 @@ pub mod responses;
 #[cfg(test)]
 pub(crate) mod sample;
 
-use crate::wire::byte_reader::{ByteReader, MalformedRequest};
+use crate::wire::byte_reader::{ByteReader, MalformedRequest, RepeatedNames};
 use crate::wire::group_coordinator::TOPIC_IDS_SINCE;
 
 /// The fields of one structure, in wire order.
@@ -125,6 +125,7 @@ pub struct RequestShape {
     pub length: usize,
     /// Array elements and tagged fields; each costs the decoder some memory.
     pub elements: usize,
+    pub names: RepeatedNames,
 }
 
 /// Goes over `body` as `schema` at `version` and checks that all it claims is there.
@@ -145,6 +146,7 @@ pub fn walk(
     Ok(RequestShape {
         length: walker.reader.position(),
         elements: walker.reader.elements(),
+        names: walker.reader.names(),
     })
 }
 
