@@ -1,3 +1,4 @@
+use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use std::future::Future;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
