@@ -5,7 +5,7 @@
 //! the next one. The cache has a limit of sessions and one of bytes. If it is full, sessions that were not
 //! used for [`EVICTABLE_AFTER`] are removed; otherwise the client gets no session, which it sees by session id
 //! 0.
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -113,13 +113,16 @@ impl Session {
                 }
             }
         }
-        for (key, partitions) in &request.forgotten {
-            for partition in partitions {
-                if self.partitions.swap_remove(&(key.clone(), *partition)).is_some() {
-                    self.weight -= weight(key);
-                    self.held.fetch_sub(weight(key), Ordering::Relaxed);
-                }
-            }
+        let forgotten = request.forgotten.iter();
+        let forgotten: HashSet<_> = forgotten
+            .flat_map(|(key, partitions)| partitions.iter().map(|partition| (key.clone(), *partition)))
+            .collect();
+        if !forgotten.is_empty() {
+            // In one pass, which keeps the order in which partitions take turns.
+            self.partitions.retain(|key, _| !forgotten.contains(key));
+            let left: usize = self.partitions.keys().map(|(topic, _)| weight(topic)).sum();
+            self.held.fetch_sub(self.weight - left, Ordering::Relaxed);
+            self.weight = left;
         }
         if self.first >= self.partitions.len() {
             self.first = 0;
