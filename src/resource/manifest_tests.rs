@@ -89,7 +89,7 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
         (
             "  oops: 1\n  deletionPolicy: Deletes\n",
             vec![
-                "line 6: spec.oops: is not a field: known here are adopt, clusterRef, config, deletionPolicy, partitionConfig, partitions, readers, replicas, topicName",
+                "line 6: spec.oops: is not a field: known here are access, adopt, clusterRef, config, deletionPolicy, partitionConfig, partitions, readers, replicas, topicName",
                 "line 7: spec.deletionPolicy: \"Deletes\": must be one of Retain, Delete; did you mean Delete?",
             ],
         ),
