@@ -13,7 +13,9 @@ use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
+use http_body_util::BodyExt as _;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::control_client::{ControlClient, segment};
@@ -23,6 +25,9 @@ use crate::wire::web;
 
 /// Connections at one time.
 const MAX_CONNECTIONS: usize = 64;
+/// Requests that are passed on at one time. Each holds one of the engine's connections, of which the
+/// operator needs its share; a stream of events holds it without end.
+const MAX_RELAYED: usize = 24;
 /// The largest request: a Topic to plan.
 const MAX_BODY_BYTES: usize = 4 << 20;
 
@@ -30,7 +35,7 @@ const MAX_BODY_BYTES: usize = 4 << 20;
 #[derive(Debug, Clone)]
 struct ReadApi {
     engine: Arc<ControlClient>,
-    token_file: Option<Arc<PathBuf>>,
+    permits: Arc<Semaphore>,
 }
 
 /// Serves until `stop`. Without a token file, only requests to a loopback name are answered.
@@ -40,11 +45,7 @@ pub async fn serve(
     token_file: Option<PathBuf>,
     stop: CancellationToken,
 ) {
-    let api = ReadApi {
-        engine,
-        token_file: token_file.map(Arc::new),
-    };
-    let routes = routes(Arc::clone(&api.engine)).layer(axum::middleware::from_fn_with_state(api, admit));
+    let routes = routes(engine).layer(axum::middleware::from_fn_with_state(token_file, admit));
     let serve = |stream: TcpStream, peer| {
         let served = http::serve_connection(stream, routes.clone(), stop.clone());
         async move {
@@ -77,7 +78,7 @@ pub fn routes(engine: Arc<ControlClient>) -> Router {
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .with_state(ReadApi {
             engine,
-            token_file: None,
+            permits: Arc::new(Semaphore::new(MAX_RELAYED)),
         })
 }
 
@@ -96,9 +97,17 @@ async fn plan_deletion(State(api): State<ReadApi>, Path(topic): Path<String>) ->
 
 impl ReadApi {
     async fn relay(&self, method: Method, path: &str, body: Bytes) -> Response {
+        let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
+            let message = format!("{MAX_RELAYED} requests are being answered; try again\n");
+            return (StatusCode::TOO_MANY_REQUESTS, message).into_response();
+        };
         match self.engine.relay(method, path, body, "*/*").await {
             Ok(answer) => {
                 let (head, body) = answer.into_parts();
+                let body = body.map_frame(move |frame| {
+                    let _until_the_body_ends = &permit;
+                    frame
+                });
                 let mut response = (head.status, Body::new(body)).into_response();
                 if let Some(kind) = head.headers.get(CONTENT_TYPE) {
                     response.headers_mut().insert(CONTENT_TYPE, kind.clone());
@@ -108,20 +117,20 @@ impl ReadApi {
             Err(error) => (StatusCode::BAD_GATEWAY, format!("{error}\n")).into_response(),
         }
     }
+}
 
-    fn admits(&self, method: &Method, headers: &HeaderMap) -> bool {
-        match &self.token_file {
-            Some(file) => {
-                let token = std::fs::read_to_string(&**file).unwrap_or_default();
-                !token.trim().is_empty() && web::has_token(headers, token.trim())
-            }
-            None => web::foreign(method, headers, &[]).is_none(),
+fn admits(token_file: Option<PathBuf>, method: &Method, headers: &HeaderMap) -> bool {
+    match token_file {
+        Some(file) => {
+            let token = std::fs::read_to_string(file).unwrap_or_default();
+            !token.trim().is_empty() && web::has_token(headers, token.trim())
         }
+        None => web::foreign(method, headers, &[]).is_none(),
     }
 }
 
-async fn admit(State(api): State<ReadApi>, request: Request, next: Next) -> Response {
-    match api.admits(request.method(), request.headers()) {
+async fn admit(State(token_file): State<Option<PathBuf>>, request: Request, next: Next) -> Response {
+    match admits(token_file, request.method(), request.headers()) {
         true => next.run(request).await,
         false => (
             StatusCode::UNAUTHORIZED,

@@ -4,6 +4,7 @@ use std::net::TcpStream;
 
 use crate::scene::{Scene, assert_shows};
 use crate::support::tidemark::{request, tidemark};
+use crate::support::wait::{PATIENCE, until};
 
 /// A request as it stands; answers the whole response.
 fn ask(address: &str, head: &str, body: &str) -> String {
@@ -124,4 +125,21 @@ fn an_address_that_others_reach_needs_a_token() {
     assert_eq!(ended.status.code(), Some(1));
     let said = String::from_utf8_lossy(&ended.stderr);
     assert!(said.contains("--console-token-file"), "{said}");
+}
+
+#[test]
+fn streams_of_events_leave_the_engine_its_connections() {
+    let scene = Scene::open(&[]);
+    let address = &scene.console;
+    let listen = || {
+        let mut stream = TcpStream::connect(address).unwrap();
+        write!(stream, "GET /api/v1/events HTTP/1.1\r\nhost: {address}\r\n\r\n").unwrap();
+        let mut status = [0; 12];
+        stream.read_exact(&mut status).unwrap();
+        status.ends_with(b"200").then_some(stream)
+    };
+    let streams: Vec<_> = (0..200).filter_map(|_| listen()).collect();
+    assert_eq!(streams.len(), 24);
+    drop(streams);
+    until("a stream to be served again", PATIENCE, || listen().is_some());
 }
