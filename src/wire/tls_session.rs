@@ -48,7 +48,7 @@ impl TlsSession {
             match session.state.read_tls(&mut input) {
                 Ok(0) if input.limit() == 0 => return Err(AuthenticationError::TooLarge.into()),
                 Ok(0) => return Err(CloseReason::Closed),
-                Ok(_) => drop(session.decrypt(socket).map_err(AuthenticationError::Handshake)?),
+                Ok(_) => _ = session.decrypt(socket).map_err(AuthenticationError::Handshake)?,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => socket.readable().await?,
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                     return Err(AuthenticationError::TooLarge.into());
