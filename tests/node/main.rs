@@ -11,6 +11,7 @@ mod support;
 mod client;
 mod helm;
 mod images;
+mod kafka_cluster;
 mod outages;
 mod plugin_role;
 mod policy;
@@ -40,6 +41,7 @@ fn a_life_on_a_node() {
     HeldEdit::new(&node, &mut client, "payments", "billing").goes_in(&node, &mut client);
     kubectl_asks_the_engine(&node);
     plugin_role::plans_and_cannot_control(&node);
+    kafka_cluster::is_guarded(&node);
 
     policy::is_enforced(&node);
 
