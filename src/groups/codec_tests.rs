@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::groups::record::{ClassicSnapshot, FormerPosition, RemovalReason};
-use crate::store::Operation;
+use crate::store::Mutation;
 
 fn key(group: &str, topic: &str, partition: i32) -> PositionKey {
     PositionKey {
@@ -106,7 +106,7 @@ fn of_several_states_of_a_group_the_last_is_written() {
         .operations()
         .iter()
         .filter_map(|operation| match operation {
-            Operation::Put { key, value, .. } => Some(read_group(key, value).unwrap()),
+            Mutation::Put { key, value, .. } => Some(read_group(key, value).unwrap()),
             _ => None,
         })
         .map(|(id, snapshot)| match snapshot {
@@ -116,5 +116,5 @@ fn of_several_states_of_a_group_the_last_is_written() {
         .collect();
     assert_eq!(puts, [("b".to_owned(), 1), ("a".to_owned(), 3)]);
     // The end of the first group comes before the second is written.
-    assert!(matches!(batch.operations()[0], Operation::Remove { .. }));
+    assert!(matches!(batch.operations()[0], Mutation::Remove { .. }));
 }

@@ -29,7 +29,7 @@ use crate::resource::reason::Reason;
 
 /// One change of one entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Operation {
+pub enum Mutation {
     /// Inserts or replaces an entry.
     Put {
         table: Table,
@@ -49,7 +49,7 @@ pub enum Operation {
 /// Changes that are made together or not at all.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Batch {
-    operations: Vec<Operation>,
+    operations: Vec<Mutation>,
     /// Why a value could not be encoded; then nothing of the batch is written.
     unencodable: Option<String>,
 }
@@ -61,7 +61,7 @@ impl Batch {
 
     /// Adds an insertion or replacement.
     pub fn put(&mut self, table: Table, key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) -> &mut Self {
-        self.operations.push(Operation::Put {
+        self.operations.push(Mutation::Put {
             table,
             key: key.into(),
             value: value.into(),
@@ -82,13 +82,13 @@ impl Batch {
     }
 
     #[cfg(test)]
-    pub(crate) fn operations(&self) -> &[Operation] {
+    pub(crate) fn operations(&self) -> &[Mutation] {
         &self.operations
     }
 
     /// Adds a removal.
     pub fn remove(&mut self, table: Table, key: impl Into<Vec<u8>>) -> &mut Self {
-        self.operations.push(Operation::Remove {
+        self.operations.push(Mutation::Remove {
             table,
             key: key.into(),
         });
@@ -97,7 +97,7 @@ impl Batch {
 
     /// Adds the removal of every key that begins with `prefix`.
     pub fn remove_prefix(&mut self, table: Table, prefix: impl Into<Vec<u8>>) -> &mut Self {
-        self.operations.push(Operation::RemovePrefix {
+        self.operations.push(Mutation::RemovePrefix {
             table,
             prefix: prefix.into(),
         });

@@ -8,7 +8,7 @@ use redb::{Database, Durability, ReadableTable};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 
-use super::{Batch, Operation, StoreError, StoreState, sound};
+use super::{Batch, Mutation, StoreError, StoreState, sound};
 use crate::log::files::with_suffix;
 use crate::telemetry::failpoints::fail_point;
 
@@ -154,15 +154,15 @@ fn transact(database: &Database, batches: &[Batch]) -> Result<(), redb::Error> {
     transaction.set_durability(Durability::Immediate)?;
     for operation in batches.iter().flat_map(|batch| &batch.operations) {
         match operation {
-            Operation::Put { table, key, value } => {
+            Mutation::Put { table, key, value } => {
                 let mut table = transaction.open_table(table.definition())?;
                 table.insert(key.as_slice(), value.as_slice())?;
             }
-            Operation::Remove { table, key } => {
+            Mutation::Remove { table, key } => {
                 let mut table = transaction.open_table(table.definition())?;
                 table.remove(key.as_slice())?;
             }
-            Operation::RemovePrefix { table, prefix } => {
+            Mutation::RemovePrefix { table, prefix } => {
                 let mut table = transaction.open_table(table.definition())?;
                 let mut doomed = Vec::new();
                 for entry in table.range(prefix.as_slice()..)? {
