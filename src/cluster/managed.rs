@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::resource::contract::{DeletionPolicy, Owner, PendingChange, ReadersPolicy, Verdict};
+use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
 use crate::resource::status::Note;
 use crate::store::{Batch, Store, StoreError, Table};
@@ -56,6 +57,12 @@ impl ManagedTopic {
     pub fn is_unfinished(&self) -> bool {
         let pending = self.pending.as_ref().is_some_and(|pending| !pending.deletion);
         (pending && !self.paused) || self.note.is_some()
+    }
+
+    /// Whether limits of a clamp are in force that nothing adjusts any more.
+    pub fn has_stale_clamp(&self) -> bool {
+        let reason = self.pending.as_ref().map(|pending| pending.verdict.reason);
+        self.clamped.is_some() && reason != Some(Reason::Clamped) && !(self.paused && self.owner.is_some())
     }
 
     /// The overrides after an apply of `declared` to a topic that has `overrides`: a key that was declared

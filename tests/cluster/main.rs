@@ -11,6 +11,7 @@ mod support;
 mod bounds;
 mod calls;
 mod certificates;
+mod clamp;
 mod commands;
 mod documented;
 mod drift;

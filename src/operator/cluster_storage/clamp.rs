@@ -1,12 +1,13 @@
 //! Applies a blocked lowering in steps (`onLoss: Clamp`).
 use std::sync::Arc;
 
-use super::ClusterStorage;
+use super::{ClusterStorage, describe};
+use crate::cluster::apply::edits;
 use crate::cluster::client::ClusterClient;
 use crate::cluster::managed::{ClampedLimits, ManagedTopic};
 use crate::cluster::{ClusterState, LIMIT_KEYS, least_retention_ms};
 use crate::operator::storage::StorageError;
-use crate::resource::contract::{Outcome, Verdict};
+use crate::resource::contract::{EventKind, Outcome, Verdict};
 use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
 use crate::resource::status::Note;
@@ -14,6 +15,7 @@ use crate::resource::status::Note;
 /// How often a clamped change is taken a step further, ms.
 const CLAMP_EVERY_MS: i64 = 600_000;
 const RETENTION_MS: &str = "retention.ms";
+pub(super) const CLEANUP_POLICY: &str = "cleanup.policy";
 
 impl<C: ClusterClient> ClusterStorage<C> {
     /// Applies a blocked lowering as far as readers allow. Limits are lowered as readers advance, and raised
@@ -30,16 +32,27 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let least_ms = least_retention_ms(&self.client, &state, topic, &managed.readers, now_ms).await?;
         let clamped = managed.clamped.clone();
         let is_due = clamped.as_ref().is_none_or(|clamped| {
-            now_ms.saturating_sub(clamped.at_ms) >= CLAMP_EVERY_MS || limit_ms(&note.before) < least_ms
+            now_ms.saturating_sub(clamped.at_ms) >= CLAMP_EVERY_MS
+                || limit_ms(&note.before) < least_ms
+                || note.before.get(CLEANUP_POLICY) != note.after.get(CLEANUP_POLICY)
         });
         if is_due {
-            let before = clamped.map_or_else(|| limits(&note.before), |clamped| clamped.before);
+            // Stored with the note of the step: after a crash the limits on the cluster are not those from before.
+            let first = || ClampedLimits {
+                at_ms: 0,
+                before: limits(&note.before),
+            };
+            let before = managed.clamped.get_or_insert_with(first).before.clone();
             // With a margin until the next step.
             let steps = clamp_steps(&before, &note.after, least_ms.saturating_add(CLAMP_EVERY_MS));
             let accepted = self
                 .first_accepted(topic, managed, (note, &steps), &state)
                 .await?;
-            if let Some(step) = accepted.filter(|step| **step != note.before) {
+            managed.clamped = clamped;
+            let Some(step) = accepted else {
+                return Ok(blocked);
+            };
+            if *step != note.before {
                 let changed =
                     |key: &&String| LIMIT_KEYS.contains(&key.as_str()) && step.get(*key) != before.get(*key);
                 managed.owned_keys.extend(step.keys().filter(changed).cloned());
@@ -55,6 +68,36 @@ impl<C: ClusterClient> ClusterStorage<C> {
             message: format!("applied as far as readers allow. {}", blocked.message),
             ..blocked
         })
+    }
+
+    /// Raises the limits to those from before a clamp. One that no longer follows its readers would delete
+    /// what they have not read as soon as that has aged.
+    pub(super) async fn unclamp(
+        &self,
+        topic: &Arc<str>,
+        managed: &mut ManagedTopic,
+    ) -> Result<(), StorageError> {
+        let Some(clamped) = managed.clamped.as_ref().filter(|_| self.manages()) else {
+            return Ok(());
+        };
+        let changing = self.changing(topic);
+        let present = changing.overrides().await?;
+        let mut wanted = present.clone();
+        LIMIT_KEYS
+            .iter()
+            .for_each(|key| restore(&mut wanted, &clamped.before, key));
+        let raised = changing.raised(&present, &wanted).await?;
+        if raised != present {
+            changing.alter(&edits(&present, &raised)).await?;
+            self.writers.expect(topic, &raised);
+            let message = format!(
+                "{topic}: {} applied: the clamp has ended",
+                describe(&present, &raised)
+            );
+            self.emit(EventKind::TopicChanged, topic, managed, message);
+        }
+        managed.clamped = None;
+        Ok(self.topics.put(topic, managed).await?)
     }
 
     /// Applies the first of these overrides by which no reader loses a record.
@@ -119,7 +162,7 @@ fn clamp_steps(before: &Overrides, declared: &Overrides, least_ms: i64) -> Vec<O
 }
 
 /// Gives `key` the value that it had before.
-fn restore(overrides: &mut Overrides, before: &Overrides, key: &str) {
+pub(super) fn restore(overrides: &mut Overrides, before: &Overrides, key: &str) {
     match before.get(key) {
         Some(value) => _ = overrides.insert(key.to_owned(), value.clone()),
         None => _ = overrides.remove(key),

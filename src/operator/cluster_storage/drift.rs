@@ -1,6 +1,7 @@
 //! Settings that others change on the cluster. They cannot be refused, only set back before a retention pass.
 use std::sync::Arc;
 
+use super::clamp::{CLEANUP_POLICY, restore};
 use super::other_writers::Rival;
 use super::{ClusterStorage, describe};
 use crate::cluster::apply::edits;
@@ -35,7 +36,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let repairs = self.manages() && !managed.paused && !self.writers.is_paused(topic);
         let mut is_flip = undo.iter().any(|edit| managed.owned_keys.contains(&edit.name));
         if undo.iter().any(decides_deletion) {
-            let raised = changing.raised(&present, &expected).await?;
+            let mut raised = changing.raised(&present, &expected).await?;
             let is_lowered = raised != present;
             let refusal = match changing.verdict(CheckedChange::Made(&undo), managed).await {
                 Ok((verdict, _)) => (verdict.verdict == Outcome::Refused).then_some(verdict.message),
@@ -44,7 +45,9 @@ impl<C: ClusterClient> ClusterStorage<C> {
             if let Some(refusal) = &refusal {
                 let change = describe(&expected, &present);
                 let (mut effect, mut altered) = ("the next retention pass may delete unread records", Ok(()));
-                if repairs && is_lowered {
+                // Between `compact` and `delete` neither direction is a raise.
+                restore(&mut raised, &expected, CLEANUP_POLICY);
+                if repairs && raised != present {
                     altered = changing.alter(&edits(&present, &raised)).await;
                     if altered.is_ok() {
                         (present, is_flip, effect) = (raised, true, "the limits were set back");

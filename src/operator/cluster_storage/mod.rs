@@ -271,6 +271,9 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
         self.last_poll.lock().remove(&**topic);
         if known_topic(&state, topic)?.is_some() {
             self.end_noted(topic, &mut managed).await?;
+            if managed.retained_for.is_some() {
+                self.unclamp(topic, &mut managed).await?;
+            }
         }
         if managed.retained_for.is_some() {
             // Adopting a topic removes no setting.

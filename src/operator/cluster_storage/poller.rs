@@ -104,7 +104,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
         Ok(state)
     }
 
-    /// Ends an interrupted change and checks what others changed; forgets a kept topic that is gone.
+    /// Ends an interrupted change or a stale clamp, and checks what others changed; forgets a kept topic that
+    /// is gone.
     async fn protect(
         &self,
         topic: &str,
@@ -122,7 +123,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         if polled.owner.is_none() {
             self.writers.forget(topic);
         }
-        if !is_gone && !has_drifted && polled.note.is_none() {
+        if !is_gone && !has_drifted && polled.note.is_none() && !polled.has_stale_clamp() {
             return Ok(());
         }
         let _one_at_a_time = self.changing.lock().await;
@@ -134,6 +135,9 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self.end_noted(topic, &mut managed).await?;
         if managed.owner.is_some() {
             self.check_drift(topic, &managed).await?;
+        }
+        if managed.has_stale_clamp() {
+            self.unclamp(topic, &mut managed).await?;
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ use crate::cluster::managed::{ClampedLimits, ManagedTopic};
 use crate::operator::cluster_storage::ClusterStorage;
 use crate::operator::reconcile::Reconciler;
 use crate::resource::conditions::RETENTION_APPLIED;
-use crate::resource::contract::{Outcome, Owner, PendingChange, Verdict};
+use crate::resource::contract::{DesiredTopic, Outcome, Owner, PendingChange, ReadersPolicy, Verdict};
 use crate::resource::desired;
 use crate::resource::reason::Reason;
 use crate::resource::topic::Topic;
@@ -144,7 +144,17 @@ fn recalled(topic: &Topic, us: &Owner) -> ManagedTopic {
     let desired = desired::checked(topic, us.clone());
     // An invalid spec declares nothing. As a pending change, that would reset every setting.
     let is_current = desired.is_ok() && status.observed_generation == topic.metadata.generation;
-    let desired = desired.unwrap_or_default();
+    let desired = desired.unwrap_or_else(|_| {
+        // Its readers are unknown, and a required one without a position blocks every lowering.
+        let required = vec!["(the readers of an invalid spec)".to_owned()];
+        DesiredTopic {
+            readers: ReadersPolicy {
+                required,
+                ..ReadersPolicy::default()
+            },
+            ..DesiredTopic::default()
+        }
+    });
     let ms = |time: Option<&String>| Some(time?.parse::<Timestamp>().ok()?.as_millisecond());
     // A pending change is checked again with the next poll; until then the last verdict stands.
     let plan = status.plan.as_ref().filter(|_| is_current);
