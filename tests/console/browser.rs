@@ -90,7 +90,7 @@ fn everything_works_by_keyboard(browser: &mut Browser) {
 fn every_page_is_for_everybody() {
     let scene = Scene::build();
     scene.commit(&HOSTILE.repeat(7), 300);
-    scene.declare("5d");
+    scene.declare_with("5d", "access: [{principal: 'User:billing', allow: [Read]}]");
     scene.eventually("/", "SlowReader");
     let mut browser = Browser::start(&scene.console);
     for path in [

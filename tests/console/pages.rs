@@ -193,3 +193,24 @@ fn an_engine_that_does_not_answer_leaves_the_last_data_with_its_age() {
     );
     assert_shows(&address, "/readers", 502, &["does not answer"]);
 }
+
+#[test]
+fn a_topic_shows_who_may_do_what_and_whether_that_is_enforced() {
+    for (flags, note) in [
+        (&[][..], "not enforced"),
+        (&["--authorization=declared"], "Everything else is denied"),
+    ] {
+        let scene = Scene::open(flags);
+        scene.declare_with(
+            "7d",
+            "access: [{principal: 'User:<b>', allow: [Read, Write], groups: [billing-*]}]",
+        );
+        scene.eventually("/topics/orders", "Who may do what");
+        assert_shows(
+            &scene.console,
+            "/topics/orders",
+            200,
+            &["User:&lt;b&gt;", "Read, Write", "billing-*", note],
+        );
+    }
+}

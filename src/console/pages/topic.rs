@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::figures::{self, MOMENT, Tone};
 use super::{Page, events, picture, readers, topics, what_if};
 use crate::console::topic_view::TopicView;
-use crate::resource::contract::{EngineEvent, ValueSource};
+use crate::resource::contract::{EngineEvent, ObservedTopic, ValueSource};
 
 /// Settings that are shown also where they have their default.
 const ALWAYS_SHOWN: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
@@ -19,7 +19,7 @@ pub fn page(view: &TopicView, history: &[EngineEvent], sandbox: Option<&Markup>)
         @if let Some(controls) = sandbox { (controls) }
         (what_if::section(view))
         (readers::section(view))
-        div #configuration .columns { (settings(view)) }
+        div #configuration .columns { (settings(view)) @if view.is_exact { (access(&view.topic)) } }
         section #events .card {
             div.row.spread {
                 h2 { "Events" }
@@ -97,6 +97,37 @@ fn settings(view: &TopicView) -> Markup {
                     }
                 } }
             } }
+        }
+    }
+}
+
+/// The rules of `spec.access`. A Kafka cluster has its own ACLs, which are not read.
+fn access(topic: &ObservedTopic) -> Markup {
+    let note = match (topic.access_enforced, topic.access.is_empty()) {
+        (true, true) => "The Topic has no spec.access, so only super users may use it.",
+        (true, false) => "Everything else is denied, except to super users.",
+        (false, _) => "Every client may do everything: the engine runs without --authorization declared.",
+    };
+    html! {
+        section #access .card {
+            div.row {
+                h2 { "Who may do what" }
+                @if !topic.access_enforced { (Tone::Partly.mark("not enforced")) }
+            }
+            @if !topic.access.is_empty() {
+                div.scroll tabindex="0" { table {
+                    thead { tr { th { "Principal" } th { "Operations" } th { "Groups" } } }
+                    tbody { @for rule in &topic.access {
+                        @let operations: Vec<_> = rule.allow.iter().map(|one| one.as_str()).collect();
+                        tr {
+                            th.name scope="row" { (figures::name(&rule.principal)) }
+                            td.name { (operations.join(", ")) }
+                            td.name { (figures::sentence(&rule.groups.join(", "))) }
+                        }
+                    } }
+                } }
+            }
+            p.note { (note) }
         }
     }
 }

@@ -100,7 +100,7 @@ impl TopicQuery {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct TopicOverview {
-    /// The topic with one of its partitions: that on which a reader has least headroom.
+    /// The topic without access rules and with one partition: that on which a reader has least headroom.
     pub topic: ObservedTopic,
     pub partition_count: i32,
     /// Bytes of all partitions.
@@ -120,6 +120,7 @@ impl TopicOverview {
         let (size_bytes, partition_count) = (sizes.fold(0, i64::saturating_add), topic.partition_count());
         let first = readers.iter().min_by_key(|reader| reader.rank());
         let shown = first.map_or(0, |reader| reader.partition);
+        topic.access.clear();
         topic.partitions.retain(|one| one.partition == shown);
         topic
             .in_force
