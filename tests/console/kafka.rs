@@ -2,12 +2,13 @@
 use tidemark::cluster::client::{ClusterClient as _, ConnectOptions, KafkaClient};
 use tidemark::wire::client::{Client, ClientRecord};
 
-use crate::scene::{DAY_MS, assert_shows, lowest_safe, serving};
+use crate::scene::{DAY_MS, Scene, assert_shows, lowest_safe, serving};
 use crate::support::kafka::Kafka;
+use crate::support::kube::KubeApi;
 use crate::support::ports::free_port;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{request, tidemark};
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{PATIENCE, eventually, until};
 
 /// Ten records, one for each of the last days, of which `billing` has read two and `audit` eight.
 fn fill(kafka: &Kafka) {
@@ -55,7 +56,7 @@ fn a_topic_of_a_cluster_is_shown_with_bounds() {
         "--console",
         &address,
     ]);
-    let _tidemark = serving(&command.directory(home.path()), &address, home.path());
+    let mut run = serving(&command.directory(home.path()), &address, home.path());
     until("the blocked change", PATIENCE, || {
         request(&address, "GET", "/", None, None)
             .unwrap()
@@ -83,4 +84,50 @@ fn a_topic_of_a_cluster_is_shown_with_bounds() {
     );
     shows(&lowest_safe(&later), &["applies safely"]);
     assert_shows(&address, "/topics/order", 404, &["Did you mean"]);
+    run.kill();
+    the_operator_shows_it_beside_its_engine(&kafka);
+}
+
+fn the_operator_shows_it_beside_its_engine(kafka: &Kafka) {
+    let (kube, engine) = (KubeApi::start(), Scene::build());
+    kube.shell("kubectl apply --server-side -k crds");
+    let manifests = format!(
+        "apiVersion: tidemark.dev/v1alpha1\nkind: KafkaCluster\nmetadata: {{name: prod}}\n\
+         spec: {{bootstrapServers: ['{}'], mode: Manage, poll: 1s}}\n---\n\
+         apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: orders}}\n\
+         spec: {{clusterRef: {{name: prod}}, adopt: true, config: {{retention.ms: 5d}}}}\n",
+        kafka.bootstrap()
+    );
+    let apply = kube.kubectl(["apply", "-f", "-"]);
+    until("the definitions", PATIENCE, || {
+        apply.output_with(manifests.as_bytes()).status.success()
+    });
+    let (address, token) = (
+        format!("127.0.0.1:{}", free_port()),
+        kube.home().join("console-token"),
+    );
+    let operator = tidemark(["operator", "--probes=127.0.0.1:0", "--console", &address])
+        .env("KUBECONFIG", kube.kubeconfig())
+        .env(
+            "TIDEMARK_CONTROL",
+            format!("http://{}", engine.tidemark.control()),
+        )
+        .env("TIDEMARK_CONSOLE_TOKEN_FILE", &token);
+    let _operator = serving(&operator, &address, kube.home());
+    let shows = |path: &str, text: &str| {
+        eventually(text, PATIENCE, || {
+            let page = request(&address, "GET", path, Some("secret"), None).unwrap().body;
+            page.contains(text).then_some(()).ok_or(page)
+        });
+    };
+    // The Secret comes after the pod.
+    shows("/", "Sign in");
+    std::fs::write(&token, "secret").unwrap();
+    shows("/", "Kafka default/prod");
+    shows("/topics/orders", "billing (250)");
+    let of_cluster = "/topics/orders?cluster=default%2Fprod";
+    shows("/?cluster=default/prod", of_cluster);
+    shows(of_cluster, "would start at 8 at most");
+    kube.shell("kubectl delete kafkacluster prod --wait=false");
+    shows(of_cluster, "is not connected");
 }

@@ -9,6 +9,7 @@
 mod support;
 
 mod client;
+mod console;
 mod helm;
 mod images;
 mod kafka_cluster;
@@ -41,6 +42,7 @@ fn a_life_on_a_node() {
     HeldEdit::new(&node, &mut client, "payments", "billing").goes_in(&node, &mut client);
     kubectl_asks_the_engine(&node);
     plugin_role::plans_and_cannot_control(&node);
+    console::the_plugin_opens_it(&node);
     kafka_cluster::is_guarded(&node);
 
     policy::is_enforced(&node);
