@@ -285,6 +285,7 @@ impl Observer {
         TopicOverviews {
             topics: page.iter().map(overview).collect(),
             unavailable: Vec::new(),
+            incomplete: Vec::new(),
             total: topics.iter().count(),
             matching,
             pending: self.listed(&topics).filter(TopicFigures::is_pending).count(),

@@ -96,6 +96,11 @@ pub fn bounds_note() -> Markup {
     }
 }
 
+/// Warns that a list is incomplete, for these reasons.
+pub fn incomplete(reasons: &[String]) -> Markup {
+    html! { @for why in reasons { p.banner.partly { strong { "Incomplete: " } (sentence(why)) } } }
+}
+
 /// How good a state is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tone {

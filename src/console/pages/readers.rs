@@ -16,6 +16,7 @@ pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Pa
         h1 { "Readers" }
         p.note { "Least headroom first: how long a reader may stop before it loses a record." }
         div.card {
+            (figures::incomplete(&list.incomplete))
             @if list.readers.is_empty() { p.note { "No reader is known." } } @else {
                 div.scroll tabindex="0" { table {
                     thead { tr {
@@ -66,9 +67,7 @@ pub fn section(view: &TopicView) -> Markup {
     html! {
         section #readers .card {
             h2 { "Readers of partition " (view.partition.partition) }
-            @for why in &view.readers.incomplete {
-                p.banner.partly { "Readers may be missing: " (figures::sentence(why)) }
-            }
+            (figures::incomplete(&view.readers.incomplete))
             @if positions.is_empty() { p.note { "No reader is known." } } @else {
                 div.scroll tabindex="0" { table {
                     thead { tr {

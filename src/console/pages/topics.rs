@@ -37,6 +37,7 @@ pub fn page(list: &TopicOverviews, address: &PageAddress, is_exact: bool, now_ms
             }
         }
         div.card {
+            (figures::incomplete(&list.incomplete))
             @if list.total == 0 {
                 p { "There is no topic yet: declare one with a Topic manifest." }
             } @else if list.matching == 0 {

@@ -36,6 +36,8 @@ pub(super) struct ClusterView {
 struct PolledReaders {
     state: Arc<ClusterState>,
     topics: BTreeMap<String, ReadTopic>,
+    /// What could not be read.
+    problems: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -190,7 +192,11 @@ async fn polled<C: ClusterClient>(storage: &ClusterStorage<C>) -> Result<Arc<Pol
             topic.add(lag);
         }
     }
-    Ok(Arc::clone(last.insert(Arc::new(PolledReaders { state, topics }))))
+    Ok(Arc::clone(last.insert(Arc::new(PolledReaders {
+        state,
+        topics,
+        problems: lags.problems,
+    }))))
 }
 
 impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
@@ -206,6 +212,7 @@ impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
                 total: polled.topics.len(),
                 matching,
                 pending: polled.topics.values().filter(TopicFigures::is_pending).count(),
+                incomplete: polled.problems.clone(),
                 ..TopicOverviews::default()
             };
             for topics in page.chunks(AT_ONCE) {
@@ -250,13 +257,7 @@ impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
                     .positions
                     .retain(|position| position.partition == partition);
             }
-            let incomplete = polled
-                .state
-                .groups
-                .incomplete
-                .iter()
-                .map(ToString::to_string)
-                .collect();
+            let incomplete = polled.problems.clone();
             Ok(ReaderList { readers, incomplete })
         })
     }
@@ -264,7 +265,11 @@ impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
     fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews> {
         Box::pin(async move {
             let polled = polled(self).await?;
-            Ok(query.select(polled.topics.values().flat_map(|topic| topic.readers()).collect()))
+            let readers = polled.topics.values().flat_map(|topic| topic.readers());
+            Ok(ReaderOverviews {
+                incomplete: polled.problems.clone(),
+                ..query.select(readers.collect())
+            })
         })
     }
 

@@ -251,7 +251,7 @@ pub struct ObservedReader {
 pub struct ReaderList {
     /// Every reader, by kind and name.
     pub readers: Vec<ObservedReader>,
-    /// Why readers may be missing from the list; on a Kafka cluster only.
+    /// Why a reader or its headroom may be missing; on a Kafka cluster only.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub incomplete: Vec<String>,
 }
@@ -328,6 +328,9 @@ pub struct ReaderOverviews {
     pub readers: Vec<ReaderOverview>,
     /// How many more there are, all with more headroom.
     pub omitted: u32,
+    /// Why a reader or its headroom may be missing; on a Kafka cluster only.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub incomplete: Vec<String>,
 }
 
 /// One segment: an element of `GET /v1/topics/{topic}/partitions/{n}/segments`.

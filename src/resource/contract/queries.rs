@@ -47,6 +47,7 @@ impl ReaderQuery {
         ReaderOverviews {
             readers: readers.into_iter().skip(self.offset).take(limit).collect(),
             omitted: u32::try_from(omitted).unwrap_or(u32::MAX),
+            incomplete: Vec::new(),
         }
     }
 }
