@@ -171,6 +171,15 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     ready(&scene.kube, "fresh", "True/Applied");
     assert_eq!(reviews(&operator) - before, 2.0, "one edit and one creation");
 
+    kubectl(&scene.kube, ["delete", "topic", "orders"]).run();
+    let heir = warnings(&scene.apply("heir", &spec("-1", ", topicName: orders, adopt: true"), true));
+    assert!(
+        heir[0].starts_with("not checked: the topic is adopted"),
+        "{heir:?}"
+    );
+    apply(&scene.kube, "orders", &spec("-1", ""));
+    ready(&scene.kube, "orders", "True/Applied");
+
     // What the API server does not check is told as well.
     let invalid = scene.apply("orders", "{config: {retention.sm: 7d}}", true);
     assert!(

@@ -22,6 +22,7 @@ use crate::operator::preview::{self, ManifestChange};
 use crate::operator::source::kafka_clusters::{ClusterLookup, Place};
 use crate::operator::storage::Storage;
 use crate::resource::desired;
+use crate::resource::reason::Reason;
 use crate::resource::topic::Topic;
 use crate::wire::accept::accept;
 use crate::wire::http;
@@ -141,7 +142,12 @@ impl<S: Storage> Webhook<S> {
 
 /// What the storage of a topic says about a change, if it does so in time.
 async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>) -> Answer {
+    let adopts = matches!(change, ManifestChange::Declared(topic, _) if topic.spec.adopt == Some(true));
     match tokio::time::timeout(PLANNED_WITHIN, Box::pin(preview::verdict_of(storage, change))).await {
+        // Storage does not know that a Topic without a finalizer was deleted.
+        Ok(Ok(verdict)) if adopts && verdict.reason == Reason::Conflict => {
+            Answer::unchecked("the topic is adopted only if its owner is gone")
+        }
         Ok(verdict) => Answer::from(verdict),
         Err(_) => Answer::unchecked(&format!(
             "the {} did not answer within {} s",
