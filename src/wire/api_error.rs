@@ -2,6 +2,7 @@
 //! type.
 use crate::log::error::{AppendError, LogError};
 use crate::log::read::ReadError;
+use crate::telemetry::text;
 use crate::wire::error_code::ErrorCode;
 
 /// An error code with its message (Kafka's `ApiError`).
@@ -32,7 +33,7 @@ impl ApiError {
     pub fn unknown_topic(name: &str) -> Self {
         Self::new(
             ErrorCode::UnknownTopicOrPartition,
-            format!("This server does not host the topic {name}."),
+            format!("This server does not host the topic {}.", text::name(name)),
         )
     }
 
