@@ -48,6 +48,7 @@ use crate::groups::{GroupConfig, Groups};
 use crate::log::below::FilesBelow;
 use crate::log::files::{FileKind, Files};
 use crate::log::handles::HandleCache;
+use crate::resource::access::Operation;
 use crate::resource::contract::Outcome;
 use crate::resource::reason::Reason;
 use crate::retention::DeletionReason;
@@ -498,6 +499,16 @@ fn begin_counting(metrics: &Metrics) {
     }
     for outcome in Outcome::ALL {
         metrics.verdicts(outcome.as_str(), 0);
+    }
+    // Where a client without access is stopped first.
+    for (api, operation) in [
+        ("Metadata", Operation::Describe),
+        ("FindCoordinator", Operation::Describe),
+        ("Produce", Operation::Write),
+        ("Fetch", Operation::Read),
+        ("OffsetCommit", Operation::Read),
+    ] {
+        metrics.authorization_denied(api, operation.as_str(), 0);
     }
 }
 

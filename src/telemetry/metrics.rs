@@ -274,10 +274,10 @@ impl Metrics {
         self.unsupported_requests.get_or_create(&label).inc();
     }
 
-    /// Counts an operation that a request was not allowed.
-    pub fn authorization_denied(&self, api: &'static str, operation: &'static str) {
+    /// Counts operations that requests were not allowed; with none, the series begins at 0.
+    pub fn authorization_denied(&self, api: &'static str, operation: &'static str, count: u64) {
         let labels = [("api", api), ("operation", operation)];
-        self.authorization_denied.get_or_create(&labels).inc();
+        self.authorization_denied.get_or_create(&labels).inc_by(count);
     }
 
     /// Counts a fetch below the log start. Client ids are chosen by clients: the first thousand have a series each, the others share one.

@@ -94,7 +94,7 @@ impl Authorizer {
         resource: impl FnOnce() -> String,
     ) {
         let operation = operation.as_str();
-        self.metrics.authorization_denied(api, operation);
+        self.metrics.authorization_denied(api, operation, 1);
         if self.logged.pass(principal.clone(), self.clock.monotonic()) {
             let principal = text::name(principal.as_str());
             tracing::info!(
