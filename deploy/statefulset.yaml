@@ -48,7 +48,8 @@ spec:
             - {name: TIDEMARK_LISTEN, value: "0.0.0.0:9092"}
             - {name: TIDEMARK_CONTROL, value: "127.0.0.1:9097"}
             # A forwarded port reaches the loopback address too; only the two containers have this token.
-            - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /control/token}
+            # They share /dev/shm; an emptyDir would make `kubectl drain` refuse the pod.
+            - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /dev/shm/control-token}
             - {name: TIDEMARK_CREATE_CONTROL_TOKEN, value: "true"}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -82,7 +83,6 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
-            - {name: control, mountPath: /control}
             - {name: data, mountPath: /data}
       containers:
         - name: operator
@@ -91,7 +91,7 @@ spec:
           args: [operator]
           env:
             - {name: TIDEMARK_CONTROL, value: "http://127.0.0.1:9097"}
-            - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /control/token}
+            - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /dev/shm/control-token}
             - {name: TIDEMARK_PROBES, value: "0.0.0.0:9098"}
             # For `kubectl tidemark`, which forwards a port to it.
             - {name: TIDEMARK_READ_API, value: "127.0.0.1:9096"}
@@ -115,11 +115,8 @@ spec:
             limits: {memory: 256Mi}
           securityContext: *restricted
           volumeMounts:
-            - {name: control, mountPath: /control, readOnly: true}
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
-        - name: control
-          emptyDir: {medium: Memory, sizeLimit: 1Mi}
         # The operator's way to the API server; the engine has none.
         - name: api-access
           projected:

@@ -54,7 +54,7 @@ spec:
           env:
             - {name: TIDEMARK_DATA, value: /data}
             - {name: TIDEMARK_CONTROL, value: "127.0.0.1:9097"}
-            - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /control/token}
+            - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /dev/shm/control-token}
             - {name: TIDEMARK_CREATE_CONTROL_TOKEN, value: "true"}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -112,7 +112,6 @@ spec:
             - {name: users, mountPath: /users, readOnly: true}
             {{- end }}
             {{- end }}
-            - {name: control, mountPath: /control}
             - {name: data, mountPath: /data}
       containers:
         - name: operator
@@ -121,7 +120,7 @@ spec:
           args: [operator]
           env:
             - {name: TIDEMARK_CONTROL, value: "http://127.0.0.1:9097"}
-            - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /control/token}
+            - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /dev/shm/control-token}
             - {name: TIDEMARK_PROBES, value: "0.0.0.0:9098"}
             - {name: TIDEMARK_READ_API, value: "127.0.0.1:9096"}
             - {name: TIDEMARK_LEASE, value: {{ $name }}}
@@ -176,7 +175,6 @@ spec:
             {{- if .Values.console.enabled }}
             - {name: console, mountPath: /console, readOnly: true}
             {{- end }}
-            - {name: control, mountPath: /control, readOnly: true}
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
             {{- if and .Values.admission.enabled (eq .Values.admission.certificate "mounted") }}
             - {name: certificate, mountPath: /certificate, readOnly: true}
@@ -199,8 +197,6 @@ spec:
         - name: console
           secret: {secretName: {{ $name }}-console, defaultMode: 288, optional: true}
         {{- end }}
-        - name: control
-          emptyDir: {medium: Memory, sizeLimit: 1Mi}
         {{- if and .Values.admission.enabled (eq .Values.admission.certificate "mounted") }}
         # Optional: the engine does not wait for it.
         - name: certificate
