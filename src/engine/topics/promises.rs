@@ -126,7 +126,8 @@ mod tests {
         assert_eq!(merged.len(), 1);
         assert!(merged[0].before.retention_ms < 0 && merged[0].covers_to >= 21);
         // Records of before there were promises can be read.
-        let mut old: serde_json::Value = serde_json::from_slice(&record.encode()).unwrap();
+        let mut old: serde_json::Value =
+            serde_json::from_slice(&serde_json::to_vec(&record).unwrap()).unwrap();
         old.as_object_mut().unwrap().remove("promises");
         assert!(
             TopicRecord::decode(old.to_string().as_bytes())

@@ -288,11 +288,6 @@ impl TopicRecord {
         verdict.partition_count = self.partitions;
     }
 
-    pub fn encode(&self) -> Vec<u8> {
-        // Plain data with string keys; there is nothing in it that JSON cannot hold.
-        serde_json::to_vec(self).unwrap_or_default()
-    }
-
     /// From the store.
     ///
     /// # Errors

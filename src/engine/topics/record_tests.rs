@@ -45,7 +45,10 @@ fn the_highest_layer_wins_and_says_where_it_is() {
 fn a_record_survives_the_store() {
     let mut record = TopicRecord::new("orders", Uuid::new_v4(), 3, layered(), 7);
     record.directories = 3;
-    assert_eq!(TopicRecord::decode(&record.encode()).unwrap(), record);
+    assert_eq!(
+        TopicRecord::decode(&serde_json::to_vec(&record).unwrap()).unwrap(),
+        record
+    );
     assert!(TopicRecord::decode(b"{}").is_err());
 }
 
