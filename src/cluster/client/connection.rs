@@ -135,14 +135,16 @@ impl Connection {
         api: &Api,
         request: &R,
     ) -> Result<Bytes, ClusterError> {
-        let known = self.versions.get(&api.key);
-        if !known.is_some_and(|(first, last)| (*first..=*last).contains(&api.version)) {
-            return Err(ClusterError::Unsupported {
-                broker: self.broker.clone(),
-                api: api.name,
-                wanted: api.version,
-                known: known.copied(),
-            });
+        for api in api.prerequisite().into_iter().chain([api]) {
+            let known = self.versions.get(&api.key);
+            if !known.is_some_and(|(first, last)| (*first..=*last).contains(&api.version)) {
+                return Err(ClusterError::Unsupported {
+                    broker: self.broker.clone(),
+                    api: api.name,
+                    wanted: api.version,
+                    known: known.copied(),
+                });
+            }
         }
         self.client.limit_responses(limit);
         let answer = self.client.exchange(api.key, api.version, request).await;

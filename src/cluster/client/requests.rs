@@ -18,6 +18,28 @@ pub(super) struct Api {
     pub version: i16,
 }
 
+impl Api {
+    /// What else a broker must have. Topics are changed on Kafka 3.9 and newer only, whose retention rules
+    /// are tested; 3.9 is the first with version 17 of Fetch (KIP-853).
+    pub fn prerequisite(&self) -> Option<&'static Self> {
+        use m::ApiKey::{CreatePartitions, CreateTopics, DeleteTopics, IncrementalAlterConfigs};
+        let changes = [
+            CreateTopics,
+            DeleteTopics,
+            CreatePartitions,
+            IncrementalAlterConfigs,
+        ];
+        changes
+            .map(|api| api as i16)
+            .contains(&self.key)
+            .then_some(&Self {
+                name: "Fetch",
+                key: 1,
+                version: 17,
+            })
+    }
+}
+
 /// Version 0 of `ApiVersions` is not enough: newer ones name the client.
 pub(super) const API_VERSIONS: Api = Api {
     name: "ApiVersions",
