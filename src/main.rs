@@ -4,6 +4,6 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     // Points that a test holds from the first moment on are named by FAILPOINTS.
     #[cfg(feature = "failpoints")]
-    let _held = fail::FailScenario::setup();
+    let _scenario = fail::FailScenario::setup();
     tidemark::commands::main(std::env::args_os())
 }

@@ -53,7 +53,7 @@ pub enum StepResult {
     Done,
     /// The cluster refuses it.
     Refused,
-    /// No answer, or one that says nothing about the change.
+    /// No response, or one that leaves the outcome of the change unknown.
     Failed,
     /// The result of [`Step::Check`]: whether every reader is proved safe.
     Checked(bool),
@@ -61,7 +61,7 @@ pub enum StepResult {
     Verified(Verification),
 }
 
-/// What the cluster says after a change.
+/// What the cluster reports after a change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verification {
     /// The overrides of the topic now; `None` where brokers disagree or do not answer.
@@ -158,7 +158,7 @@ impl Apply {
             // It may be stored all the same.
             (State::Storing, _) => State::Dropping(ApplyOutcome::NotApplied),
             (State::Altering, StepResult::Refused) => State::Dropping(ApplyOutcome::Rejected),
-            // A lost reply says nothing: the change may be in force.
+            // After a lost response the change may be in force.
             (State::Altering, _) => State::Verifying { again: false },
             (State::Verifying { again }, StepResult::Verified(found)) => self.verified(*again, found),
             (State::Waiting, _) => State::Verifying { again: true },
@@ -174,7 +174,7 @@ impl Apply {
 
     fn verified(&self, again: bool, found: &Verification) -> State {
         let Some(overrides) = &found.overrides else {
-            // A check that cannot be made is as bad as a reader at risk: the settings from before cost nobody
+            // A check that cannot be made is as bad as a reader at risk: the settings from before cost no reader
             // anything.
             return State::RollingBack {
                 from: self.note.after.clone(),

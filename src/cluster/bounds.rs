@@ -21,7 +21,7 @@ pub struct ClusterLog {
     pub log_start: i64,
     /// High watermark.
     pub high_watermark: i64,
-    /// Bytes of the largest replica; `None` where a broker did not say.
+    /// Bytes of the largest replica; `None` where a broker did not report it.
     pub largest_replica_bytes: Option<i64>,
     /// Bytes that may lie beyond the high watermark, which no fetch shows, or arrive until the headroom has
     /// passed: see [`arrivals_bytes`].

@@ -14,7 +14,7 @@ use crate::resource::contract::ReadersPolicy;
 use crate::retention::counted_readers;
 use crate::wire::error_code::ErrorCode;
 
-/// Partitions that are looked at in one go.
+/// Partitions that are checked in one batch.
 const AT_ONCE: usize = 8;
 
 /// The least `retention.ms` under which the time rule leaves every reader its next record, up to a minute,

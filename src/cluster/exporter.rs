@@ -1,4 +1,4 @@
-//! The readers of a cluster as metrics: polled at intervals, shown to whoever scrapes.
+//! The readers of a cluster as metrics: polled at intervals, served on each scrape.
 //!
 //! What cannot be read is a metric itself (`cluster_up`, `readers_complete`) and ends nothing. Figures of
 //! readers are those of the last poll, or none once a poll has failed; counters stay.
@@ -88,7 +88,7 @@ impl<C: ClusterClient> Exporter<C> {
         Ok(lags.problems.join("; "))
     }
 
-    /// Logs what becomes of the readers of a topic whose limits somebody lowered, while there may be time to
+    /// Logs the effect on the readers of a topic whose limits were lowered, while there may be time to
     /// raise them again.
     async fn check_lowered(&self, state: &ClusterState, lowered: &Lowered, now_ms: i64) {
         let back = edits(&lowered.now, &lowered.before);

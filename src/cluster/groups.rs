@@ -87,7 +87,7 @@ struct GroupPositions {
 
 impl ClusterGroups {
     /// Reads them: a number of requests that depends on the brokers, not on the topics. Whether groups moved
-    /// to another broker meanwhile is for [`check_coordinators`](Self::check_coordinators) to say.
+    /// to another broker meanwhile is checked by [`check_coordinators`](Self::check_coordinators).
     pub async fn observe(
         client: &impl ClusterClient,
         cluster: &ClusterDescription,

@@ -193,7 +193,7 @@ fn positions(state: &ClusterState) -> Vec<(ReaderLag, Option<UnreadFrom>)> {
 }
 
 /// Bytes of the largest replica of each partition that has unread records and a limit on its size: one
-/// request a broker, or none. Where a broker does not say, the others do.
+/// request a broker, or none. Where a broker does not answer, the others do.
 async fn sizes(
     client: &impl ClusterClient,
     state: &ClusterState,

@@ -1,4 +1,4 @@
-//! The limits by which brokers delete records of each topic, and when somebody lowers them.
+//! The limits by which brokers delete records of each topic, and when they are lowered.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

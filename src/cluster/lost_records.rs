@@ -1,4 +1,4 @@
-//! Records that brokers deleted before a reader had read them, as seen from poll to poll.
+//! Records that brokers deleted before a reader had read them, as observed from poll to poll.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::resource::contract::ReaderKind;
 /// A reader on a topic.
 pub type ReaderOnTopic = (Arc<str>, ReaderKind, Arc<str>);
 
-/// Counts them by topic and reader, from 0 when a reader is first seen. What was lost before that, or between
+/// Counts them by topic and reader, from 0 when a reader is first observed. What was lost before that, or between
 /// two polls by a reader that then moved on, is not known.
 #[derive(Debug, Default)]
 pub struct LostRecords {
@@ -38,11 +38,12 @@ impl LostRecords {
 
     /// Forgets readers that are not among `lags`: only for a complete list.
     pub fn forget_others(&mut self, lags: &[ReaderLag]) {
-        let seen = lags.iter().map(|lag| (&*lag.topic, lag.kind, &*lag.reader));
-        let seen: BTreeSet<(&str, ReaderKind, &str)> = seen.collect();
-        let is_seen = |(topic, kind, reader): &ReaderOnTopic| seen.contains(&(&**topic, *kind, &**reader));
-        self.lost.retain(|reader, _| is_seen(reader));
-        self.counted_to.retain(|(reader, _), _| is_seen(reader));
+        let observed = lags.iter().map(|lag| (&*lag.topic, lag.kind, &*lag.reader));
+        let observed: BTreeSet<(&str, ReaderKind, &str)> = observed.collect();
+        let is_observed =
+            |(topic, kind, reader): &ReaderOnTopic| observed.contains(&(&**topic, *kind, &**reader));
+        self.lost.retain(|reader, _| is_observed(reader));
+        self.counted_to.retain(|(reader, _), _| is_observed(reader));
     }
 
     /// Records lost, by topic and reader.

@@ -100,7 +100,7 @@ impl NextRecords {
         }
     }
 
-    /// Keeps what says something of a wanted position.
+    /// Keeps the entries that apply to a wanted position.
     fn keep(&mut self, wanted: &[UnreadFrom]) {
         let mut kept: BTreeMap<TopicPartition, BTreeMap<i64, NextRecord>> = BTreeMap::new();
         for from in wanted {

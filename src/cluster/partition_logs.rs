@@ -101,13 +101,13 @@ async fn largest_replicas(
     if !sized {
         return (BTreeMap::new(), None);
     }
-    let mut held: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
+    let mut by_broker: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for (partition, replicas) in &metadata.partitions {
         for broker in &replicas.replicas {
-            held.entry(*broker).or_default().push(*partition);
+            by_broker.entry(*broker).or_default().push(*partition);
         }
     }
-    let answers = join_all(held.into_iter().map(async |(broker, partitions)| {
+    let answers = join_all(by_broker.into_iter().map(async |(broker, partitions)| {
         let asked = BTreeMap::from([(Arc::clone(topic), partitions)]);
         client.log_directories(broker, Some(&asked)).await
     }));

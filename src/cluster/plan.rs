@@ -32,7 +32,7 @@ const MOST_TRIED: usize = 4;
 /// Partitions that are checked at once, with a fetch of 1 MiB each at most.
 const AT_ONCE: usize = 8;
 
-/// What every verdict on a cluster has to say.
+/// The note that every verdict on a cluster carries.
 const NOT_ATOMIC: &str = "On a Kafka cluster new log starts are upper bounds, and check and change are not atomic: \
     a reader that is set back in between is not covered.";
 
@@ -92,7 +92,7 @@ impl CheckedChange<'_> {
     }
 }
 
-/// Says what `desired` would do to a topic of the cluster, changing nothing.
+/// Reports what `desired` would do to a topic of the cluster, changing nothing.
 ///
 /// # Errors
 /// When the topic does not exist, a value is invalid, or a broker that has to be asked does not answer.

@@ -6,7 +6,7 @@ use crate::log::batch::batches;
 /// Bytes that one fetch asks for where all are counted.
 const TO_COUNT: i32 = 1 << 20;
 /// The same where only the next record matters; a larger batch comes whole.
-const TO_LOOK: i32 = 1 << 14;
+const TO_PEEK: i32 = 1 << 14;
 /// Bytes that are counted on a partition at most.
 const MOST_COUNTED: i64 = 64 << 20;
 
@@ -24,7 +24,7 @@ pub async fn unread(
     count_up_to: Option<i64>,
 ) -> Result<Option<Unread>, ClusterError> {
     let limit = count_up_to.map_or(0, |limit| limit.min(MOST_COUNTED));
-    let at_once = if count_up_to.is_some() { TO_COUNT } else { TO_LOOK };
+    let at_once = if count_up_to.is_some() { TO_COUNT } else { TO_PEEK };
     let (mut next_ms, mut bytes, mut offset, mut segment_end) = (None, 0_i64, position, None);
     while offset < high_watermark && (next_ms.is_none() || bytes <= limit) {
         let fetched = client.fetch(partition, offset, at_once).await?;

@@ -1,4 +1,4 @@
-//! The flags that say who may do what.
+//! The authorization flags.
 use anyhow::{Context, ensure};
 use clap::{Args, ValueEnum};
 

@@ -168,7 +168,7 @@ impl ConsoleFlags {
 }
 
 impl BoundConsole {
-    /// Listens on a loopback port, for everybody on this machine; port 0 is any free one.
+    /// Listens on a loopback port, for every user of this machine; port 0 is any free one.
     ///
     /// # Errors
     /// The port cannot be used.

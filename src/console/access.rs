@@ -14,14 +14,14 @@ use parking_lot::Mutex;
 use serde::Deserialize;
 
 use super::network::Cidr;
-use super::pages::{self, PageFrame, notices};
+use super::pages::{self, PageFrame, error_pages};
 use crate::wire::web;
 
 const COOKIE_NAME: &str = "tidemark-console";
 /// The most sessions; the oldest one ends first.
 const MOST_SESSIONS: usize = 1_000;
 
-/// Who may read. Without a token file and a trusted header, everybody who reaches the console may.
+/// Who may read. Without a token file and a trusted header, every client that reaches the console may.
 #[derive(Debug, Clone, Default)]
 pub struct ConsoleAccess {
     /// Host names of the console besides loopback.
@@ -93,8 +93,8 @@ impl BrowserSessions {
 
     fn unauthorized(&self, is_wrong: bool) -> Response {
         let page = match self.access.token_file {
-            Some(_) => notices::sign_in(is_wrong),
-            None => notices::not_through_proxy(),
+            Some(_) => error_pages::sign_in(is_wrong),
+            None => error_pages::not_through_proxy(),
         };
         let html = pages::document(&page, &PageFrame::default());
         (StatusCode::UNAUTHORIZED, Html(html.into_string())).into_response()

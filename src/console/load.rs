@@ -3,7 +3,7 @@ use axum::http::StatusCode;
 use maud::Markup;
 
 use super::address::PageAddress;
-use super::pages::{self, Page, ROWS, notices};
+use super::pages::{self, Page, ROWS, error_pages};
 use super::question::WhatIf;
 use super::timeline::MOST_BARS;
 use super::topic_view::TopicView;
@@ -89,7 +89,7 @@ impl PageLoader<'_> {
                 offset: 0,
                 limit: Some(MOST_SIMILAR),
             };
-            return Ok(notices::no_topic(
+            return Ok(error_pages::no_topic(
                 name,
                 &self.storage.overview(&query).await?,
                 self.address,
@@ -105,7 +105,7 @@ impl PageLoader<'_> {
         };
         let partition = topic.partitions.iter().find(|one| Some(one.partition) == number);
         let Some(partition) = partition.cloned() else {
-            return Ok(notices::no_partition(&topic, self.address));
+            return Ok(error_pages::no_partition(&topic, self.address));
         };
         let view = self.view(topic, partition).await?;
         let PageKind::Topic(_, sandbox) = kind else {
@@ -157,7 +157,7 @@ impl PageLoader<'_> {
             answer,
             now_ms,
         };
-        // A partition that is offline has no log end, and the page says why.
+        // A partition that is offline has no log end, and the page shows why.
         if view.partition.log_end >= 0 {
             let mut apart: Vec<i64> = view.marks().iter().map(|(_, offset)| *offset).collect();
             if let Some(projected) = view.projected() {

@@ -20,7 +20,7 @@ use super::address::PageAddress;
 use super::assets;
 use super::live::{self, Live};
 use super::load::{PageKind, PageLoader};
-use super::pages::{self, Freshness, Page, PageFrame, notices};
+use super::pages::{self, Freshness, Page, PageFrame, error_pages};
 use super::sandbox::{self, Sandbox, SandboxForm};
 use crate::operator::control_client::ControlClient;
 use crate::operator::inspect::Storages;
@@ -152,7 +152,7 @@ async fn add_headers(mut response: Response) -> Response {
 impl Console {
     async fn show(&self, kind: PageKind, address: PageAddress) -> Response {
         let Some(storage) = self.content.storages.get(address.get("cluster")) else {
-            return self.framed(&notices::no_cluster(&address), address, None);
+            return self.framed(&error_pages::no_cluster(&address), address, None);
         };
         let sandbox = self.content.sandbox.as_ref();
         let now_ms = sandbox.map_or_else(|| SystemClock::new().wall_ms(), |sandbox| sandbox.now_ms());
@@ -177,7 +177,7 @@ impl Console {
             }
             Err(error) => match self.kept.get(&key) {
                 Some(kept) => (kept, Some(error.to_string())),
-                None => return self.framed(&notices::unreachable(&error), address, None),
+                None => return self.framed(&error_pages::unreachable(&error), address, None),
             },
         };
         let (at_ms, page) = (shown.0, &shown.1);
@@ -225,7 +225,7 @@ async fn topic(
     }
     let mut controls = None;
     if let Some(sandbox) = &console.content.sandbox {
-        // Its clock stands still, so segments may have no width on the time axis.
+        // Its clock is stopped, so segments may have no width on the time axis.
         if address.get("axis").is_empty() {
             address = address.with("axis", "offset");
         }
@@ -239,12 +239,12 @@ async fn topic(
 }
 
 async fn reason(State(console): Served, Path(name): Path<String>, uri: Uri) -> Response {
-    let page = pages::reason::page(&name).unwrap_or_else(notices::no_page);
+    let page = pages::reason::page(&name).unwrap_or_else(error_pages::no_page);
     console.framed(&page, address(&uri), None)
 }
 
 async fn no_page(State(console): Served) -> Response {
-    console.framed(&notices::no_page(), PageAddress::default(), None)
+    console.framed(&error_pages::no_page(), PageAddress::default(), None)
 }
 
 /// The only route that changes anything, and only where there is a sandbox.

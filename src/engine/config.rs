@@ -19,7 +19,7 @@ pub struct EngineConfig {
     pub data: PathBuf,
     /// Where Kafka clients connect in plaintext if `listeners` is empty. Port 0 takes any free port.
     pub listen: SocketAddr,
-    /// What clients are told to connect to; `None` means as listened.
+    /// The address advertised to clients; `None` means the listen address.
     pub advertise: Option<Advertised>,
     /// Take the place of `listen` and `advertise`.
     pub listeners: Vec<ListenerConfig>,

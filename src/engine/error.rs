@@ -28,7 +28,7 @@ pub enum EngineError {
         address: std::net::SocketAddr,
         cause: std::io::Error,
     },
-    /// A control address that everybody can reach, without a token.
+    /// A control address that other machines can reach, without a token.
     #[error("the control address {address} is not loopback; it needs a bearer token (--control-token-file)")]
     TokenRequired { address: std::net::SocketAddr },
     #[error(

@@ -11,7 +11,7 @@ use rustix::fs::{Mode, OFlags};
 use crate::resource::contract::EngineEvent;
 use crate::resource::event_history::EventHistory;
 
-/// Appended bytes after which the file is written anew, without the events that are no longer kept.
+/// Appended bytes after which the file is rewritten, without the events that are no longer kept.
 const REWRITE_AFTER_BYTES: usize = 4 << 20;
 /// The most bytes that are read.
 const MOST_BYTES: u64 = 32 << 20;

@@ -117,7 +117,7 @@ impl ListenerConfig {
     }
 }
 
-/// What clients are told to connect to.
+/// The address advertised to clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Advertised {
     /// A name or an IP address, IPv6 without brackets.

@@ -80,7 +80,7 @@ use crate::resource::contract::{EngineEvent, EventKind, ObservedTopic, PassRepor
 use crate::telemetry::metrics::Metrics;
 use crate::wire::limits::Limits;
 
-/// A running engine. Methods that block say so.
+/// A running engine. Blocking methods are documented as such.
 #[derive(Debug)]
 pub struct Engine {
     config: Arc<EngineConfig>,

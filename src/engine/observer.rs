@@ -197,7 +197,11 @@ impl Observer {
                 format!("{what}; {bytes} bytes past their limit stay because of it")
             })
             .or_else(|| findings::oversized_active(log, &rules));
-        let held = self.passes.state.is_clock_held().then(|| "clock_jump".to_owned());
+        let by_clock = self
+            .passes
+            .state
+            .is_blocked_by_clock()
+            .then(|| "clock_jump".to_owned());
         let warnings = findings::warnings(log, &rules);
         log.with_profile(|profile, bounds| ObservedPartition {
             partition,
@@ -207,7 +211,7 @@ impl Observer {
             size_bytes: profile.total_bytes(),
             segments: i32::try_from(profile.len()).unwrap_or(i32::MAX),
             oldest_segment_ms: profile.get(0).map_or(-1, |segment| segment.largest_timestamp),
-            retention_blocked: blocked.or(held),
+            retention_blocked: blocked.or(by_clock),
             held_back_bytes: by_future.map_or(0, |(_, bytes)| bytes),
             warnings,
             unhealthy,
@@ -233,8 +237,8 @@ impl Observer {
         };
         let groups = self.readers.0.groups_on(name);
         let policy = &topic.record.readers;
-        let everybody = self.readers.all(&topic);
-        let ignored = everybody
+        let all_readers = self.readers.all(&topic);
+        let ignored = all_readers
             .iter()
             .filter_map(|reader| match Role::of(reader, policy) {
                 Role::Ignored(pattern) => Some((reader.clone(), policy.ignored.get(pattern)?.reason.clone())),
@@ -252,7 +256,7 @@ impl Observer {
                 }
             })
             .collect();
-        readers.extend(counted_readers(everybody, policy).iter().map(|counted| {
+        readers.extend(counted_readers(all_readers, policy).iter().map(|counted| {
             let mut reader = self.observe_reader(&topic, counted, query, now_ms);
             reader.at_risk |= at_risk(reader.kind, &reader.name);
             reader

@@ -57,7 +57,7 @@ pub(crate) struct PassState {
     /// Partitions where a timestamp in the future keeps segments from expiring.
     blocked: Mutex<BTreeSet<(String, i32)>>,
     /// Whether the clock guard let nothing be deleted.
-    clock_held: AtomicBool,
+    blocked_by_clock: AtomicBool,
     /// When the next pass is due, wall time in ms.
     next_ms: AtomicI64,
 }
@@ -69,8 +69,8 @@ impl PassState {
     }
 
     /// Whether the clock guard let the last pass delete nothing.
-    pub fn is_clock_held(&self) -> bool {
-        self.clock_held.load(Ordering::Relaxed)
+    pub fn is_blocked_by_clock(&self) -> bool {
+        self.blocked_by_clock.load(Ordering::Relaxed)
     }
 
     /// When the next pass is due, wall time in ms.
@@ -114,7 +114,7 @@ impl RetentionPasses {
             }
             match now_ms {
                 Some(now_ms) => self.pass_over(topic, now_ms, &mut found),
-                None => self.report_held(topic, &mut found.report),
+                None => self.report_skipped(topic, &mut found.report),
             }
             let moved = std::mem::take(&mut found.moved);
             if !moved.is_empty() {
@@ -133,16 +133,16 @@ impl RetentionPasses {
     /// The time that the pass uses; `None` while the clock guard lets nothing be deleted.
     fn time_of_pass(&self) -> Option<i64> {
         let now = self.clock_guard.now_for_deletion();
-        let was_held = self.state.clock_held.swap(now.is_err(), Ordering::Relaxed);
+        let was_blocked = self.state.blocked_by_clock.swap(now.is_err(), Ordering::Relaxed);
         match now {
             Ok(now_ms) => {
-                if was_held {
+                if was_blocked {
                     tracing::info!("the wall clock is trusted again; retention continues");
                 }
                 Some(now_ms)
             }
             Err(jump) => {
-                if !was_held {
+                if !was_blocked {
                     let message = format!(
                         "the wall clock shows {} where {} was expected; nothing is deleted for {} s, until the clock is back or \
                          `tidemark confirm clock` confirms it",
@@ -158,7 +158,7 @@ impl RetentionPasses {
     }
 
     /// While nothing may be deleted: which partitions have segments past their limit.
-    fn report_held(&self, topic: &TopicState, report: &mut PassReport) {
+    fn report_skipped(&self, topic: &TopicState, report: &mut PassReport) {
         let now_ms = self.config.clock.wall_ms();
         for (partition, log) in topic.logs() {
             report.partitions_checked += 1;

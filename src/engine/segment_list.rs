@@ -2,7 +2,7 @@
 use crate::resource::contract::{ObservedSegment, SegmentQuery};
 use crate::retention::{DeletionReason, PassView, Rules};
 
-/// The least limit: it leaves room for the segments that are kept apart.
+/// The smallest limit: it leaves space for the segments that are kept apart.
 const LEAST_LIMIT: usize = 100;
 
 /// The list, oldest first. Its cost depends on its own length, not on the number of segments.

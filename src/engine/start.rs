@@ -134,7 +134,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The same for what is in one, which takes a whole start, where nothing changed.
 const START_AGAIN: Duration = Duration::from_secs(300);
 
-/// What changes where somebody puts another state store in the place of one that cannot be read.
+/// What changes when an unreadable state store is replaced.
 fn looks_like(data: &Path) -> Option<(u64, u64, SystemTime)> {
     let found = std::fs::symlink_metadata(data.join("state.redb")).ok()?;
     Some((found.ino(), found.len(), found.modified().ok()?))
@@ -166,7 +166,7 @@ impl Engine {
         Self::begin(config, platform).await?.finish().await
     }
 
-    /// The first half of a start: from here on the control API says how far the second one is, which after an unclean stop takes as
+    /// The first half of a start: from here on the control API reports how far the second one is, which after an unclean stop takes as
     /// long as reading the logs again.
     ///
     /// # Errors
@@ -193,7 +193,7 @@ impl Engine {
     }
 
     /// Serves the control API only, which reports why there is no engine, until the data directory can be opened or its content has
-    /// changed. A process that exits would be restarted again and again; one that never checks again would not notice that the volume
+    /// changed. A process that exits would be restarted again and again; one that never checks again would not detect that the volume
     /// has recovered.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! A coordinator with a clock that stands still and records that are durable when a test says so.
+//! A coordinator with a manual clock and records that become durable on demand.
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;

@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 
 use crate::groups::step::{DelayedResponse, Token};
 
-/// Every request that waits.
+/// Every pending request.
 #[derive(Debug, Default)]
 pub(super) struct PendingResponses {
     senders: Mutex<HashMap<Token, oneshot::Sender<DelayedResponse>>>,

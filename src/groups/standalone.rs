@@ -1,4 +1,4 @@
-//! Consumers without a group. They have no commits, so their fetches alone tell the guard where they are.
+//! Consumers without a group. They have no commits, so their fetches alone give the guard their positions.
 //!
 //! Their positions are stored, and count for ten minutes after a start, because no consumer can fetch while
 //! no engine runs. A stored offset is as of the last write, so it is rather too low than too high.
@@ -29,7 +29,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 const WRITE_DELAY: Duration = Duration::from_millis(50);
 /// The most positions that are stored; if there are more, [`OVERFLOW`] is stored instead.
 const MAX_STORED: usize = 10_000;
-/// The key that says that there are more consumers; others start with a topic id, which is longer.
+/// The key that marks that there are more consumers; others start with a topic id, which is longer.
 const OVERFLOW: &[u8] = b"more";
 /// Stands for the consumers beyond the memory limit. They may read from the log start.
 const UNKNOWN_CONSUMERS: &str = "(consumers beyond those that can be remembered)";

@@ -108,12 +108,13 @@ impl<'a> FileBatches<'a> {
 
     /// The bytes from `at` on that the window holds, at least `need` of them unless the range ends before.
     fn bytes_at(&mut self, at: u64, need: usize) -> io::Result<&[u8]> {
-        let held = |window_at: u64, window_len: usize| {
+        let offset_in_window = |window_at: u64, window_len: usize| {
             let skip = usize::try_from(at.checked_sub(window_at)?).ok()?;
             (skip < window_len).then_some(skip)
         };
         let need = need.min(usize::try_from(self.end.saturating_sub(at)).unwrap_or(usize::MAX));
-        let enough = held(self.window_at, self.window_len).is_some_and(|skip| self.window_len - skip >= need);
+        let enough = offset_in_window(self.window_at, self.window_len)
+            .is_some_and(|skip| self.window_len - skip >= need);
         if !enough && need > 0 {
             let want = usize::try_from(self.end.saturating_sub(at))
                 .unwrap_or(usize::MAX)
@@ -123,7 +124,7 @@ impl<'a> FileBatches<'a> {
             self.window_len = self.file.read_full_at(target, at)?;
             self.window_at = at;
         }
-        Ok(held(self.window_at, self.window_len)
+        Ok(offset_in_window(self.window_at, self.window_len)
             .and_then(|skip| self.window.get(skip..self.window_len))
             .unwrap_or(&[]))
     }

@@ -82,7 +82,7 @@ pub fn decompress(codec: Codec, input: &[u8], cap: usize) -> Result<Vec<u8>, Com
 }
 
 /// The plain form of `input` as a stream, as strict as the strictest consumer: a frame that is followed by
-/// other bytes, or LZ4 blocks that depend on each other, are errors. No more than one block is held, and none
+/// other bytes, or LZ4 blocks that depend on each other, are errors. No more than one block is buffered, and none
 /// of more than `cap` bytes; how much comes out in all is for the caller to bound.
 ///
 /// # Errors
@@ -243,7 +243,7 @@ pub fn compress(codec: Codec, mut input: &[u8], level: Option<i32>) -> io::Resul
     Ok(output)
 }
 
-/// As [`compress`], from a stream to a stream: neither form is held as a whole.
+/// As [`compress`], from a stream to a stream: neither form is buffered as a whole.
 pub fn compress_into(
     codec: Codec,
     input: &mut dyn Read,

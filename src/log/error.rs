@@ -190,7 +190,7 @@ pub enum AppendError {
         /// The newest known epoch.
         current: i16,
     },
-    /// INVALID_TXN_STATE: transactional data without a transaction, or the other way round.
+    /// INVALID_TXN_STATE: transactional data without a transaction, or vice versa.
     #[error("producer {producer_id}: {message}")]
     InvalidTxnState { producer_id: i64, message: &'static str },
     /// Not refused: the check takes more work than the caller allows. It can try again and allow more.

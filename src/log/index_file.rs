@@ -165,8 +165,8 @@ pub(crate) fn split<E: IndexEntry<N>, const N: usize>(
     before: impl Fn(&E) -> bool,
 ) -> io::Result<(Option<E>, Option<E>)> {
     let decode = |entry: &[u8; N]| E::decode(base_offset, entry);
-    let held = entry_count::<N>(handle)?;
-    let (mut low, mut high) = (0_u32, count.unwrap_or(held).min(held));
+    let in_file = entry_count::<N>(handle)?;
+    let (mut low, mut high) = (0_u32, count.unwrap_or(in_file).min(in_file));
     let (mut last, mut next) = (None, None);
     while high - low > BLOCK_ENTRIES {
         let middle = low + (high - low) / 2;

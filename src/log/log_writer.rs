@@ -1,4 +1,4 @@
-//! What an append needs beside the segments: the producers' states and the leader epochs. Whoever holds it is
+//! What an append needs beside the segments: the producers' states and the leader epochs. Its holder is
 //! the only writer.
 use crate::log::active_segment::Incoming;
 use crate::log::append::Appended;

@@ -93,7 +93,7 @@ impl FileState {
 /// A numbered file's name, taken apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SegmentFileName {
-    /// Base offset, or for a snapshot the offset it stands before. Never negative.
+    /// Base offset, or for a snapshot the offset it precedes. Never negative.
     pub offset: i64,
     pub file: SegmentFile,
     /// Live, or on the way in or out.

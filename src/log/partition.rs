@@ -483,7 +483,7 @@ impl PartitionLog {
     /// holds the offset.
     ///
     /// # Errors
-    /// See [`ReadError`]. Reading at the end of what may be seen is no error and gives no data.
+    /// See [`ReadError`]. Reading at the end of the visible records is no error and gives no data.
     pub fn read(
         &self,
         offset: i64,

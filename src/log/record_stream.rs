@@ -1,7 +1,7 @@
 //! The records of a compressed batch as they come out of its codec, for checks that need no keys and values.
 //!
 //! As Kafka's `DefaultRecordBatch.skipKeyValueIterator`: every length is followed to the last byte, and
-//! nothing is held but a window of the plain form. Nothing is allocated per record.
+//! nothing is buffered but a window of the plain form. Nothing is allocated per record.
 use std::io::{self, Read};
 use std::ops::ControlFlow;
 
@@ -33,7 +33,7 @@ pub struct RecordFacts {
 ///
 /// # Errors
 /// [`BatchError::BadCompression`] if the records do not decompress, or to more than `cap` bytes;
-/// [`BatchError::BadRecord`] if there are not exactly as many as the header says, or one of them breaks the
+/// [`BatchError::BadRecord`] if there are not exactly as many as the header declares, or one of them breaks the
 /// format.
 pub fn walk(
     header: &BatchHeader,

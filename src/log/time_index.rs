@@ -1,7 +1,7 @@
 //! The time index: up to which offset nothing is newer than a timestamp.
 //!
 //! Format (Kafka `TimeIndex`): entries of 12 bytes, big-endian: int64 timestamp, int32 offset minus the
-//! segment's base. An entry says: up to and including that offset, the largest timestamp is this one.
+//! segment's base. An entry means: up to and including that offset, the largest timestamp is this one.
 //! Timestamps strictly increase. The last entry of a closed segment holds its largest timestamp, which is
 //! what time retention goes by.
 //!

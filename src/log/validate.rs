@@ -292,7 +292,7 @@ fn rebuild(
 }
 
 /// Most plain bytes of a batch whose inner offsets have to be put right, which only some old clients send: it
-/// is held as a whole.
+/// is buffered as a whole.
 const REORDERED_CAP: usize = 16 << 20;
 
 /// The plain records with offsets 0, 1, 2… in the order they came.

@@ -17,7 +17,7 @@ use crate::resource::settings::{self, Overrides, ValueSource};
 /// How the storage behaves.
 #[derive(Debug, Default)]
 pub struct Behaviour {
-    /// Nobody answers.
+    /// The engine is unreachable.
     pub away: bool,
     /// Changes are made, but the reply is lost.
     pub replies_lost: bool,
@@ -27,7 +27,7 @@ pub struct Behaviour {
     pub reader_at: Option<i64>,
     /// Topics whose names collide with everything.
     pub collides: bool,
-    /// What the file system says its size is, where it is not what it is for every other test.
+    /// The size that the file system reports, if a test overrides the default.
     pub volume_bytes: Option<i64>,
 }
 

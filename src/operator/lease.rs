@@ -137,7 +137,7 @@ impl Elector {
                     name: Some(self.name.clone()),
                     ..ObjectMeta::default()
                 },
-                spec: Some(self.held(0)),
+                spec: Some(self.spec_as_holder(0)),
             };
             return self.written(self.api.create(&PostParams::default(), &fresh).await);
         };
@@ -163,7 +163,7 @@ impl Elector {
             }
         }
         let transitions = spec.lease_transitions.unwrap_or(0);
-        let mut ours = self.held(if holder == self.identity {
+        let mut ours = self.spec_as_holder(if holder == self.identity {
             transitions
         } else {
             transitions.saturating_add(1)
@@ -186,7 +186,7 @@ impl Elector {
         }
     }
 
-    fn held(&self, transitions: i32) -> LeaseSpec {
+    fn spec_as_holder(&self, transitions: i32) -> LeaseSpec {
         let now = jiff::Timestamp::from_millisecond(self.clock.wall_ms()).unwrap_or_default();
         let now = MicroTime(now);
         LeaseSpec {

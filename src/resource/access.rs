@@ -179,7 +179,7 @@ pub fn summary(rules: &[AccessRule]) -> String {
     text::truncated(&rules.join("; "), LONGEST_SUMMARY)
 }
 
-/// What stands before the `*` of a pattern that ends in one.
+/// The prefix before the `*` of a pattern that ends in one.
 pub fn prefix(pattern: &str) -> Option<&str> {
     pattern.strip_suffix('*')
 }

@@ -115,7 +115,7 @@ pub fn bootstrap_servers(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// `spec.sasl.tokenFile`. Whoever can create a KafkaCluster must not have the operator send other files of its own, such as its token for
+/// `spec.sasl.tokenFile`. A user who can create a KafkaCluster must not have the operator send other files of its own, such as its token for
 /// the API server.
 pub fn token_file(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "string", "maxLength": 300, "pattern": "^/var/run/secrets/tidemark/[a-zA-Z0-9_-][a-zA-Z0-9._-]*$"})
@@ -264,7 +264,7 @@ fn config_schema(descriptions: bool) -> Schema {
     })
 }
 
-/// What `kubectl explain` says of a key.
+/// The description of a key in `kubectl explain`.
 fn description(key: &TopicKey) -> String {
     let mut text = key.doc.to_owned();
     if let Some(default) = key.default.filter(|default| !default.is_empty()) {
@@ -333,7 +333,7 @@ pub fn spec_range(key: &TopicKey) -> (i64, i64) {
     }
 }
 
-/// What a number may be, as the API server and the operator say it.
+/// The allowed range of a number, in the words of the API server and the operator.
 pub fn allowed(unit: Unit, (min, max): (i64, i64)) -> String {
     let units = match unit {
         Unit::Ms => " (ms), or one with a unit of ms, s, m, h, d, w, such as 36h",

@@ -272,7 +272,7 @@ fn at_risk(projection: &ProjectedPartition, safe_at: i64, reader: &Reader, requi
         log_start: projection.log_start,
         start: projection.start_proposed,
         certain: projection.certain_to.is_none_or(|certain_to| next < certain_to),
-        held_by_transaction: projection.last_stable_offset < projection.high_watermark
+        blocked_by_transaction: projection.last_stable_offset < projection.high_watermark
             && counted_position == CountedPosition::At(projection.last_stable_offset),
     })
 }

@@ -25,7 +25,7 @@ pub struct AtRisk {
     /// Whether records are deleted for certain; else they may be.
     pub certain: bool,
     /// Whether an open transaction blocks consumers with `isolation.level=read_committed` at its position.
-    pub held_by_transaction: bool,
+    pub blocked_by_transaction: bool,
 }
 
 impl AtRisk {

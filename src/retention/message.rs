@@ -15,7 +15,7 @@ impl AtRisk {
     /// Why the reader is at risk, where its position alone does not show it.
     pub fn detail(&self) -> Option<String> {
         Some(match self.counted_position {
-            CountedPosition::At(_) if self.held_by_transaction => {
+            CountedPosition::At(_) if self.blocked_by_transaction => {
                 "an open transaction blocks consumers with isolation.level=read_committed here".to_owned()
             }
             CountedPosition::At(_) => return None,

@@ -160,7 +160,7 @@ impl<'a> PassView<'a> {
         }
     }
 
-    /// The first segment within reach that the time rule keeps; the limit where it takes all.
+    /// The first segment eligible for deletion that the time rule keeps; the limit where it takes all.
     fn first_not_expired(&self, reach: &Reach, rules: &Rules) -> usize {
         let Self { profile, now_ms, .. } = *self;
         let mut index = reach.by_size;

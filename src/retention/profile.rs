@@ -24,7 +24,7 @@ pub struct SegmentFacts {
 
 /// How far ahead of the clock a timestamp may lie, when its record is written, and still be no timestamp of
 /// the future: Kafka's default of `message.timestamp.after.max.ms`. Clocks that differ by minutes are no
-/// reason to ignore what they say.
+/// reason to ignore them.
 pub const CLOCK_TOLERANCE_MS: i64 = 3_600_000;
 
 /// A segment's time without its timestamps of the future.

@@ -279,7 +279,7 @@ impl<'a> ByteReader<'a> {
     }
 }
 
-/// A length as it stands in a request; `None` for the -1 of null.
+/// A length as encoded in a request; `None` for the -1 of null.
 fn size(length: i64) -> Result<Option<usize>, MalformedRequest> {
     match length {
         -1 => Ok(None),

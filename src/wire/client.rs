@@ -41,7 +41,7 @@ pub enum ClientError {
     /// A message could not be encoded or decoded.
     #[error("the broker and this client do not understand each other: {0}")]
     Protocol(String),
-    /// What came is no response, or one beyond the limit. Its first four bytes are the length of a response, or tell what else speaks.
+    /// What came is no response, or one beyond the limit. Its first four bytes are the length of a response, or identify another protocol.
     #[error("a response of {length} bytes, where {limit} are taken")]
     Length {
         /// The length that was announced, bytes.
@@ -53,7 +53,7 @@ pub enum ClientError {
     #[error("the broker answered error code {code}{}", message.as_deref().map(|text| format!(": {text}")).unwrap_or_default())]
     Broker {
         code: i16,
-        /// What the broker says about it, where the API has a field for it.
+        /// The broker's error message, where the API has a field for it.
         message: Option<String>,
     },
 }

@@ -9,16 +9,16 @@ use crate::wire::schema::{Schema, newer};
 /// Why a request got no response.
 #[derive(Debug, Error)]
 pub enum CallError {
-    /// The request is not what its header says; the client's fault.
+    /// The request is not what its header declares; a client error.
     #[error("malformed request: {0}")]
     Malformed(#[from] MalformedRequest),
-    /// The decoder rejects what the schema allowed; also the client's fault.
+    /// The decoder rejects what the schema allowed; also a client error.
     #[error("malformed request: {0}")]
     Decode(String),
     /// The response would exceed the memory limit of a single response.
     #[error("the answer would be too large; ask for less at once")]
     TooLarge,
-    /// The response could not be encoded; the server's fault.
+    /// The response could not be encoded; a server error.
     #[error("the response could not be encoded: {0}")]
     Encode(String),
 }

@@ -28,7 +28,7 @@ const INITIAL_EPOCH: i32 = 0;
 /// The epoch that ends a session, or asks for none.
 const FINAL_EPOCH: i32 = -1;
 
-/// What the last response said about a partition.
+/// What the last response reported for a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LastResponse {
     pub high_watermark: i64,
@@ -57,12 +57,12 @@ pub(crate) struct Session {
     /// Bytes that its partitions hold.
     weight: usize,
     /// Bytes that the partitions of all sessions hold.
-    held: Arc<AtomicUsize>,
+    used_bytes: Arc<AtomicUsize>,
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
-        self.held.fetch_sub(self.weight, Ordering::Relaxed);
+        self.used_bytes.fetch_sub(self.weight, Ordering::Relaxed);
     }
 }
 
@@ -101,7 +101,7 @@ impl Session {
                     Some(followed) => followed.position = *position,
                     None => {
                         self.weight += weight(&key.0);
-                        self.held.fetch_add(weight(&key.0), Ordering::Relaxed);
+                        self.used_bytes.fetch_add(weight(&key.0), Ordering::Relaxed);
                         self.partitions.insert(
                             key,
                             CachedPartition {
@@ -121,7 +121,7 @@ impl Session {
             // In one pass, which keeps the order in which partitions take turns.
             self.partitions.retain(|key, _| !forgotten.contains(key));
             let left: usize = self.partitions.keys().map(|(topic, _)| weight(topic)).sum();
-            self.held.fetch_sub(self.weight - left, Ordering::Relaxed);
+            self.used_bytes.fetch_sub(self.weight - left, Ordering::Relaxed);
             self.weight = left;
         }
         if self.first >= self.partitions.len() {
@@ -159,7 +159,7 @@ struct Slot {
 pub(crate) struct FetchSessions {
     slots: usize,
     cache: Mutex<HashMap<i32, Slot>>,
-    held: Arc<AtomicUsize>,
+    used_bytes: Arc<AtomicUsize>,
     /// Bytes that all sessions may hold.
     max_bytes: usize,
 }
@@ -170,7 +170,7 @@ impl FetchSessions {
         Self {
             slots,
             cache: Mutex::new(HashMap::new()),
-            held: Arc::default(),
+            used_bytes: Arc::default(),
             max_bytes,
         }
     }
@@ -218,7 +218,7 @@ impl FetchSessions {
             partitions: IndexMap::new(),
             first: 0,
             weight: 0,
-            held: Arc::clone(&self.held),
+            used_bytes: Arc::clone(&self.used_bytes),
         };
         session.apply(request);
         let session = Arc::new(Mutex::new(session));
@@ -265,7 +265,7 @@ impl FetchSessions {
 
     /// Whether `added` bytes more are within the limit.
     fn fits(&self, added: usize) -> bool {
-        added == 0 || self.held.load(Ordering::Relaxed).saturating_add(added) <= self.max_bytes
+        added == 0 || self.used_bytes.load(Ordering::Relaxed).saturating_add(added) <= self.max_bytes
     }
 
     #[cfg(test)]

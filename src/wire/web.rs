@@ -15,7 +15,7 @@ pub fn has_token(headers: &HeaderMap, token: &str) -> bool {
     given.is_some_and(|(scheme, given)| scheme.eq_ignore_ascii_case("bearer") && is_same(given.trim(), token))
 }
 
-/// Compares without telling by its duration how much of it was right.
+/// Compares in constant time.
 pub fn is_same(one: &str, other: &str) -> bool {
     one.as_bytes().ct_eq(other.as_bytes()).into()
 }
@@ -38,7 +38,7 @@ fn is_ours(authority: &str, hosts: &[String]) -> bool {
         || hosts.iter().any(|known| known.eq_ignore_ascii_case(&host))
 }
 
-/// Why a request is refused that a page of another site may have made: its host is a name that is not ours (DNS rebinding), or the browser says
+/// Why a request is refused that a page of another site may have made: its host is a name that is not ours (DNS rebinding), or the browser reports
 /// that it is from elsewhere. Such a page may only link here.
 pub fn foreign(method: &Method, headers: &HeaderMap, hosts: &[String]) -> Option<&'static str> {
     let host = text(headers, HOST).unwrap_or_default();

@@ -11,7 +11,7 @@ use super::sasl::{Credentials, PasswordMechanism};
 use crate::wire::secret::{Secret, read_small};
 use crate::wire::tls::client::{ClientCertificate, tls_connector};
 
-/// What a properties file says about the connection.
+/// The connection settings of a properties file.
 #[derive(Debug, Clone)]
 pub struct CommandConfig {
     /// How to connect.

@@ -14,7 +14,7 @@ pub enum ClusterError {
     Unreachable {
         /// The address.
         broker: String,
-        /// What the network, or TLS, says.
+        /// The network or TLS error.
         problem: String,
     },
     /// No answer by the deadline.
@@ -32,7 +32,7 @@ pub enum ClusterError {
     Authentication {
         /// The address.
         broker: String,
-        /// What it says about them.
+        /// The broker's error message.
         problem: String,
     },
     /// The broker is too old, or no Apache Kafka.
@@ -74,7 +74,7 @@ pub enum ClusterError {
     Kafka {
         /// Kafka's error code.
         code: i16,
-        /// What the broker says about it.
+        /// The broker's error message.
         message: Option<String>,
     },
 }
@@ -96,7 +96,7 @@ impl From<ErrorCode> for ClusterError {
 }
 
 impl ClusterError {
-    /// An error unless `code` is 0. What a broker says is shortened, and does nothing to a terminal.
+    /// An error unless `code` is 0. The broker's message is truncated and made safe for a terminal.
     pub(super) fn check(code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
         const MOST: usize = 1000;
         if code == 0 {

@@ -106,7 +106,7 @@ impl GroupDescription {
     pub(super) fn classic(group: classic::DescribedGroup) -> Result<Self, ClusterError> {
         ClusterError::check(group.error_code, None)?;
         if group.group_state.as_str() == "Dead" {
-            // How version 5 says that there is no such group.
+            // How version 5 reports that there is no such group.
             return Err(ErrorCode::GroupIdNotFound.into());
         }
         let of_consumers = group.protocol_type.as_str() == "consumer";

@@ -1,7 +1,7 @@
 //! Whether the coordinators of groups have loaded them.
 //!
 //! A broker that was just elected coordinator lists no groups, and reports no error either, until it has
-//! begun to load them (seen on 4.4.0). What it answers about a single group tells the difference.
+//! begun to load them (observed on 4.4.0). Its response for a single group shows the difference.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

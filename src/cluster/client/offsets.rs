@@ -59,7 +59,7 @@ pub struct ListedOffset {
     pub offset: i64,
     /// The record's timestamp, ms; only where a time was asked for.
     pub timestamp_ms: Option<i64>,
-    /// The leader epoch of the record; `None` if the leader does not say.
+    /// The leader epoch of the record; `None` if the leader does not report it.
     pub leader_epoch: Option<i32>,
 }
 

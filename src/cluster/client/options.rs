@@ -7,7 +7,7 @@ use tokio_rustls::TlsConnector;
 use super::sasl::Credentials;
 use super::traffic::Traffic;
 
-/// How long a call may take unless the options say otherwise.
+/// The default timeout of a call.
 const DEADLINE: Duration = Duration::from_secs(30);
 
 /// Where a cluster is and how to connect to it.
@@ -17,7 +17,7 @@ pub struct ConnectOptions {
     pub bootstrap: Vec<String>,
     /// TLS, made by [`tls_connector`](super::tls_connector); `None` is plaintext.
     pub tls: Option<TlsConnector>,
-    /// Who this client is; `None` where the listener asks nobody, or takes a TLS certificate for it.
+    /// The client's credentials; `None` if the listener needs none, or authenticates by TLS certificate.
     pub credentials: Option<Credentials>,
     /// How long a call may take, retries included.
     pub deadline: Duration,

@@ -192,7 +192,7 @@ impl Routing {
             for (key, broker) in route(mem::take(&mut open), attempt > 1).await {
                 match broker {
                     Ok(broker) => asked.entry(broker).or_default().push(key),
-                    // Said by a cluster that was just asked, not by a broker that may lag behind.
+                    // Reported by a cluster that was just asked, not by a broker that may lag behind.
                     Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
                         answers.insert(key, Err(error));
                     }

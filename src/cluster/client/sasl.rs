@@ -15,7 +15,7 @@ use super::connection::Connection;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::secret::{Secret, read_small};
 
-/// Rounds of SCRAM's key derivation that a broker may ask for; Kafka's own bound is 16,384, its default
+/// Iterations of SCRAM's key derivation that a broker may ask for; Kafka's own bound is 16,384, its default
 /// 4,096.
 const MOST_ITERATIONS: u32 = 100_000;
 
@@ -110,10 +110,10 @@ impl Credentials {
             let request = SaslAuthenticateRequest::default().with_auth_bytes(message);
             let answer = connection.ask(&request).await?;
             if answer.error_code != 0 {
-                let said = answer
+                let reason = answer
                     .error_message
                     .map_or_else(|| "without a reason".to_owned(), |text| text.to_string());
-                return Err(connection.refused(said));
+                return Err(connection.refused(reason));
             }
             let next = exchange.next(&answer.auth_bytes);
             match next.map_err(|problem| connection.refused(problem))? {

@@ -39,7 +39,7 @@ impl Demo {
     /// Plays the story on standard output, or serves the sandbox.
     ///
     /// # Errors
-    /// When a step does not do what it says.
+    /// When a step does not have the described result.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         runtime()?.block_on(async {
             let mut stop = StopSignals::watch()?;

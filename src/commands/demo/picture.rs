@@ -17,7 +17,7 @@ pub fn columns() -> usize {
 fn segment_width(segments: usize, columns: usize) -> usize {
     const WIDE: usize = 7;
     const NARROW: usize = 5;
-    // The log end stands behind the last edge.
+    // The log end comes after the last edge.
     const LOG_END: usize = 4;
     if MARGIN + segments * WIDE + LOG_END <= columns {
         WIDE

@@ -15,7 +15,7 @@ const ENGINES: &str = "app.kubernetes.io/name=tidemark,app.kubernetes.io/compone
 /// Forwards a free port until the process ends.
 ///
 /// # Errors
-/// There is not exactly one engine of this name in reach.
+/// No engine of this name is found, or more than one.
 pub(super) async fn to_engine(config: &Config, name: Option<&str>) -> anyhow::Result<SocketAddr> {
     let client = Client::try_from(config.clone()).context("create a Kubernetes client")?;
     let pod = find(&client, &config.default_namespace, name).await?;

@@ -107,7 +107,7 @@ impl Run {
         settings.metrics = OperatorMetrics::within(starting.metrics().registry());
         let (records, client) = (StatusFiles::new(settings.records.clone()), Arc::new(client));
         let asked = Arc::clone(&client);
-        // Only where statuses follow: a start that fails leaves none, and `tidemark status` says so.
+        // Only where statuses follow: a start that fails leaves none, and `tidemark status` reports that.
         let note_control = || {
             if let Err(error) = records.write_control(&asked) {
                 tracing::warn!(%error, "cannot write the control address; `tidemark status` will not detect that this process hangs");

@@ -86,7 +86,7 @@ pub fn column(label: &str, metric: &str) -> Markup {
     html! { th.number { abbr title=(metric) { (label) } } }
 }
 
-/// What the pages of a Kafka cluster say about their figures.
+/// The note on the figures in the pages of a Kafka cluster.
 pub fn bounds_note() -> Markup {
     html! {
         p.note {

@@ -1,7 +1,7 @@
 //! The pages. Each is a function from observations to HTML.
+pub mod error_pages;
 pub mod events;
 mod figures;
-pub mod notices;
 mod picture;
 pub mod readers;
 pub mod reason;

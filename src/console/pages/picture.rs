@@ -36,15 +36,18 @@ pub fn section(view: &TopicView) -> Markup {
     };
     let unhealthy = partition.unhealthy.as_ref().map(|health| &health.message);
     let problems = unhealthy.into_iter().chain(&partition.retention_blocked);
-    let mut fates: Vec<_> = segments.iter().map(|segment| fate(view, segment)).collect();
-    fates.dedup();
+    let mut legend: Vec<_> = segments
+        .iter()
+        .map(|segment| legend_entry(view, segment))
+        .collect();
+    legend.dedup();
     html! {
         section #picture .card {
             div.row.spread { h2 { "Partition " (partition.partition) } (controls(view)) }
             @if partition.log_end >= 0 {
                 (drawing(view, &Timeline::new(segments, view.axis(), view.now_ms)))
                 ul.legend {
-                    @for (class, words) in fates { li class=(class) { (words) } }
+                    @for (class, words) in legend { li class=(class) { (words) } }
                     @if view.is_exact && view.axis() != Axis::Bytes {
                         li { "ages are those of the newest record" }
                     }
@@ -113,7 +116,7 @@ fn bounds(view: &TopicView) -> Vec<ObservedSegment> {
 }
 
 /// What becomes of a segment: its class, and the same in words.
-fn fate(view: &TopicView, segment: &ObservedSegment) -> (&'static str, &'static str) {
+fn legend_entry(view: &TopicView, segment: &ObservedSegment) -> (&'static str, &'static str) {
     let is_below = |start: i64| segment.base_offset < start && segment.next_offset <= start;
     match view
         .projected()
@@ -155,7 +158,7 @@ fn drawing(view: &TopicView, timeline: &Timeline<'_>) -> Markup {
             }
             g.ticks { (ticks(view, timeline)) }
             g.bars.dense[timeline.bars().count() > 60] { @for (segment, from, to) in timeline.bars() {
-                @let (class, words) = fate(view, segment);
+                @let (class, words) = legend_entry(view, segment);
                 g class=(class) {
                     title { "offsets " (offsets(segment)) ": " (words) }
                     rect x=(percent(from)) width=(percent(to - from)) y=(TOP) height=(BAR) {}
@@ -309,7 +312,7 @@ fn table(view: &TopicView) -> Markup {
                     tr {
                         td { (offsets(segment)) } td.number { (units::about_bytes(segment.size_bytes)) }
                         td.number { (age(view, segment)) } td { (expiry(segment)) }
-                        td { (fate(view, segment).1) }
+                        td { (legend_entry(view, segment).1) }
                     }
                 } }
             } }

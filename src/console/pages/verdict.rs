@@ -71,7 +71,7 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
     }
 }
 
-/// The guard does not count what the settings in effect delete anyway, so that is said beside its verdict.
+/// The guard does not count what the settings in effect delete anyway, so that is shown beside its verdict.
 fn by_then(view: &TopicView) -> Markup {
     let later_ms = view.question.later_ms;
     let positions = view.positions();

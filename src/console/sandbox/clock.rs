@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use crate::telemetry::clock::{Clock, SystemClock, Uptime};
 
-/// Stands still between two clicks. Wall and monotonic time move together, so the engine sees no clock jump.
+/// Does not advance between two clicks. Wall and monotonic time move together, so the engine sees no clock jump.
 #[derive(Debug)]
 pub(super) struct SandboxClock(AtomicI64);
 
 impl SandboxClock {
-    /// Stands at the present time.
+    /// Starts at the present time.
     pub fn now() -> Self {
         Self(SystemClock::new().wall_ms().into())
     }

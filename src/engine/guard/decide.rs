@@ -60,7 +60,7 @@ pub(crate) enum DeletedBy {
     Client,
     /// Its resource did; the pending deletion is checked again. It is not executed: since it was requested, the resource may have been changed
     /// to keep the data, and the operator may not reach this engine. The operator observes the new verdict, and requests again what the resource
-    /// says then.
+    /// declares then.
     Pending,
 }
 

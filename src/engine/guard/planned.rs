@@ -10,7 +10,7 @@ use crate::resource::contract::{DesiredTopic, Outcome, Owner, SafeLimit, Verdict
 use crate::resource::reason::Reason;
 use crate::retention::Decision;
 
-/// The desired state as the resource itself would request it. Without an owner the question is what the settings would do, whoever owns the
+/// The desired state as the resource itself would request it. Without an owner the question is what the settings would do, regardless of who owns the
 /// topic.
 pub(crate) fn as_requested(record: Option<&TopicRecord>, desired: &DesiredTopic) -> DesiredTopic {
     let mut desired = desired.clone();

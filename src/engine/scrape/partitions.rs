@@ -88,7 +88,7 @@ fn blocked_everywhere(engine: &Engine) -> Series<GaugeValue> {
         "1 where something past its limit stays, with the reason",
     );
     for (reason, holds) in [
-        ("clock_jump", engine.passes.state.is_clock_held()),
+        ("clock_jump", engine.passes.state.is_blocked_by_clock()),
         ("state_missing", engine.state_check.is_in_doubt()),
     ] {
         if holds {

@@ -135,11 +135,11 @@ impl TopicRegistry {
             )));
         }
         let own = undeclared().filter(|topic| topic.record.made_by.as_ref() == made_by);
-        let held: usize = own.map(|topic| topic.partitions.len()).sum();
-        if !connection_limit::may_take(held, most - there, more) {
+        let created: usize = own.map(|topic| topic.partitions.len()).sum();
+        if !connection_limit::may_take(created, most - there, more) {
             let client = made_by.map_or_else(|| "this client".to_owned(), Creator::to_string);
             return Err(Refusal::InvalidPartitions(format!(
-                "{added} more partitions are too many for {client}, which created {held}: the remaining {} for topics without a Topic resource \
+                "{added} more partitions are too many for {client}, which created {created}: the remaining {} for topics without a Topic resource \
                  are shared with other clients",
                 most - there
             )));

@@ -108,7 +108,7 @@ impl ClassicMember {
         self.deadline_ms = Some(now_ms.saturating_add(i64::from(self.session_timeout_ms)));
     }
 
-    /// Waits for the end of the rebalance. An earlier request that waits is one whose client gave up and
+    /// Waits for the end of the rebalance. An earlier pending request is one whose client gave up and
     /// asked again.
     pub(super) fn await_join(&mut self, token: Token, step: &mut CoordinatorStep) {
         if let Some(earlier) = self.awaiting_join.replace(token) {

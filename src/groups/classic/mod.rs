@@ -306,7 +306,7 @@ impl ClassicGroup {
         self.members.insert(Arc::clone(&member.id), member);
     }
 
-    /// Removes a member; a request of it that waits is answered as for an unknown member.
+    /// Removes a member; its pending request is answered as for an unknown member.
     fn remove_member(&mut self, member_id: &str, step: &mut CoordinatorStep) {
         let Some(mut member) = self.members.remove(member_id) else {
             return;

@@ -286,7 +286,7 @@ impl ConsumerGroup {
                 self.members.insert(Arc::clone(id), member);
             }
         }
-        // The id it joined with, whatever later heartbeats say: only that one is removed with the member.
+        // The id it joined with, whatever later heartbeats contain: only that one is removed with the member.
         if let Some(instance) = self.members.get(id).and_then(|member| member.instance_id.clone()) {
             self.static_members.insert(instance, Arc::clone(id));
         }

@@ -211,13 +211,13 @@ impl Coordinator {
             return join.reject(ErrorCode::InvalidSessionTimeout, step);
         }
         let id: Arc<str> = Arc::from(request.group_id.as_str());
-        let held = match self.groups.get(&id) {
+        let current_weight = match self.groups.get(&id) {
             Some(Group::Classic(group)) => {
                 group.weight_of(&request.member_id, request.group_instance_id.as_deref())
             }
             _ => 0,
         };
-        let added = weight_of_join(request, &client.id).saturating_sub(held);
+        let added = weight_of_join(request, &client.id).saturating_sub(current_weight);
         if self.budget.check(&id, client, added, self.free_bytes()).is_err() {
             return join.reject(ErrorCode::GroupMaxSizeReached, step);
         }
@@ -309,13 +309,13 @@ impl Coordinator {
         check_request(heartbeat.context.version, request)?;
         let id: Arc<str> = Arc::from(request.group_id.as_str());
         if request.member_epoch >= 0 {
-            let held = match self.groups.get(&id) {
+            let current_weight = match self.groups.get(&id) {
                 Some(Group::Consumer(group)) => {
                     group.weight_of(&request.member_id, request.instance_id.as_deref())
                 }
                 _ => 0,
             };
-            let added = weight_of_heartbeat(request).saturating_sub(held);
+            let added = weight_of_heartbeat(request).saturating_sub(current_weight);
             self.budget
                 .check(&id, client, added, self.free_bytes())
                 .map_err(|reason| ApiError::new(ErrorCode::GroupMaxSizeReached, reason))?;

@@ -179,7 +179,7 @@ impl Entries {
             match parsed {
                 Some(name) if name.state != FileState::Live => leftovers.push(entry.name),
                 Some(name) if name.file == SegmentFile::Log => bases.push(name.offset),
-                // A snapshot may also stand at the log end.
+                // A snapshot may also be at the log end.
                 Some(name) if name.file == SegmentFile::Snapshot => {}
                 Some(name) => side_files.push((name.offset, entry.name)),
                 None if [

@@ -45,7 +45,7 @@ pub struct SegmentReport {
     pub time_index: IndexReport,
     /// Aborted transactions in the `.txnindex`.
     pub aborted_transactions: usize,
-    /// Whether a producer snapshot stands at its base.
+    /// Whether a producer snapshot exists at its base.
     pub has_snapshot: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<String>,

@@ -154,7 +154,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         Ok(verdict_after(topic, changed))
     }
 
-    /// Takes a lowering to its end, from where `begin` says.
+    /// Runs a lowering to completion, starting at `begin`.
     async fn run_change(
         &self,
         topic: &Arc<str>,
@@ -275,7 +275,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         Ok(verdict)
     }
 
-    /// Raises the number of partitions; says so where fewer are declared than there are.
+    /// Raises the number of partitions; reports if fewer are declared than there are.
     pub(super) async fn set_partitions(
         &self,
         topic: &Arc<str>,

@@ -153,7 +153,7 @@ impl<S: Storage> DirectorySource<S> {
         }
         let (changed, mut changes) = mpsc::channel(1);
         let watcher = self.watch_directory(changed);
-        let look_every = if watcher.is_some() {
+        let scan_every = if watcher.is_some() {
             Duration::from_secs(30)
         } else {
             Duration::from_secs(1)
@@ -161,7 +161,7 @@ impl<S: Storage> DirectorySource<S> {
         let mut events: Option<BoxStream<'static, Result<EngineEvent, StorageError>>> = None;
         let mut listen_at = Instant::now();
         let mut scanning = Some(self.scan());
-        let mut scan_at = Instant::now() + look_every;
+        let mut scan_at = Instant::now() + scan_every;
         let mut settled_by = None;
         loop {
             if events.is_none() && Instant::now() >= listen_at {
@@ -176,14 +176,14 @@ impl<S: Storage> DirectorySource<S> {
                 scanning.is_none().then_some(scan_at),
                 events.is_none().then_some(listen_at),
             ];
-            let until = next.into_iter().flatten().min().unwrap_or(listen_at + look_every);
+            let until = next.into_iter().flatten().min().unwrap_or(listen_at + scan_every);
             tokio::select! {
                 biased;
                 () = stop.cancelled() => return,
                 scan = finished(&mut scanning) => {
                     scanning = None;
                     self.take_scan(scan);
-                    scan_at = scan_at.min(Instant::now() + if self.grace_runs() { self.settings.removal_after } else { look_every });
+                    scan_at = scan_at.min(Instant::now() + if self.grace_runs() { self.settings.removal_after } else { scan_every });
                 }
                 Some(()) = changes.recv() => {
                     // A directory that is never quiet is read all the same.
@@ -202,7 +202,7 @@ impl<S: Storage> DirectorySource<S> {
                     if scanning.is_none() && Instant::now() >= scan_at {
                         scanning = Some(self.scan());
                         settled_by = None;
-                        scan_at = Instant::now() + look_every;
+                        scan_at = Instant::now() + scan_every;
                     }
                     self.run_due(&stop).await;
                 }

@@ -47,7 +47,7 @@ impl Missing {
 pub enum Absence {
     /// The Topic has been removed.
     Confirmed,
-    /// Not yet, or not at all; a clause that says why.
+    /// Not yet, or not at all; the reason as a clause.
     Unconfirmed(String),
 }
 

@@ -160,7 +160,7 @@ pub struct DeleteTopic {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policy: Option<DeletionPolicy>,
     pub request_id: String,
-    /// Only answer what the deletion would do, whoever owns the topic; nothing changes.
+    /// Only answer what the deletion would do, regardless of who owns the topic; nothing changes.
     #[serde(skip_serializing_if = "is_false")]
     pub dry_run: bool,
 }

@@ -35,7 +35,7 @@ pub fn entry<S>() -> ApiEntry<S> {
     }
 }
 
-/// What a client says of itself, and which broker it means to reach.
+/// What a client reports of itself, and which broker it means to reach.
 #[derive(Debug, Default)]
 struct Introduction<'a> {
     software: Option<(&'a str, &'a str)>,

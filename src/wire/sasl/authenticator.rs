@@ -11,7 +11,7 @@ use super::users::Users;
 pub struct Authenticator {
     pub users: Option<Arc<Users>>,
     pub tokens: Option<Arc<TokenVerifier>>,
-    /// Whether nobody on the way can read a password: there is TLS, or the listener is on loopback.
+    /// Whether a password is protected in transit: there is TLS, or the listener is on loopback.
     pub is_confidential: bool,
     /// How long an authentication holds (`connections.max.reauth.ms`); `None` is as long as the connection.
     pub max_session: Option<Duration>,

@@ -16,7 +16,7 @@ pub(super) fn unescape(name: &str) -> String {
     name.replace("=2C", ",").replace("=3D", "=")
 }
 
-/// As in Kafka, nobody may act as somebody else.
+/// As in Kafka, a client may not act as another user.
 pub(super) fn check_identity(requested: &str, user: &str) -> Result<(), AuthenticationError> {
     match requested.is_empty() || requested == user {
         true => Ok(()),

@@ -9,7 +9,7 @@ use super::users::{LONGEST_PASSWORD, Users};
 use crate::wire::authentication_error::AuthenticationError;
 use crate::wire::secret::Secret;
 
-/// Anybody can ask for a key derivation, so they get half of the cores at most.
+/// Any client can trigger a key derivation, so derivations get half of the cores at most.
 static DERIVATIONS: LazyLock<Semaphore> = LazyLock::new(|| {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     Semaphore::new(cores.div_ceil(2))

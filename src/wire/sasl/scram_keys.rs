@@ -5,7 +5,7 @@ use ring::{digest, hmac, pbkdf2};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-/// Rounds of the key derivation: 4,096, Kafka's default.
+/// Iterations of the key derivation: 4,096, Kafka's default.
 pub(super) const ITERATIONS: NonZeroU32 = NonZeroU32::MIN.saturating_add(4_095);
 
 #[derive(Debug, Clone, Copy)]

@@ -1,6 +1,6 @@
 //! Lets `jsonwebtoken` check signatures with `ring`, which TLS uses too.
 //!
-//! There is no HMAC among the algorithms: with it, whoever has the published keys could sign tokens.
+//! There is no HMAC among the algorithms: with it, any holder of the published keys could sign tokens.
 use jsonwebtoken::crypto::{CryptoProvider, JwtVerifier, KeyUtils};
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::signature::{Error, Verifier};

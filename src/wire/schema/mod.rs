@@ -3,7 +3,7 @@
 //! The protocol crate allocates memory for as many elements as an array *claims* to hold, so eight hostile
 //! bytes could ask for gigabytes and abort the process. [`walk`] goes over the bytes first and allocates
 //! nothing: every claimed element must be there, and their number is limited. A body that passes is decoded
-//! with memory in proportion to its size. Invariant, held by tests and a fuzz target: the decoder reads such
+//! with memory in proportion to its size. Invariant, checked by tests and a fuzz target: the decoder reads such
 //! a body to the same byte.
 //!
 //! The schemas are those of Apache Kafka's message definitions (KIP-482 for the compact forms and tagged

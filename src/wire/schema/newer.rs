@@ -1,5 +1,5 @@
 //! Versions newer than the newest one that the protocol crate has. Their bodies are rewritten as that one's,
-//! and the other way round.
+//! and vice versa.
 use uuid::Uuid;
 
 use super::{INT8, INT16, INT32, INT64, Kind, STRING, Schema, SchemaField, TOPIC, Walker, requests};

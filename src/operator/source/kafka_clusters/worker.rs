@@ -33,7 +33,7 @@ use crate::resource::schema::{self, POLL_MS};
 use crate::resource::topic::Topic;
 use crate::wire::broker::ConfigResource;
 
-/// How often a cluster is polled unless it says otherwise, ms.
+/// The default poll interval of a cluster, ms.
 const POLL_EVERY_MS: i64 = 10_000;
 
 /// The worker of one KafkaCluster.
@@ -164,7 +164,7 @@ impl Worker {
         }
     }
 
-    /// Connects as spec and Secrets say now, unless that is so already.
+    /// Connects with the current spec and Secrets, unless already connected with them.
     async fn connect(
         &mut self,
         cluster: &Arc<KafkaCluster>,
