@@ -8,7 +8,7 @@ labels:
       app.kubernetes.io/name: tidemark
       app.kubernetes.io/part-of: tidemark
     includeSelectors: false
-  # Tells the pods of several engines in one namespace apart.
+  # Distinguishes the pods of several engines in one namespace.
   - pairs:
       app.kubernetes.io/instance: tidemark
     includeSelectors: true

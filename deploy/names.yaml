@@ -1,4 +1,4 @@
-# Where an overlay with a `nameSuffix` changes the name of the Service `tidemark`, it changes here too: the name that clients are told,
+# Where an overlay with a `nameSuffix` changes the name of the Service `tidemark`, it changes here too: the name advertised to clients,
 # and the lease of the engine's operator, in its environment and in its Role.
 nameReference:
   - kind: Service

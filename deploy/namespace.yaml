@@ -1,4 +1,4 @@
-# The claim with the data is in here, and whoever deletes a namespace deletes its claims: an uninstall leaves it alone
+# The claim with the data is in here, and deleting a namespace deletes its claims: an uninstall leaves it alone
 # (`kubectl delete -k deploy/ -l tidemark.dev/uninstall!=keep`), and so do Flux and Argo CD when they prune.
 apiVersion: v1
 kind: Namespace

@@ -1,4 +1,4 @@
-# Clients of the cluster may reach the Kafka port, anybody who scrapes the metrics port; nothing else comes in.
+# Clients of the cluster may reach the Kafka port, any scraper the metrics port; nothing else comes in.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -49,7 +49,7 @@ use manual_clock::ManualClock;
 /// The most a compressed batch may grow to here, bytes.
 const DECOMPRESSED: usize = 1 << 20;
 
-/// Everything is looked at.
+/// Everything is checked.
 const DEPTH: inspect::Depth = inspect::Depth {
     batches: true,
     verify: true,
@@ -224,7 +224,7 @@ const NAMES: [&str; 10] = [
     "partition.metadata",
 ];
 
-/// A partition directory that anyone may have written: looked into, opened, read, searched, appended to, trimmed, closed and
+/// A partition directory that anyone may have written: inspected, opened, read, searched, appended to, trimmed, closed and
 /// opened again.
 ///
 /// The input is a row of files, each a number into [`NAMES`], a length of two bytes, and so much content; a first byte says whether

@@ -20,7 +20,7 @@ const ANSWER_PER_BYTE: usize = 2 << 10;
 
 /// Requests to an engine with a topic `events`, which must serve the next client afterwards.
 ///
-/// The input is a row of requests, each a byte that says which door, a length of two bytes, and so much content: a Kafka request
+/// The input is a row of requests, each a byte that selects the API, a length of two bytes, and so much content: a Kafka request
 /// without its length, or, where the byte is odd, `METHOD PATH`, a line feed and the body for the control API.
 pub fn engine_requests(bytes: &[u8]) {
     let Ok(home) = tempfile::tempdir() else { return };

@@ -1,4 +1,4 @@
-# What `tidemark plan` says, as warnings at `kubectl apply`: a component of an overlay, `resources: [../deploy]`,
+# What `tidemark plan` reports, as warnings at `kubectl apply`: a component of an overlay, `resources: [../deploy]`,
 # `components: [../deploy/admission]`. TIDEMARK_ADMISSION_EFFECT=deny refuses what the guard would block.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

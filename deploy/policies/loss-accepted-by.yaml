@@ -1,4 +1,4 @@
-# `readers.onLoss: Allow` deletes records that readers have not read. Somebody has to stand for that, by name.
+# `readers.onLoss: Allow` deletes records that readers have not read. A named person must accept that.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -1,4 +1,4 @@
-# A change of a retention limit is worth a look at its plan.
+# Check the plan before changing a retention limit.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

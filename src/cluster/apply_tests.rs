@@ -18,7 +18,7 @@ enum Fault {
     ReplyLost,
     /// The step does not arrive.
     RequestLost,
-    /// Somebody else changes another key first.
+    /// Another client changes another key first.
     OthersEdit,
     /// The reader is reset to the beginning first.
     Reset,

@@ -1,4 +1,4 @@
-//! Every group API at every version: whatever a well-formed request says, it is answered, and the answer can
+//! Every group API at every version: whatever a well-formed request contains, it is answered, and the answer can
 //! be written.
 use std::sync::Arc;
 

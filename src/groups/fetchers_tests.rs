@@ -141,10 +141,10 @@ fn names_without_end_are_not_all_remembered() {
         all.into_iter().find(|(name, _)| name.starts_with("known@"))
     };
     assert_eq!(of_known(&fetchers).unwrap().1, [(0, vec![7])]);
-    // That somebody is missing is known for as long as it would have been remembered.
+    // That a consumer is missing is known for as long as it would have been remembered.
     assert!(fetchers.overflowed(RETENTION_MS - 1));
     assert!(!fetchers.overflowed(RETENTION_MS));
-    // Room comes back with time.
+    // Memory is released over time.
     fetchers.sweep(RETENTION_MS);
     assert_eq!(fetch(&fetchers, &client("later", 1), 0, 1, RETENTION_MS), 1);
 }

@@ -201,7 +201,7 @@ fn owns_partition_0() -> Bytes {
     Bytes::from(parts.concat())
 }
 
-/// Writes down what it is told.
+/// Records the calls it receives.
 #[derive(Default)]
 struct Ear(Mutex<Vec<String>>);
 

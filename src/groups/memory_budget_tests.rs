@@ -132,7 +132,7 @@ fn ids_that_nobody_comes_back_for_are_bounded() {
     );
 }
 
-/// Whatever clients send, what is held stays within the bound and the overshoot of one request.
+/// Whatever clients send, memory use stays within the bound and the overshoot of one request.
 #[test]
 fn groups_members_and_positions_without_end_stay_within_the_bound() {
     let most = 512 << 10;

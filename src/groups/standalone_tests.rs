@@ -42,7 +42,7 @@ async fn fetches_of_a_member_belong_to_its_group() {
     // A group's fetches come over another connection than its heartbeats.
     fetch(&node, &client("app", 2), 0, 250);
     assert_eq!(alone(&node), []);
-    // Somebody else at that address under the same name is one too many: the lower position is the one to
+    // Another consumer at that address under the same name is one too many: the lower position is the one to
     // guard.
     fetch(&node, &client("app", 3), 0, 90);
     let expected = ("app@192.0.2.1".to_owned(), Known::At(90), Known::Absent);
@@ -69,7 +69,7 @@ async fn fetches_of_somebody_who_commits_belong_to_the_group() {
 async fn a_group_that_subscribes_counts_wherever_nothing_is_committed() {
     let node = Node::new();
     let (member_id, _) = node.member("g", client("app", 1)).await;
-    // Nobody has been given this one; it may be new.
+    // No producer has been given this one; it may be new.
     assert_eq!(node.known("g", 2), Known::Assigned);
     // A second member makes the group rebalance.
     let waiting = tokio::spawn(node.join("g", client("app", 5)));

@@ -143,7 +143,7 @@ fn epochs() {
         fresh(),
         "no producer, no check"
     );
-    // As seen on a running broker: an id with epoch -1 is taken with any sequence.
+    // As observed on a running broker: an id with epoch -1 is taken with any sequence.
     states.apply(&data(7, -1, 5, 2, 1), None);
     assert_eq!(check(&states, data(7, -1, 9, 0, 1)), fresh());
 }
@@ -241,7 +241,7 @@ fn for_new_producers_those_that_wrote_longest_ago_are_forgotten() {
             last_sequence: 0,
             last_offset: id,
             offset_delta: 0,
-            // What a client says of the time decides nothing.
+            // The client's timestamp has no effect.
             timestamp: i64::MAX - id,
         };
         states.restore(id, ProducerEntry::restored(0, -1, i64::MAX, open, Some(batch)));

@@ -197,7 +197,7 @@ fn log_append_time_stamps_the_batch_and_takes_no_such_bit_from_a_producer() {
         let mut bytes = batch_of(&[(None, NOW)], codec);
         set_max_timestamp(&mut bytes, true, NOW);
         assert_eq!(refusal(&bytes, &rules), "INVALID_TIMESTAMP", "{codec:?}");
-        // As seen on a running broker, a CreateTime topic takes it and clears the bit.
+        // As observed on a running broker, a CreateTime topic takes it and clears the bit.
         let mut create_time = rules;
         create_time.timestamp_type = TimestampType::CreateTime;
         let accepted = run(&bytes, &create_time).unwrap();

@@ -1,4 +1,4 @@
-//! Deletion: what waits, what ends it, and the ways out.
+//! Deletion: when it is blocked, what releases it, and the overrides.
 use super::*;
 
 async fn marked(policy: &str) -> Scene {
@@ -117,7 +117,7 @@ async fn without_our_finalizer_a_deletion_is_none_of_our_business() {
     assert!(scene.storage().topics.lock().contains_key("orders"));
 }
 
-/// The definition of Topics takes every Topic of the cluster along, and nobody asked for their data.
+/// The definition of Topics takes every Topic of the cluster along, and no user asked to delete their data.
 #[tokio::test]
 async fn a_topic_that_goes_with_its_definition_keeps_its_data() {
     let mut scene = marked("Delete").await;

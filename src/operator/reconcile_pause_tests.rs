@@ -1,4 +1,4 @@
-//! Pause: nothing is changed, neither by a reconciliation nor by what waits in the engine.
+//! Pause: nothing is changed, neither by a reconciliation nor by the pending change in the engine.
 use super::*;
 
 impl Scene {

@@ -2,7 +2,7 @@
 use super::*;
 use crate::resource::contract::{EffectiveValue, PartitionInForce, ValueSource};
 
-/// What somebody raised in the engine is lowered again, past the guard like any lowering; the Topic says why it is one.
+/// What a client raised in the engine is lowered again, past the guard like any lowering; the Topic reports why it is one.
 #[tokio::test]
 async fn drift_that_a_reader_blocks_is_reported_as_drift() {
     let mut scene = Scene::new("{config: {retention.ms: 7d}}");
@@ -39,7 +39,7 @@ async fn a_topic_is_reported_as_taken_over_although_its_limit_is_refused() {
     assert_eq!(scene.events, ["ExistingData", "Refused"]);
 }
 
-/// A status says who holds a change back now, and is not written for each of their commits.
+/// A status reports which readers block a change now, and is not written for each of their commits.
 #[tokio::test]
 async fn a_blocked_change_follows_its_readers_and_figures_wait_for_their_turn() {
     let mut scene = Scene::new("{config: {retention.ms: 7d}}");

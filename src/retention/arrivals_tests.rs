@@ -1,4 +1,4 @@
-//! A size limit is judged with what arrives within the headroom.
+//! A size limit is checked with what arrives within the headroom.
 use super::*;
 use crate::resource::contract::ReadersPolicy;
 use crate::retention::test_profile::{NOW, ten_days};

@@ -95,7 +95,7 @@ fn turning_it_on_is_a_lowering_and_turning_it_off_is_none() {
     assert_eq!(clamped(100), Some(on_));
 }
 
-/// What is told is held against passes that really run, at every moment from now to the end of the headroom.
+/// The verdict is compared with passes that really run, at every moment from now to the end of the headroom.
 #[test]
 fn what_is_taken_sooner_is_what_passes_take_sooner() {
     let mut state = 11_u64;

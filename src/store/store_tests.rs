@@ -82,7 +82,7 @@ fn a_file_that_is_no_store_is_left_as_it_is() {
     }
 }
 
-/// Whatever a page says, the answer is a refusal in words and no end of the process.
+/// Whatever a page contains, the answer is a refusal in words and no end of the process.
 #[test]
 fn damage_within_a_store_is_refused_or_read_around() {
     let temporary = tempfile::tempdir().unwrap();

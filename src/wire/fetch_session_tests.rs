@@ -139,7 +139,7 @@ fn sessions_hold_so_much_and_the_next_client_goes_without() {
     );
     sessions.max_bytes = 3 * CACHED_PARTITION + 10;
     // What is followed already moves on, where the budget is exhausted; what would be too much ends the
-    // session, and the client asks anew.
+    // session, and the client asks again.
     let moved = sessions.enter(&request(id, 1, &[("a", 0, 7)]), false, Duration::ZERO);
     assert_eq!(followed(moved).len(), 2);
     let more = request(id, 2, &[("d", 0, 0), ("d", 1, 0)]);

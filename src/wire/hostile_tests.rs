@@ -16,7 +16,7 @@ use crate::wire::test_requests::{Ask, batch, codes, produce, until};
 /// Far longer than anything here takes; only a hang gets there.
 const DEADLINE: Duration = Duration::from_secs(240);
 
-/// Waits until the server closed the connection, and tells how many bytes came before.
+/// Waits until the server closed the connection, and reports how many bytes came before.
 async fn closed(stream: &mut TcpStream) -> usize {
     let mut rest = Vec::new();
     let read = tokio::time::timeout(DEADLINE, stream.read_to_end(&mut rest)).await;
@@ -108,7 +108,7 @@ async fn one_connection_too_many_is_closed_and_the_others_go_on() {
     let mut refused = TcpStream::connect(address).await.unwrap();
     assert_eq!(closed(&mut refused).await, 0);
     first.call(0, &ApiVersionsRequest::default()).await.unwrap();
-    // Room again once one has left.
+    // A slot is free again once a connection has closed.
     others.clear();
     tokio::time::timeout(DEADLINE, async {
         loop {
@@ -239,7 +239,7 @@ async fn bodies_that_claim_more_than_they_hold_end_the_connection_without_memory
     is_served(address).await;
 }
 
-/// Requests that wait for something else than memory, and answers that nobody takes, hold no memory that honest
+/// Requests that wait for something else than memory, and answers that no client reads, hold no memory that honest
 /// clients wait for.
 #[tokio::test]
 async fn what_is_parked_keeps_no_frame_waiting() {

@@ -106,7 +106,7 @@ async fn errors_are_told_per_partition_and_the_rest_is_appended() {
     counted_wrongly[17..21].copy_from_slice(&crc.to_be_bytes());
     let refused = produce(&mut client, &topic, 9, vec![(0, counted_wrongly.freeze())]).await;
     assert_eq!(codes(&refused), [(0, 87, -1)]);
-    // Records that are refused leave the log start told, a checksum does not.
+    // The response to refused records includes the log start; that to a bad checksum does not.
     assert_eq!(refused.responses[0].partition_responses[0].log_start_offset, 0);
     assert_eq!(response.responses[0].partition_responses[1].log_start_offset, -1);
     assert!(

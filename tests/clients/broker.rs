@@ -1,4 +1,4 @@
-//! The broker under the clients: Tidemark, or Apache Kafka when the cells themselves are to be judged.
+//! The broker under the clients: Tidemark, or Apache Kafka when the cells themselves are to be checked.
 use crate::support::kafka::Kafka;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;

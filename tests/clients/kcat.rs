@@ -51,7 +51,7 @@ fn every_codec_and_acks_reads_back() {
         consume(broker.bootstrap(), "codecs", 0, "beginning"),
         numbered(0, &wanted)
     );
-    // Nobody acknowledges these: they are there when they can be read.
+    // These are not acknowledged: they are there when they can be read.
     kcat(
         broker.bootstrap(),
         ["-P", "-t", "codecs", "-p", "0", "-X", "acks=0"],

@@ -47,7 +47,7 @@ fn kafka_python() {
     run(&python("kafka-python"), &[CLASSIC_ONLY]);
 }
 
-/// A client that is told its broker's version never asks which ones are served.
+/// A client that is configured with its broker's version never asks which ones are served.
 #[test]
 fn kafka_python_told_4_0() {
     let told = python("kafka-python").env("BROKER_VERSION", "4.0");

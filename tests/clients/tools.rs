@@ -20,7 +20,7 @@ fn run<'a>(broker: &Broker, class: &str, args: impl IntoIterator<Item = &'a str>
         .run()
 }
 
-/// What a tool said when it was refused.
+/// What a tool printed when it was refused.
 fn refused<'a>(broker: &Broker, class: &str, args: impl IntoIterator<Item = &'a str>) -> String {
     let output = tool_on(broker.bootstrap(), class).args(args).output();
     let text = format!(

@@ -18,7 +18,7 @@ use crate::support::process::ProcessGuard;
 use crate::support::temp::TempDir;
 use crate::support::wait::PATIENCE;
 
-/// Between two looks at groups that are still joining.
+/// Between two polls of groups that are still joining.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// The time of the first record, ms, a minute ago; each next one is a second younger.

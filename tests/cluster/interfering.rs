@@ -13,7 +13,7 @@ use uuid::Uuid;
 pub enum Moment {
     /// Topics were looked up. An error takes the place of each topic's answer.
     AfterLookUp,
-    /// The cluster said whether it would take a change.
+    /// The cluster reported whether it would take a change.
     AfterAsk,
     /// A change is about to be sent.
     BeforeAlter,

@@ -1,4 +1,4 @@
-//! `tidemark run --kafka`: a topic of a real cluster is created, lowered, held back, set back and released as its manifest says.
+//! `tidemark run --kafka`: a topic of a real cluster is created, lowered, blocked, set back and released as its manifest says.
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,7 +148,7 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
     }
     managed.commit(3).await;
 
-    // Held back: the cluster keeps what it has, and what somebody else set is left alone.
+    // Blocked: the cluster keeps what it has, and what another client set is left alone.
     managed.set("max.message.bytes", "2000000").await;
     managed.declare("{partitions: 2, config: {retention.ms: 1d}}");
     managed.until_ready("SlowReader").await;

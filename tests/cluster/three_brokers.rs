@@ -157,7 +157,7 @@ async fn lower(orders: &Orders, brokers: &Brokers, (part, step): (Part, Moment),
             Box::pin(async { Ok(()) })
         })
     };
-    // It is set back while nobody can check the reader, and then tried again.
+    // It is set back while the reader cannot be checked, and then tried again.
     orders
         .until("the change to be in force", async || {
             let verdict = orders.retain(&storage, retention_ms).await;

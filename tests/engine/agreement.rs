@@ -1,4 +1,4 @@
-//! Whoever is asked says the same: statuses, the control API, a plan and the metrics are held against each other after each step of a
+//! All sources agree: statuses, the control API, a plan and the metrics are compared with each other after each step of a
 //! random history, with the reconcile loop running over a directory of manifests.
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -28,7 +28,7 @@ fn lower() -> Desired {
         .set("retention.ms", 4 * DAY + DAY / 2)
 }
 
-/// Held back because of group `g` on two partitions where it has not committed, before and after a restart; until it has.
+/// Blocked because of group `g` on two partitions where it has not committed, before and after a restart; until it has.
 async fn holds_the_uncommitted_partitions(mut scene: Scene) {
     for partition in 1..3 {
         scene.ten_days("t", partition).await;
@@ -76,7 +76,7 @@ async fn a_group_of_the_newer_protocol_that_is_gone_counts_where_it_had_nothing_
     member.beat().await;
     assert_eq!(member.partitions(), [0, 1, 2]);
     scene.clock.advance_ms(60_000);
-    // Somebody who is no member may commit once there are none.
+    // A non-member may commit once there are none.
     eventually("the session to end", async || {
         scene.kafka.commit("g", "t", 0, 100).await
     })
@@ -84,7 +84,7 @@ async fn a_group_of_the_newer_protocol_that_is_gone_counts_where_it_had_nothing_
     holds_the_uncommitted_partitions(scene).await;
 }
 
-/// Somebody who assigned itself one partition has nothing to do with the others.
+/// A consumer that assigned itself one partition has nothing to do with the others.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_without_members_ever_counts_only_where_it_committed() {
     let mut scene = Scene::new().await;

@@ -205,7 +205,7 @@ async fn a_topic_set_to_retain_while_its_deletion_is_pending_keeps_its_data() {
     assert_eq!(scene.log_start("t", 0).await, 0);
 }
 
-/// Other parts of the desired state go in whatever the guard says, and say where they do not.
+/// Other parts of the desired state go in whatever the guard decides, and report where they do not.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_no_retention_setting_goes_in_while_the_rest_waits() {
     let mut scene = Scene::read_to("g", 0, &Desired::new()).await;
@@ -295,7 +295,7 @@ async fn a_changed_engine_default_waits_for_readers_of_owned_topics() {
         ),
         (0, 60)
     );
-    // The operator asks for the same as ever: that must not slip the default in.
+    // The operator asks for the same as ever: that must not apply the default unchecked.
     let verdict = scene.apply("owned", &inheriting).await;
     assert_eq!(verdict.verdict, Outcome::Refused, "{}", verdict.message);
     scene.kafka.commit("g", "owned", 0, 60).await.unwrap();
@@ -305,7 +305,7 @@ async fn a_changed_engine_default_waits_for_readers_of_owned_topics() {
     assert_eq!(scene.log_start("owned", 0).await, 60);
 }
 
-/// What waits survives a restart, and goes in after it.
+/// A pending change survives a restart, and goes in after it.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_waits_and_what_is_in_force_survive_a_restart() {
     let base = Desired::new().set("retention.ms", 30 * DAY);
@@ -330,7 +330,7 @@ async fn what_waits_and_what_is_in_force_survive_a_restart() {
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// A4: a timestamp in microseconds keeps its segment for ever, and that is told.
+/// A4: a timestamp in microseconds keeps its segment for ever, and that is reported.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_timestamp_in_the_future_is_reported_with_partition_segment_and_value() {
     let mut scene = Scene::new().await;

@@ -1,4 +1,4 @@
-//! The clock guard: a wall clock that cannot be believed deletes nothing, and no lowering slips in beside it.
+//! The clock guard: a wall clock that cannot be trusted deletes nothing, and no lowering is applied meanwhile.
 use std::time::Duration;
 
 use tidemark::resource::contract::{OnLoss, Outcome, PassReport, ReaderList};
@@ -47,7 +47,7 @@ async fn ten_minutes(scene: &Scene) {
     }
 }
 
-/// B9: the wall clock jumps by 400 days; nothing goes until somebody confirms it.
+/// B9: the wall clock jumps by 400 days; nothing goes until a user confirms it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clock_jump_holds_deletion_and_is_no_way_around_the_guard() {
     let mut scene = Scene::new().await;
@@ -134,8 +134,8 @@ async fn an_engine_that_was_off_for_long_goes_on_after_a_while() {
     assert_eq!((report.held, report.records_deleted), (None, 100));
 }
 
-/// A process that is started anew knows how long it was off for as long as the machine is not booted anew: no error of the clock is too small
-/// to be seen, and no absence too long.
+/// A process that is restarted knows how long it was off for as long as the machine is not rebooted: no error of the clock is too small
+/// to be detected, and no absence too long.
 #[tokio::test(flavor = "multi_thread")]
 async fn within_one_boot_a_wrong_clock_is_seen_at_start_and_a_long_absence_is_none() {
     let mut scene = Scene::new().await;
@@ -158,7 +158,7 @@ async fn within_one_boot_a_wrong_clock_is_seen_at_start_and_a_long_absence_is_no
     assert_eq!((report.held, report.records_deleted), (None, 100));
 }
 
-/// Nobody knows which time is right, and a lowering that is harmless at the one takes unread records at the other.
+/// It is unknown which time is right, and a lowering that is harmless at the one takes unread records at the other.
 #[tokio::test(flavor = "multi_thread")]
 async fn while_the_clock_is_in_doubt_a_lowering_has_to_be_safe_at_either_time() {
     let mut scene = Scene::new().await;
@@ -172,7 +172,7 @@ async fn while_the_clock_is_in_doubt_a_lowering_has_to_be_safe_at_either_time() 
     let verdict = scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
     assert!(verdict.pending);
     assert_eq!(scene.in_force("t", "retention.ms").await, (30 * DAY).to_string());
-    // Once it is known which, the change is judged again: the reader keeps what it has not read, and no more.
+    // Once it is known which, the change is checked again: the reader keeps what it has not read, and no more.
     scene.clock.advance_ms(HOUR);
     eventually("the clamp to go in", async || {
         let observed = scene.observe("t").await;

@@ -272,7 +272,7 @@ fn a_loss_that_was_accepted_is_counted_whatever_comes_after_it() {
     }
 }
 
-/// A disk may take a write and fail all the same: then nobody is told that a topic takes records which the next start removes.
+/// A disk may take a write and fail all the same: then no client is told that a topic takes records which the next start removes.
 #[test]
 fn a_deletion_whose_write_fails_late_leaves_no_topic_that_takes_records() {
     for failures in [1, 2] {
@@ -301,7 +301,7 @@ fn a_deletion_whose_write_fails_late_leaves_no_topic_that_takes_records() {
     }
 }
 
-/// A change that waits: whatever the point at which the process dies, while it is held back or while it goes in, the reader
+/// A pending change: whatever the point at which the process dies, while it is blocked or while it goes in, the reader
 /// loses nothing, and once it has caught up the change is in force.
 #[test]
 fn a_change_that_waits_is_neither_lost_nor_let_through() {

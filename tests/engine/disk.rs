@@ -1,4 +1,4 @@
-//! Volumes that are full, read-only, broken, lost or somebody else's. Records are refused with a code that clients retry; reading,
+//! Volumes that are full, read-only, broken, lost or another engine's. Records are refused with a code that clients retry; reading,
 //! administration and retention go on; it recovers by itself.
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -230,7 +230,7 @@ async fn a_partition_whose_disk_fails_takes_no_other_with_it() {
     files.inject(Fault::every(Operation::Sync, Effect::Eio).on("bad-0"));
     assert_eq!(code(produce(&mut scene, "bad").await).0, KAFKA_STORAGE_ERROR);
     files.heal();
-    // It is not tried again: nobody knows what the disk holds.
+    // It is not tried again: the state on disk is unknown.
     assert_eq!(code(produce(&mut scene, "bad").await).0, KAFKA_STORAGE_ERROR);
     assert_eq!(scene.segment("good", 0, 10, T).await, 10);
     let bad = scene.observe("bad").await;
@@ -242,7 +242,7 @@ async fn a_partition_whose_disk_fails_takes_no_other_with_it() {
     scene.ready(200, "Healthy").await;
 }
 
-/// A log that is opened anew may lack what clients have read, so its epoch grows. Clients ignore whoever names an older one than they know.
+/// A log that is reopened may lack what clients have read, so its epoch grows. Clients ignore a broker that names an older one than they know.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_leader_epoch_of_a_log_that_was_opened_anew_never_goes_back() {
     let (files, read_only, platform) = breakable();
@@ -267,7 +267,7 @@ async fn the_leader_epoch_of_a_log_that_was_opened_anew_never_goes_back() {
     assert_eq!(announced(&mut scene.kafka).await, 1);
 }
 
-/// E9: somebody took a file away. It counts as deleted, and nothing else is touched.
+/// E9: a file was removed externally. It counts as deleted, and nothing else is touched.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_missing_segment_counts_as_deleted() {
     let mut scene = Scene::new().await;
@@ -311,7 +311,7 @@ async fn a_log_directory_that_is_gone_is_seen_and_so_is_its_return() {
     assert_eq!(produce(&mut scene, "t").await.unwrap(), 10);
 }
 
-/// F1: a fresh volume as it is mounted: `lost+found` opens to nobody but root.
+/// F1: a fresh volume as it is mounted: `lost+found` is accessible only to root.
 #[test]
 fn a_fresh_volume_with_lost_and_found_is_taken() {
     use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -402,7 +402,7 @@ async fn what_is_not_ours_is_left_alone() {
     }
 }
 
-/// A second engine on a directory says who has it and goes; F15: a volume of another identity is explained, not touched, and can be
+/// A second engine on a directory reports who has it and goes; F15: a volume of another identity is explained, not touched, and can be
 /// taken over.
 #[test]
 fn a_directory_in_use_and_one_of_another_identity_are_refused_in_words() {

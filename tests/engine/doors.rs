@@ -219,7 +219,7 @@ async fn deleting_an_owned_topic_waits_for_its_readers_unless_loss_is_allowed() 
     assert!(scene.engine.observe("t").is_err());
 }
 
-/// Nobody declared anything: what a client asks for is done, as in Kafka.
+/// Nothing is declared: what a client asks for is done, as in Kafka.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_topic_without_an_owner_behaves_as_in_kafka() {
     let mut scene = Scene::new().await;
@@ -301,7 +301,7 @@ async fn described_settings_carry_source_and_synonyms() {
     );
 }
 
-/// D12, D15: a fetch below the log start is told at once, with the log start; storage stays healthy.
+/// D12, D15: a fetch below the log start fails at once, with the log start; storage stays healthy.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fetch_below_the_log_start_is_out_of_range_and_no_fault() {
     let mut scene = Scene::new().await;

@@ -1,4 +1,4 @@
-//! What a scrape says beside offsets and sizes, and what it leaves out.
+//! What a scrape reports beside offsets and sizes, and what it leaves out.
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };

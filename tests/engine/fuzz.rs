@@ -130,7 +130,7 @@ fn try_one(name: &str, seed: u64, input: &[u8], target: fn(&[u8])) {
     }
 }
 
-/// Takes away pieces for as long as the fault stays.
+/// Takes away pieces for as long as the failure persists.
 fn shrink(input: &[u8], target: fn(&[u8])) -> Vec<u8> {
     let mut smallest = input.to_vec();
     let mut piece = (smallest.len() / 2).max(1);

@@ -90,7 +90,7 @@ async fn members_join_share_and_leave() {
     assert_eq!(leader.heartbeat().await, 0);
     assert_eq!(follower.commit(2, 20).await, 0);
 
-    // A third one comes: everybody joins again.
+    // A third one comes: every member joins again.
     let mut third = Member::new(address(&scene), "g", "t").await;
     let (three, ()) = tokio::join!(third.join(), async {
         eventually("the rebalance to begin", async || {
@@ -135,7 +135,7 @@ async fn members_join_share_and_leave() {
     assert_eq!(committed(&mut scene.kafka, "g", "t", 0).await.0, -1);
 }
 
-/// Members, states, positions and lag as whoever watches the engine sees them.
+/// Members, states, positions and lag as the engine reports them.
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_are_told_by_protocol_state_members_and_lag() {
     let mut scene = scene().await;
@@ -296,7 +296,7 @@ async fn commits_expire_seven_days_after_the_group_became_empty_and_are_remember
     let listed = scene.kafka.call(5, &ListGroupsRequest::default()).await.unwrap();
     assert!(listed.groups.is_empty(), "{:?}", listed.groups);
 
-    // D7: nobody can promise anything to an undeclared group that expired.
+    // D7: nothing is guaranteed to an undeclared group that expired.
     let lower = Desired::new().partitions(4).set("retention.ms", DAY);
     let plan = scene.control.plan("t", &lower.0).await.unwrap();
     assert_eq!(

@@ -225,7 +225,7 @@ async fn a_smaller_segment_ms_is_a_lowering_where_the_would_be_start_moves() {
     assert!(report.partitions[0].rolled, "{report:?}");
 }
 
-/// The change is judged for the whole headroom, not for this moment.
+/// The change is checked for the whole headroom, not for this moment.
 #[tokio::test(flavor = "multi_thread")]
 async fn headroom_looks_ahead() {
     let mut scene = Scene::new().await;
@@ -478,7 +478,7 @@ async fn an_append_ends_a_refusal_whose_reason_was_the_active_segment() {
     assert_eq!(scene.log_start("t", 0).await, 0);
 }
 
-/// What is told of a reader that moves without being out of the way is where it is now, and the reason is that of now.
+/// What is reported of a reader that moves without being out of the way is where it is now, and the reason is that of now.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_verdict_that_waits_follows_the_reader() {
     let mut scene = Scene::new().await;

@@ -18,11 +18,11 @@ const HOUR: i64 = 3_600_000;
 /// Of ten records each; the last one is an hour and a half old, each before it an hour older.
 const SEGMENTS: i64 = 60;
 const OLD_RECORDS: i64 = SEGMENTS * 10;
-/// At least so many; as many more, up to [`MOST_ROUNDS`], until everything was seen that can be.
+/// At least so many; as many more, up to [`MOST_ROUNDS`], until everything was observed that can be.
 const ROUNDS: u32 = 25;
 const MOST_ROUNDS: u32 = 150;
 
-/// Two keys that belong together, so that half of an edit can be told from a whole one.
+/// Two keys that belong together, so that half of an edit can be distinguished from a whole one.
 fn desired(topic: &str, hours: i64) -> String {
     json!({
         "owner": {"uid": "u", "namespace": "n", "name": topic},
@@ -78,7 +78,7 @@ struct Stand {
 /// What one of them does until it is told to stop or the process has died.
 type Work = Box<dyn FnOnce(&Hammer, &Handle) + Send>;
 
-/// One topic and everybody who works on it.
+/// One topic and all its clients.
 struct Hammer {
     topic: String,
     control: String,
@@ -101,7 +101,7 @@ impl Hammer {
         !self.stopping.load(Ordering::SeqCst)
     }
 
-    /// Mostly on, now and then back; what is guarded is looked at again after a pass.
+    /// Mostly on, now and then back; what is guarded is checked again after a pass.
     fn commit(&self, runtime: &Handle, mut random: Random) {
         let Ok(mut client) = runtime.block_on(Client::connect(&self.bootstrap, "committer")) else {
             return;

@@ -28,7 +28,7 @@ fn body(limit: i64) -> String {
     )
 }
 
-/// Produces `most` batches, or until the engine dies; says how many it took. Without a bound each start would have more to read again
+/// Produces `most` batches, or until the engine dies; reports how many it took. Without a bound each start would have more to read again
 /// than the one before.
 async fn produce(bootstrap: String, most: i64, taken: Arc<AtomicI64>, stopping: Arc<AtomicBool>) {
     let Ok(mut client) = Client::connect(&bootstrap, "producer").await else {

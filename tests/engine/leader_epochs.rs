@@ -1,4 +1,4 @@
-//! KIP-320: a client that has read an end of the log which a power loss took notices, although its offsets are given anew.
+//! KIP-320: a client that has read an end of the log which a power loss took notices, although its offsets are reused.
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -84,7 +84,7 @@ fn a_client_that_has_read_a_lost_end_finds_out_where_its_log_parted() {
         assert_eq!(fetch(&mut client, 100, 0, 0).await.error_code, 0);
         kept
     });
-    // The power goes: what was never flushed is gone, and a reader stands at 100.
+    // The power goes: what was never flushed is gone, and a reader is at 100.
     engine.kill();
     std::fs::File::options()
         .write(true)
@@ -116,7 +116,7 @@ fn a_client_that_has_read_a_lost_end_finds_out_where_its_log_parted() {
     });
     let checkpoint = engine.partition("t", 0).join("leader-epoch-checkpoint");
     assert_eq!(std::fs::read_to_string(&checkpoint).unwrap(), "0\n2\n0 0\n1 50\n");
-    // A clean stop loses nothing, so nobody has to ask; the next crash begins the next epoch.
+    // A clean stop loses nothing, so no client has to ask; the next crash begins the next epoch.
     for (clean, epoch) in [(true, 1), (false, 2), (false, 3), (true, 3)] {
         if clean {
             engine.stop();

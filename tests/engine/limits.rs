@@ -126,7 +126,7 @@ fn produce(topic: &str, records: Bytes) -> ProduceRequest {
 
 #[tokio::test]
 async fn short_requests_for_long_answers_stay_within_the_memory_there_is() {
-    /// The limit that the engine is told, less what a development build and its allocator need more.
+    /// The limit configured for the engine, less what a development build and its allocator need more.
     const MOST_MIB: u64 = 600;
     let home = TempDir::new("long-answers");
     let mut engine = Tidemark::engine(home.path(), &["--memory", "1Gi"]);
@@ -281,7 +281,7 @@ async fn partitions_take_records_however_few_files_a_process_may_have() {
     assert!(engine.stop().success());
 }
 
-/// Whoever does not ask is not kept, and there are places for others meanwhile.
+/// An idle connection is not kept, and there are places for others meanwhile.
 #[test]
 fn idle_connections_do_not_close_the_control_api() {
     let home = TempDir::new("idle-control");

@@ -113,7 +113,7 @@ impl Member {
         self.kafka.call(9, &self.request()).await.unwrap().error_code
     }
 
-    /// Takes the assignment, and gives everybody's if it leads.
+    /// Takes the assignment, and gives every member's if it leads.
     pub async fn sync(&mut self, assignments: Vec<(String, Bytes)>) -> Bytes {
         let assignments = assignments.into_iter().map(|(member, assignment)| {
             SyncGroupRequestAssignment::default()

@@ -32,7 +32,7 @@ fn batch(base_offset: i64, count: i32, timestamp: i64, producer: Option<i64>) ->
     encode(&header, &writer.into_bytes())
 }
 
-/// Offsets 0 to 199 are ten days old; those from 200 to 1662 are an hour old and belong to a transaction that nobody ended.
+/// Offsets 0 to 199 are ten days old; those from 200 to 1662 are an hour old and belong to a transaction that is still open.
 fn leave_in_the_middle(data: &Path) {
     let logs = data.join("logs");
     std::fs::remove_file(logs.join(".kafka_cleanshutdown")).unwrap();
@@ -51,7 +51,7 @@ fn leave_in_the_middle(data: &Path) {
 }
 
 /// D4: lag is not the test. A reader that an open transaction holds back is not in the way of what it has read, and where it
-/// is in the way, it is told what holds it.
+/// is in the way, the message names what blocks it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_held_by_an_open_transaction_is_judged_by_its_position_and_told_apart() {
     let mut scene = Scene::new().await;

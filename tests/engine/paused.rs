@@ -4,7 +4,7 @@ use tidemark::resource::contract::{DeleteTopic, DeletionPolicy, OnLoss, Outcome}
 
 use crate::scene::{DAY, Desired, Scene, eventually};
 
-/// Waits until what waits on `t` says this.
+/// Waits until the pending change on `t` says this.
 async fn waits_for(scene: &Scene, reason: &str) {
     eventually("the reason to be told", async || {
         let pending = scene.observe("t").await.pending;
@@ -53,7 +53,7 @@ async fn what_waits_stays_waiting_over_a_restart_and_goes_in_when_the_pause_ends
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// Raising, a key that the guard has nothing to do with, and a loss that is allowed: all wait, and are judged when it goes on.
+/// Raising, a key that the guard has nothing to do with, and a loss that is allowed: all wait, and are checked when it goes on.
 #[tokio::test(flavor = "multi_thread")]
 async fn whatever_is_asked_for_under_pause_waits() {
     let mut scene = Scene::new().await;
@@ -127,7 +127,7 @@ async fn a_clamp_stands_still_under_pause_and_takes_nothing_from_its_reader() {
     assert_eq!(scene.log_start("t", 0).await, 100);
 }
 
-/// A deletion that waits is dropped by asking for what is in force, as any other change, and does not come back by itself.
+/// A pending deletion is dropped by asking for what is in force, as any other change, and does not come back by itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deletion_that_waited_before_the_pause_does_not_happen_in_it() {
     let mut scene = Scene::new().await;

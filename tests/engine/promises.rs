@@ -61,7 +61,7 @@ async fn a_clamped_size_limit_never_passes_a_reader_while_records_arrive() {
     assert!(scene.log_start("t", 0).await >= 40, "what was read goes");
 }
 
-/// A lowering that costs no reader anything by the figures of the moment, and then records arrive faster than anybody foresaw: within the
+/// A lowering that costs no reader anything by the figures of the moment, and then records arrive faster than projected: within the
 /// headroom nothing that was unread at the check goes, over a restart too; after it the limit holds.
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_unread_at_the_check_goes_within_the_headroom() {
@@ -87,13 +87,13 @@ async fn nothing_unread_at_the_check_goes_within_the_headroom() {
     scene.restart(|_| {}).await;
     scene.pass().await;
     assert_eq!(scene.log_start("t", 0).await, 90);
-    // Records that came after the check were not promised to anybody.
+    // Records that came after the check are not covered by the guarantee.
     scene.kafka.commit("billing", "t", 0, 100).await.unwrap();
     scene.pass().await;
     assert!(scene.log_start("t", 0).await > 200);
 }
 
-/// After the headroom the limit holds, whoever has not read on.
+/// After the headroom the limit applies, even to unread records.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_promise_ends_with_the_headroom() {
     let mut scene = Scene::read_to("billing", 95, &Desired::new()).await;

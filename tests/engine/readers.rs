@@ -114,7 +114,7 @@ async fn a_required_group_without_a_commit_is_unknown_and_an_ignored_one_is_left
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// D9: a group that moved on blocks until somebody leaves it out by name, never by its age.
+/// D9: a group that moved on blocks until a user leaves it out by name, never by its age.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_commit_counts_until_it_is_ignored_by_name() {
     let mut scene = Scene::with(|config| {
@@ -142,8 +142,8 @@ async fn an_old_commit_counts_until_it_is_ignored_by_name() {
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// D20: positions are the committed ones. Somebody who still reads below what its own group has committed holds nothing back, and is
-/// seen in a metric when that goes wrong.
+/// D20: positions are the committed ones. A consumer that still reads below what its own group has committed blocks nothing, and is
+/// observed in a metric when that goes wrong.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_below_its_own_commit_holds_nothing_back_and_shows() {
     let mut scene = Scene::read_to("g", 60, &Desired::new()).await;

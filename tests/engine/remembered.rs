@@ -68,7 +68,7 @@ async fn a_change_that_waits_and_cannot_be_read_any_more_is_not_in_force_in_part
                 .any(|event| event.kind == EventKind::ChangeDropped && event.message.contains("rolled back")),
             "{told:?}"
         );
-        // Asked for again, it is judged against what was in force before it.
+        // Asked for again, it is checked against what was in force before it.
         assert_eq!(scene.apply("t", &lower).await.verdict, Outcome::Clamped);
         scene.pass().await;
         assert_eq!(scene.log_start("t", 0).await, 20);
@@ -113,7 +113,7 @@ async fn a_time_last_seen_that_cannot_be_read_or_is_gone_is_no_reason_to_believe
     }
 }
 
-/// Kafka's checkpoint of log starts names topics, not their ids. A topic that was made anew has its own log start, also where the process
+/// Kafka's checkpoint of log starts names topics, not their ids. A topic that was recreated has its own log start, also where the process
 /// dies before the checkpoint is written again.
 #[test]
 fn a_topic_made_anew_does_not_begin_where_the_one_before_it_was_cut() {
@@ -228,7 +228,7 @@ fn a_damaged_state_store_is_told_of_and_left_as_it_is() {
         // Opening one that is a store notes in it that it is open.
         let same = std::fs::read(&path).unwrap() == damaged;
         assert!(is_store || same, "the store was changed");
-        // In one step: the engine looks again meanwhile, and half a file is a damaged one too.
+        // In one step: the engine checks again meanwhile, and half a file is a damaged one too.
         let restored = home.path().join("restored.redb");
         std::fs::write(&restored, &whole).unwrap();
         std::fs::rename(&restored, &path).unwrap();

@@ -178,7 +178,7 @@ impl Scene {
         .await;
     }
 
-    /// Waits until nothing is held back any more.
+    /// Waits until nothing is blocked any more.
     pub async fn resumed(&self, topic: &str) {
         eventually("the change to go in by itself", async || {
             let pending = self.observe(topic).await.pending;
@@ -231,7 +231,7 @@ pub async fn http_get(address: &str, path: &str) -> String {
     reply
 }
 
-/// Asks again until `probe` answers; panics with its last reason when patience is over.
+/// Asks again until `probe` answers; panics with its last reason on timeout.
 pub async fn eventually<T, E: Display>(what: &str, mut probe: impl AsyncFnMut() -> Result<T, E>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {

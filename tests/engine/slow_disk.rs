@@ -1,4 +1,4 @@
-//! A disk that takes its time with an fsync keeps those waiting who asked for one, and nobody else.
+//! A disk that takes its time with an fsync keeps those waiting who asked for one, and no others.
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use tidemark::wire::apis::{text, topic_name};
@@ -49,7 +49,7 @@ async fn a_flush_that_hangs_keeps_no_other_connection_waiting() {
             client.produce("flushed", partition, &[record]).await.unwrap()
         });
     }
-    // Everybody is in the middle of it once each record is in its log.
+    // Every producer is in the middle of it once each record is in its log.
     let all_wait = async {
         let mut client = Client::connect(engine.bootstrap(), "looks").await.unwrap();
         for partition in 0..PRODUCERS {
@@ -68,7 +68,7 @@ async fn a_flush_that_hangs_keeps_no_other_connection_waiting() {
     tokio::time::timeout(PATIENCE, all_wait)
         .await
         .expect("other connections wait for a flush that is not theirs");
-    // None of them was told that its record is there before it is on the disk.
+    // None of them got an acknowledgement before its record is on the disk.
     assert!(producers.try_join_next().is_none());
     let release = engine.http("DELETE", "/v1/failpoints/log::before-fsync", None);
     assert_eq!(release.status, 204, "{}", release.body);

@@ -1,4 +1,4 @@
-//! A state store that is gone, or older than the one that was last used here: nobody knows who reads, so nothing is lowered until somebody
+//! A state store that is gone, or older than the one that was last used here: the readers are unknown, so nothing is lowered until a user
 //! confirms that.
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A request that cannot be answered closes its connection; whoever runs the engine finds out whose it was.
+//! A request that cannot be answered closes its connection; the administrator finds out whose it was.
 use std::io::{Read, Write};
 use std::net::TcpStream;
 

@@ -31,7 +31,7 @@ async fn count(client: &mut Client, name: &str) -> (i16, usize) {
     (answer.topics[0].error_code, answer.topics[0].partitions.len())
 }
 
-/// Every operation that a client may do, as each API that can say so says it.
+/// Every operation that a client may do, as each API that can report it reports it.
 async fn operations(client: &mut Client) -> Vec<String> {
     let mut said = Vec::new();
     for asked in [false, true] {

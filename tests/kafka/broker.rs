@@ -1,4 +1,4 @@
-//! The judge itself: that the broker under the other tests is the one we think it is.
+//! The reference itself: that the broker under the other tests is the one we think it is.
 use crate::support::kafka::{CLUSTER_ID, DUMP_LOG, GET_OFFSETS, Kafka, tool, tool_on};
 use crate::support::kcat;
 use std::fs;

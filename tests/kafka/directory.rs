@@ -1,4 +1,4 @@
-//! What the tests of both directions share: the Python client, records as both sides tell them, and logs opened on any directory.
+//! What the tests of both directions share: the Python client, records as both sides report them, and logs opened on any directory.
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -172,7 +172,7 @@ pub fn seen_in(log: &PartitionLog, isolation: Isolation) -> Vec<Seen> {
     }
 }
 
-/// Log starts that nobody needs to keep.
+/// Log starts that need not be stored.
 #[derive(Debug)]
 pub struct Forgotten;
 
@@ -301,7 +301,7 @@ pub fn dump_tool_finds_no_error(directories: &[std::path::PathBuf]) {
     }
 }
 
-/// Everything the dump tool has to say of these files.
+/// Everything the dump tool reports for these files.
 pub fn dump(files: &[String]) -> String {
     let output = tool(DUMP_LOG)
         .arg("--deep-iteration")

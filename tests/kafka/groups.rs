@@ -181,7 +181,7 @@ fn any_step(random: &mut Random) -> Step {
             member: random.of(&["stranger", ""]),
         },
         15 => {
-            // Members stay; who asks is nobody's member.
+            // Members stay; the requester is not a member.
             let (who, instance) = match random.below(3) {
                 0 => (Who::Stranger(0), None),
                 1 => (Who::Stranger(0), Some("instance")),
@@ -239,7 +239,7 @@ fn any_step(random: &mut Random) -> Step {
     }
 }
 
-/// Steps that look at everything.
+/// Steps that observe everything.
 fn look() -> Vec<Step> {
     let mut steps = vec![Step::List {
         version: 5,

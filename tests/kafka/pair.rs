@@ -1,5 +1,5 @@
 //! Random pairs of a directory and settings: a script that builds a partition's directory with our log, and the settings that a retention
-//! pass is then judged under.
+//! pass is then checked under.
 //!
 //! Ages lie at least five minutes from every limit, before a time that is a little ahead, so that the time a run takes decides nothing. Sizes are
 //! exact to the byte.

@@ -541,7 +541,7 @@ impl Script {
         }
     }
 
-    /// Steps that look at everything there is.
+    /// Steps that observe everything there is.
     pub fn look(&self) -> Vec<Step> {
         let mut steps = vec![Step::DescribeConfigs {
             version: 4,

@@ -1,7 +1,7 @@
 //! Directories written here, opened by a real broker: every record is consumed from them with the same bytes, the broker's dump tool finds no
 //! error, the broker appends on, and its own retention pass moves each log start to the offset that our plan had named.
 //!
-//! `TIDEMARK_PAIRS` sets how many random pairs of directory and settings are judged (110), `TIDEMARK_SEED` the seed that a failure prints. All pairs
+//! `TIDEMARK_PAIRS` sets how many random pairs of directory and settings are checked (110), `TIDEMARK_SEED` the seed that a failure prints. All pairs
 //! of a round are topics of one broker. A difference is made smaller, step by step, in further rounds, and the smallest script is printed.
 use std::collections::BTreeMap;
 use std::fs;
@@ -60,7 +60,7 @@ fn random_directories_mean_the_same_to_a_broker() {
             .filter(|verdict| matches!(verdict, Ok(true)))
             .count();
         judged += round.len() as u64;
-        // In turns the broker believes our clean stop, and reads everything anew.
+        // In turns the broker believes our clean stop, and reads everything again.
         clean = !clean;
     }
     assert!(
@@ -98,7 +98,7 @@ struct Case<'a> {
     files: BTreeMap<String, Vec<u8>>,
 }
 
-/// Judges every pair; answers whether its pass moved the log start, or the difference. `clean`: the broker believes our close, else it reads
+/// Checks every pair; answers whether its pass moved the log start, or the difference. `clean`: the broker believes our close, else it reads
 /// every directory from its beginning.
 fn judge(pairs: &[Pair], clean: bool) -> Vec<Result<bool, String>> {
     let mut kafka = Kafka::start(&[("log.index.size.max.bytes", "65536")]);
@@ -267,7 +267,7 @@ fn bytes_are_the_same(case: &Case<'_>, logs: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// What we say a pass will do.
+/// What we predict a pass will do.
 struct Planned {
     settings: BTreeMap<String, String>,
     log_start: i64,

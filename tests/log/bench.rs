@@ -1,4 +1,4 @@
-//! A partition on a temporary directory, with a clock that stands still and batches of a known size.
+//! A partition on a temporary directory, with a manual clock and batches of a known size.
 use crate::manual_clock::ManualClock;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -152,7 +152,7 @@ impl Bench {
         }
     }
 
-    /// Opens the directory anew, without closing what is open: as after a killed process unless `clean`.
+    /// Reopens the directory, without closing what is open: as after a killed process unless `clean`.
     pub fn open(&mut self, clean: bool, recovery_point: i64) -> Result<(), LogError> {
         self.log = None;
         self.log = Some(PartitionLog::open(self.open_log(clean, recovery_point))?);

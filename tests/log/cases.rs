@@ -67,7 +67,7 @@ fn a4_microseconds_block_and_are_named_and_a_bound_refuses_them() {
     );
 }
 
-/// Three ways to come by the same log: as it was written, after a clean stop, and read anew after a crash.
+/// Three ways to come by the same log: as it was written, after a clean stop, and read again after a crash.
 fn each_way(bench: &mut Bench, way: usize, modified_ms: i64) {
     if way > 0 {
         bench.log().close().unwrap();

@@ -240,7 +240,7 @@ fn torn_and_flipped_bytes_at_every_position_of_the_last_batches() {
         // Leader epoch is the one field that neither checksum nor structure covers.
         let harmless = (12..16).contains(&in_batch);
         let expected = if harmless { 3 } else { position as i64 / BATCH };
-        // A changed base offset that still rises is a gap, which is legal; it cannot be told from one.
+        // A changed base offset that still rises is a gap, which is legal; it cannot be distinguished from one.
         let moved = (0..8).contains(&in_batch);
         if !moved {
             assert_eq!(bench.log().log_end(), expected, "flipped byte {position}");
@@ -260,7 +260,7 @@ fn missing_files_of_every_kind() {
             bench.open(clean, 0).unwrap();
             assert_eq!(bench.log().log_end(), 15, "{kind}");
             if kind == "log" && !clean {
-                // What was never flushed and is gone is told.
+                // What was never flushed and is gone is reported.
                 let damage = bench.log().damage();
                 assert_eq!((damage[0].from_offset, damage[0].to_offset), (5, 10));
                 assert_eq!(

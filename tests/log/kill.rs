@@ -73,7 +73,7 @@ fn checkpointed(root: &Path, file: &str) -> i64 {
     offsets.get(&(TOPIC.to_owned(), 0)).copied().unwrap_or(0)
 }
 
-/// Opens the log as an engine does at its start; says whether the last stop was clean.
+/// Opens the log as an engine does at its start; reports whether the last stop was clean.
 fn open(root: &Path, durability: Durability) -> PartitionLog {
     let settings: Overrides = [
         ("internal.segment.bytes", "2000"),

@@ -65,7 +65,7 @@ fn s108_a_clean_start_reads_no_segment_from_end_to_end() {
     bench.open(true, 0).unwrap();
     assert_eq!((bench.log().log_end(), bench.log().recovery_point()), (100, 100));
     assert_eq!(bench.log().load_report().recovered_segments, 0);
-    // One look and one time index entry for each of twenty segments, the tail of the last, the checkpoints: and no more with more
+    // One stat and one time index entry for each of twenty segments, the tail of the last, the checkpoints: and no more with more
     // bytes in the segments.
     let small = files.total();
     let mut larger = Bench::new(&[
@@ -223,7 +223,7 @@ fn a_broken_header_met_while_reading_is_reported_and_read_around() {
         .unwrap();
     file.write_all_at(&[0xff; 40], 200).unwrap();
     bench.open(true, 0).unwrap();
-    // Nobody knows of it yet; the first read that gets there finds it, and from then on ranges end before it.
+    // It is not detected yet; the first read that gets there finds it, and from then on ranges end before it.
     let found = bench.fetch(7);
     assert!(
         matches!(found, Err(ReadError::Damaged { from: 7, to: 8 })),

@@ -90,7 +90,7 @@ fn aborted_transactions_are_named_where_they_overlap() {
     }
 }
 
-/// A fetch is told of what it touches, however much was aborted behind it.
+/// A fetch lists what it touches, however much was aborted behind it.
 #[test]
 fn aborted_transactions_behind_what_is_read_are_not_named() {
     const TRANSACTIONS: i64 = 1_200;
@@ -184,7 +184,7 @@ fn clients_cannot_write_into_a_transaction_that_is_not_theirs() {
     assert_eq!(bench.log().log_end(), 7);
 }
 
-/// What the guard asks: markers are no records of anybody.
+/// What the guard asks: markers are not data records.
 #[test]
 fn the_last_data_record_of_a_range_is_found_behind_markers_and_segments() {
     let bench = history();
@@ -223,7 +223,7 @@ fn a_long_run_of_markers_hides_no_record() {
     assert_eq!(last(10..500), None);
 }
 
-/// What cannot be looked at is taken to be data: the answer to doubt is no deletion.
+/// What cannot be checked is taken to be data: the answer to doubt is no deletion.
 #[test]
 fn where_the_log_cannot_be_read_there_is_data() {
     let bench = history();

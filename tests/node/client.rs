@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout};
 
-/// The name that clients are told to use; the cluster of the test has no DNS, so the pod knows it by an alias.
+/// The name advertised to clients; the cluster of the test has no DNS, so the pod knows it by an alias.
 const HOST: &str = "tidemark.tidemark.svc";
 
 pub struct Client {

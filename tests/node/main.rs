@@ -78,7 +78,7 @@ fn a_life_on_a_node() {
     helm::from_install_to_uninstall(&node);
 }
 
-/// What a cluster has before anybody installs something: a default storage class and a disk.
+/// What a cluster has before anything is installed: a default storage class and a disk.
 fn give_a_disk(node: &Node) {
     node.apply(&format!(
         r#"
@@ -133,7 +133,7 @@ fn metrics_come_through_their_service(node: &Node) {
     metrics(node, "/engine/metrics", "the engine's metrics", serves);
 }
 
-/// What whoever scrapes gets, when it is something that `accept` takes.
+/// The result of a scrape, when it is something that `accept` takes.
 /// As a person uses the plugin: kubectl finds it, and it forwards a port to the pod.
 fn kubectl_asks_the_engine(node: &Node) {
     let bin = "mkdir -p $HOME/bin; PATH=$HOME/bin:$PATH";

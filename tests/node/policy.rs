@@ -14,7 +14,7 @@ const OTHER: u16 = 9100;
 const ALLOWED: [(Place, u16); 2] = [(CLIENT, KAFKA), (CLIENT, METRICS)];
 const FORBIDDEN: [(Place, u16); 2] = [(CLIENT, OTHER), (Place::Outside, KAFKA)];
 
-/// The same connections with and without the policy, and with and without somebody who enforces it.
+/// The same connections with and without the policy, and with and without enforcement.
 pub fn is_enforced(node: &Node) {
     let address = "jsonpath={.status.podIP}";
     let address = node

@@ -55,7 +55,7 @@ impl HeldEdit {
             .run()
     }
 
-    /// It is held back as it was from the first: the settings before it are in force, the reader is where it was, every record is there.
+    /// It is blocked as it was from the first: the settings before it are in force, the reader is where it was, every record is there.
     pub fn waits(&self, node: &Node) {
         let (topic, reader) = (self.topic, self.reader);
         let row = [topic, "1", "3d", "unlimited", "False", "SlowReader", reader];

@@ -180,7 +180,7 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     apply(&scene.kube, "orders", &spec("-1", ""));
     ready(&scene.kube, "orders", "True/Applied");
 
-    // What the API server does not check is told as well.
+    // What the API server does not check is reported as well.
     let invalid = scene.apply("orders", "{config: {retention.sm: 7d}}", true);
     assert!(
         warnings(&invalid)[0].starts_with("invalid: spec.config.retention.sm"),

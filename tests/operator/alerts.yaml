@@ -14,7 +14,7 @@ tests:
       - {series: 'tidemark_storage_healthy{namespace="n", job="e", instance="i", reason="Healthy"}', values: 1+0x60}
       - {series: 'tidemark_readers_low_headroom{namespace="n", job="e", instance="i"}', values: 0+0x60}
       - {series: 'tidemark_reader_lost_records_total{namespace="n", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x60}
-      # Lost long ago, by a reader that nobody has heard of since.
+      # Lost long ago, by a reader that has been inactive since.
       - {series: 'tidemark_reader_lost_records_total{namespace="n", job="e", instance="i", topic="t", reader="old", kind="group"}', values: 5+0x60}
       # Blocked for a moment only.
       - {series: 'tidemark_retention_blocked{namespace="n", job="e", instance="i", reason="clock_jump"}', values: 1+0x20 stale}

@@ -12,7 +12,7 @@ use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 use crate::support::wait::{eventually, until};
 
-/// Topics are looked at this often without a reason.
+/// Topics are reconciled this often without a reason.
 const RESYNC: &str = "1s";
 
 struct Scene {
@@ -39,7 +39,7 @@ impl Scene {
         });
     }
 
-    /// The group has read so far; no fetcher is seen, which would be a reader of its own.
+    /// The group has read so far; no fetcher is observed, which would be a reader of its own.
     fn commit(&self, group: &str, topic: &str, offset: i64) {
         self.runtime.block_on(async {
             let mut client = Client::connect(self.engine.bootstrap(), group)
@@ -69,7 +69,7 @@ impl Scene {
             == 200
     }
 
-    /// A topic goes from the engine, and nobody asked the resource.
+    /// A topic goes from the engine, without a change of the resource.
     fn remove_behind_its_back(&self, name: &str) {
         let uid = topic(&self.kube, name)["metadata"]["uid"].clone();
         let uid = uid.as_str().expect("a uid");
@@ -78,7 +78,7 @@ impl Scene {
         assert_eq!(verdict["verdict"], "Applied", "{verdict}");
     }
 
-    /// Every Topic is looked at so many times more, by the timer alone.
+    /// Every Topic is reconciled so many times more, by the timer alone.
     fn resyncs(&self, times: u32) {
         let topics = kubectl(&self.kube, ["get", "topics", "-o", "name"])
             .run()
@@ -91,7 +91,7 @@ impl Scene {
         });
     }
 
-    /// What a manifest with this spec is told by the API server, which must not take it.
+    /// The API server's error for a manifest with this spec, which it must reject.
     #[track_caller]
     fn refused(&self, name: &str, spec: &str) -> String {
         let output = self
@@ -193,7 +193,7 @@ fn a_name_that_kubernetes_does_not_allow(scene: &Scene) {
     );
 }
 
-/// G2: two names that a metric could not tell apart. The second waits, is told why, and goes in when the first has gone.
+/// G2: two names that a metric could not tell apart. The second is blocked with a reason, and goes in when the first has gone.
 fn dot_and_underscore(scene: &Scene) {
     apply(&scene.kube, "x1", "{topicName: a.b_c, deletionPolicy: Delete}");
     let first = ready(&scene.kube, "x1", "True/Applied");
@@ -317,7 +317,7 @@ fn handed_over(scene: &Scene) {
     assert!(start > Some(400), "H4: {start:?}");
 }
 
-/// H8: told, made again under a new id, and an old commit is no position in the new topic.
+/// H8: reported, made again under a new id, and an old commit is no position in the new topic.
 fn removed_behind_our_back(scene: &Scene) {
     let spec = |config: &str| format!("{{config: {{{config}}}, readers: {{headroom: 0}}}}");
     apply(&scene.kube, "removed", &spec(KEEPS));
@@ -384,7 +384,7 @@ fn deleted_by_accident(scene: &Scene) {
     assert!(!scene.known("doomed"), "I5");
 }
 
-/// I6: nobody waits for the end of a topic that is not there.
+/// I6: nothing waits for the end of a topic that is not there.
 fn deletion_of_what_nobody_has(scene: &mut Scene) {
     apply(&scene.kube, "nowhere", "{deletionPolicy: Delete}");
     ready(&scene.kube, "nowhere", "True/Applied");

@@ -93,7 +93,7 @@ fn runtime() -> tokio::runtime::Runtime {
         .expect("a runtime")
 }
 
-/// F11: ten minutes without an engine are told once. What was known keeps its time, the edit is not seen, and nothing is decided.
+/// F11: ten minutes without an engine are reported once. What was known keeps its time, the edit is not observed, and nothing is decided.
 #[test]
 fn ten_minutes_without_an_engine_are_told_once() {
     const MINUTE_MS: i64 = 60_000;
@@ -117,7 +117,7 @@ fn ten_minutes_without_an_engine_are_told_once() {
     let mut asked = stub.engine().requests;
     for minute in 1..=10 {
         operator.clock.advance_ms(MINUTE_MS);
-        // Whatever wakes a round: the back-off, and an event of the engine that was still under way.
+        // Whatever wakes a reconciliation: the back-off, and an event of the engine that was still under way.
         stub.tell("TopicChanged", "orders");
         let rounds = operator.figure("tidemark_operator_reconciles_total");
         until("a round", PATIENCE, || {
@@ -179,7 +179,7 @@ fn steps_of_the_clock_change_nothing() {
     for step in [YEAR_MS, -2 * YEAR_MS, YEAR_MS] {
         first.clock.step_wall_ms(-step);
         second.clock.step_wall_ms(step);
-        // Several looks at the lease.
+        // Several polls of the lease.
         let looks = second.figure("tidemark_operator_api_requests_total{request=\"lease\"");
         until("looks at the lease", PATIENCE, || {
             second.figure("tidemark_operator_api_requests_total{request=\"lease\"") >= looks + 3.0
@@ -188,7 +188,7 @@ fn steps_of_the_clock_change_nothing() {
             first.leads() && !second.leads(),
             "a lease does not run out by a wall clock"
         );
-        // A round of a settled Topic writes nothing, whatever year it is.
+        // A reconciliation of a settled Topic writes nothing, whatever year it is.
         let writes = first.figure("tidemark_operator_api_requests_total{request=\"status\"");
         let rounds = first.figure("tidemark_operator_reconciles_total");
         stub.tell("TopicChanged", "orders");

@@ -40,7 +40,7 @@ impl Scene {
         }
     }
 
-    /// What a fault has left to do gets done; then every Topic is looked at once more and nothing is written at all.
+    /// What a fault has left to do gets done; then every Topic is reconciled once more and nothing is written at all.
     #[track_caller]
     pub fn settles(&self) {
         let Self {
@@ -163,7 +163,7 @@ fn statuses_fail(scene: &Scene) {
     proxy.heal();
 }
 
-/// H16: whatever ends a watch, and wherever, an edit after it is seen; where versions have grown too old, it is listed anew and counted.
+/// H16: whatever ends a watch, and wherever, an edit after it is observed; where versions have grown too old, it is listed again and counted.
 fn watches_end(scene: &Scene) {
     let Scene {
         kube,
@@ -253,7 +253,7 @@ fn lists_fail_and_nothing_is_deleted(scene: &mut Scene) {
     proxy.heal();
 }
 
-/// H19: the list of finalizers changes between our look and our patch. Finalizers of others stay, ours is there exactly once, and
+/// H19: the list of finalizers changes between our read and our patch. Finalizers of others stay, ours is there exactly once, and
 /// goes alone.
 fn finalizers_of_others(scene: &Scene) {
     let Scene { kube, proxy, .. } = scene;
@@ -261,7 +261,7 @@ fn finalizers_of_others(scene: &Scene) {
     let cases = [
         // Another controller is between.
         ("shared", vec![others], vec![others, ours]),
-        // Another round of ours is, and a controller behind it.
+        // Another reconciliation of ours is, and a controller behind it.
         ("raced", vec![ours, others], vec![ours, others]),
     ];
     for (name, meanwhile, after) in cases {
@@ -283,7 +283,7 @@ fn finalizers_of_others(scene: &Scene) {
     }
 }
 
-/// While the watch tells nothing, every round sees a Topic as it was before the operator's own writes.
+/// While the watch reports nothing, every reconciliation sees a Topic as it was before the operator's own writes.
 fn a_cache_behind_our_own_writes(scene: &Scene) {
     let Scene {
         kube,
@@ -291,7 +291,7 @@ fn a_cache_behind_our_own_writes(scene: &Scene) {
         proxy,
         operator,
     } = scene;
-    // A round of a Topic that only the cache knows, woken by the engine.
+    // A reconciliation of a Topic that only the cache knows, woken by the engine.
     let rounds = |name: &str, count: u32| {
         let before = operator.rounds();
         for _ in 0..count {
@@ -307,7 +307,7 @@ fn a_cache_behind_our_own_writes(scene: &Scene) {
     let before = ready(kube, "anew", "True/Applied");
     scene.settles();
 
-    // Its status: told once, however often it is looked at.
+    // Its status: reported once, however often it is reconciled.
     proxy.freeze();
     let written = proxy.writes().len();
     stub.engine().topics.get_mut("lagging").expect("a topic")["health"] =
@@ -334,7 +334,7 @@ fn a_cache_behind_our_own_writes(scene: &Scene) {
     proxy.thaw();
     scene.settles();
 
-    // A resource that was deleted and made again under its name: the round of the old one changes nothing of the new.
+    // A resource that was deleted and made again under its name: the reconciliation of the old one changes nothing of the new.
     proxy.freeze();
     kubectl(kube, ["delete", "topic", "anew"]).run();
     apply(
@@ -415,7 +415,7 @@ fn topic_or_null(kube: &KubeApi, name: &str) -> Value {
 
 fn the_server_is_away(scene: &mut Scene) {
     scene.kube.stop_api();
-    // What the engine tells meanwhile is not lost: every Topic is looked at after the connection is back.
+    // What the engine reports meanwhile is not lost: every Topic is reconciled after the connection is back.
     scene.stub.engine().topics.get_mut("orders").expect("a topic")["inForce"]["config"]["retention.ms"]["value"] =
         "7".into();
     scene.stub.tell("TopicChanged", "orders");
@@ -438,7 +438,7 @@ fn the_server_is_away(scene: &mut Scene) {
     until("the lease to be held again", PATIENCE, leads);
 }
 
-/// etcd forgets the versions that the operator knows, and so does an API server that starts anew: it has to be listed again.
+/// etcd forgets the versions that the operator knows, and so does an API server that restarts: it has to be listed again.
 fn compaction(scene: &mut Scene) {
     let Scene {
         kube,

@@ -22,7 +22,7 @@ pub struct Fleet {
     topics: usize,
 }
 
-/// What was seen.
+/// What was observed.
 #[derive(Debug)]
 pub struct Figures {
     pub topics: usize,
@@ -76,7 +76,7 @@ impl Fleet {
         }
     }
 
-    /// So many Topics in all, from apply to settled, and the operator started anew over them.
+    /// So many Topics in all, from apply to settled, and the operator restarted over them.
     #[track_caller]
     pub fn grow_to(&mut self, topics: usize, watch_for: Duration) -> Figures {
         let spec = "{partitions: 3, config: {retention.ms: 7d, retention.bytes: 1Gi}}";
@@ -122,7 +122,7 @@ impl Fleet {
         }
     }
 
-    /// One round for one wake-up: neither what a round writes nor anything else wakes a Topic, and none of them changes.
+    /// One reconciliation for one wake-up: neither what a reconciliation writes nor anything else wakes a Topic, and none of them changes.
     #[track_caller]
     pub fn wakes_only_when_told(&self) {
         let versions = || {
@@ -170,7 +170,7 @@ impl Fleet {
         });
     }
 
-    /// Every Topic is looked at once more, and nothing is asked of the API server.
+    /// Every Topic is reconciled once more, and nothing is asked of the API server.
     #[track_caller]
     fn silent_when_looked_at(&self) {
         let (rounds, requests) = (self.operator.rounds(), self.proxy.requests());

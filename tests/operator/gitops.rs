@@ -24,7 +24,7 @@ pub fn argocd(object: &Value) -> String {
     ask(object, Some("deploy/argocd/health.lua")).0
 }
 
-/// The script stands in two files; they are the same.
+/// The script is in two files; they are the same.
 #[test]
 fn the_config_map_holds_the_health_script() {
     let read = |path: &str| std::fs::read_to_string(peers::source(path)).expect("a file of the tree");

@@ -173,7 +173,7 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     let admission = ["--admission", &format!("0.0.0.0:{}", scene.port)];
     let mut operator = Operator::start_with(kube, &stub.control(), rights, "operator", &admission);
 
-    // Observed: said what would be, and nothing done. One that is away holds up neither this one nor the engine.
+    // Observed: reported what would be, and nothing done. One that is away holds up neither this one nor the engine.
     apply(kube, "orders", &orders("7d"));
     apply(kube, "lost", "{clusterRef: {name: away}}");
     apply(kube, "clicks", "{config: {retention.ms: 7d}}");
@@ -208,7 +208,7 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     assert_eq!(applied["status"]["ownedKeys"], json!(["retention.ms"]));
     assert_eq!(cluster.setting("retention.ms").as_deref(), Some(DAY));
 
-    // What others change is set back, and what nobody declared stays.
+    // What others change is set back, and what is not declared stays.
     cluster.set("max.message.bytes", "2000000");
     cluster.set("retention.ms", "1000");
     cluster.until_setting("retention.ms", DAY);
@@ -308,7 +308,7 @@ fn a_changed_password_is_picked_up(kube: &KubeApi) {
     ready(kube, "orders", "True/Applied");
 }
 
-/// The change is in force and nobody looks after its readers, one of which is reset meanwhile: the next process sets it back.
+/// The change is in force and no process checks its readers, one of which is reset meanwhile: the next process sets it back.
 fn killed_before_a_change_is_verified(kube: &KubeApi, operator: &mut Operator, cluster: &Cluster) {
     operator.arm("cluster::altered");
     apply(kube, "orders", &orders("12h"));

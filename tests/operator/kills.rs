@@ -1,10 +1,10 @@
-//! `kill -9` at every point of a round: whatever was begun, the next process ends it, once.
+//! `kill -9` at every point of a reconciliation: whatever was begun, the next process ends it, once.
 use serde_json::Value;
 
 use crate::faults::Scene;
 use crate::running::{apply, delete, gone, ready, topic};
 
-/// Every point that a round passes on its way, in order.
+/// Every point that a reconciliation passes on its way, in order.
 const CREATION: &[&str] = &[
     "reconcile::began",
     "reconcile::observed",
@@ -30,7 +30,7 @@ const DELETION: &[&str] = &[
     "reconcile::finalizer-changed",
 ];
 
-/// The operator dies at `point` of the round that `act` causes, and comes back.
+/// The operator dies at `point` of the reconciliation that `act` causes, and comes back.
 fn die_at(scene: &mut Scene, point: &str, act: impl FnOnce(&Scene)) {
     scene.operator.arm(point);
     act(scene);

@@ -43,7 +43,7 @@ fn replies_are_lost(scene: &Scene) {
     assert!(asked <= 2, "looked before it asked again: {asked}");
 }
 
-/// Within a minute the status says so, the last known facts stay, the generation is not seen, and it heals by itself.
+/// Within a minute the status reports so, the last known facts stay, the generation is not observed, and it heals by itself.
 fn the_engine_is_away(scene: &Scene) {
     let Scene { kube, stub, .. } = scene;
     apply(kube, "away", "{config: {retention.ms: 7d}}");
@@ -62,7 +62,7 @@ fn the_engine_is_away(scene: &Scene) {
     assert_eq!(stub.value("away", "retention.ms"), "86400000");
 }
 
-/// kill -9 before and after each request that a round makes; the next process ends what was begun.
+/// kill -9 before and after each request that a reconciliation makes; the next process ends what was begun.
 fn killed_at_every_request(scene: &mut Scene) {
     let steps = [
         (Method::PATCH, "/topics/step", Fault::Hang),

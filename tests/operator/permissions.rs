@@ -46,7 +46,7 @@ fn allowed(file: &str, name: &str) -> BTreeSet<Right> {
     rights
 }
 
-/// What the audit log says that the ServiceAccount did.
+/// What the audit log reports that the ServiceAccount did.
 fn used(log: &str) -> BTreeSet<Right> {
     log.lines()
         .filter_map(|line| serde_json::from_str::<Value>(line).ok())
@@ -97,7 +97,7 @@ fn each_right_is_used_and_nothing_more_is_asked_for() {
     ready(&kube, "orders", "True/Applied");
     apply(&kube, "second", "{topicName: orders}");
     ready(&kube, "second", "False/Conflict");
-    // Nobody is there; the Secret is read and the status written all the same.
+    // The cluster is unreachable; the Secret is read and the status written all the same.
     kube.apply(&format!(
         "{{apiVersion: v1, kind: Secret, metadata: {{name: user, namespace: {NAMESPACE}}}, stringData: {{password: p}}}}\n---\n\
          {{apiVersion: tidemark.dev/v1alpha1, kind: KafkaCluster, metadata: {{name: away, namespace: {NAMESPACE}}}, spec: \
@@ -146,7 +146,7 @@ fn the_component_for_all_namespaces_gives_the_rights_that_it_takes() {
         "crd/topics.tidemark.dev",
     ];
     kube.kubectl(crd).run();
-    // What the pod is told is the flag that is given here.
+    // What the pod gets is the flag that is given here.
     let set = [
         "get",
         "statefulset",

@@ -1,4 +1,4 @@
-//! A proxy between the operator and the API server that makes faults: answers instead of the server, cut watches, events of
+//! A proxy between the operator and the API server that injects faults: answers instead of the server, cut watches, events of
 //! a watch that has grown too old, requests held until the test says so.
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -38,7 +38,7 @@ pub enum Fault {
 enum Cut {
     /// At once, or after these bytes more.
     Now(Option<Bytes>),
-    /// When so many bytes more of what the server says have passed.
+    /// When so many bytes more of what the server sends have passed.
     After(usize),
 }
 
@@ -202,7 +202,7 @@ impl Proxy {
         all.iter().filter(ours).count()
     }
 
-    /// Watches tell nothing until [`Self::thaw`]: whoever listens lives with what it knows.
+    /// Watches deliver nothing until [`Self::thaw`]: watchers keep a stale cache.
     pub fn freeze(&self) {
         self.frozen.send_replace(true);
     }
@@ -213,7 +213,7 @@ impl Proxy {
 
     /// Ends every watch.
     pub fn cut(&self) {
-        // Nobody may be watching.
+        // There may be no watcher.
         let _ = self.cut.send(Cut::Now(None));
     }
 

@@ -122,7 +122,7 @@ impl Operator {
         self.process.take().expect("it runs").kill();
     }
 
-    /// The process aborts when a round next comes to this point.
+    /// The process aborts when a reconciliation next comes to this point.
     #[track_caller]
     pub fn arm(&self, point: &str) {
         let reply = request(
@@ -174,13 +174,13 @@ impl Operator {
         request(&self.probes, "GET", path, None, None).expect("an answer")
     }
 
-    /// The same for somebody who accepts this media type only.
+    /// The same for a client that accepts this media type only.
     pub fn get_as(&self, path: &str, accept: &str) -> Reply {
         let accept = format!("accept: {accept}\r\n");
         request_with(&self.probes, "GET", path, &accept, None).expect("an answer")
     }
 
-    /// Rounds so far, of any result.
+    /// Reconciliations so far, of any result.
     pub fn rounds(&self) -> f64 {
         self.sum("tidemark_operator_reconciles_total{", "")
     }
@@ -204,7 +204,7 @@ impl Operator {
             .sum()
     }
 
-    /// What there is left to do gets done; then every Topic is looked at once more and nothing is written at all.
+    /// What there is left to do gets done; then every Topic is reconciled once more and nothing is written at all.
     #[track_caller]
     pub fn settles(&self, kube: &KubeApi) {
         let mut look = 0;

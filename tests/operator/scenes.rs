@@ -182,7 +182,7 @@ fn forms_are_kept(kube: &KubeApi, stub: &Stub) {
     }
 }
 
-/// H11: an edit that changes nothing in the engine is seen, without a call for a change and without a transition.
+/// H11: an edit that changes nothing in the engine is observed, without a call for a change and without a transition.
 fn edits_without_effect(kube: &KubeApi, stub: &Stub) {
     let orders = [
         "{config: {retention.ms: 604800000}, partitionConfig: [{partition: 0}, {partition: 1}], readers: {required: [a, b]}}",
@@ -365,7 +365,7 @@ fn settled_is_silent(kube: &KubeApi, stub: &Stub, operator: &Operator) {
     let each = "jsonpath={range .items[*]}{.metadata.name}={.metadata.resourceVersion} {end}";
     let versions = || kubectl(kube, ["get", "topics", "-o", each]).run();
     let writes = || operator.metric("tidemark_operator_api_requests_total{request=\"status\",result=\"ok\"}");
-    // Every Topic is looked at once more, and nothing is written for it; what a scene before has left to do gets done first.
+    // Every Topic is reconciled once more, and nothing is written for it; what a scene before has left to do gets done first.
     eventually("a round of every Topic without a write", PATIENCE, || {
         let (before, written, rounds) = (versions(), writes(), operator.rounds());
         let topics = before.split_whitespace().count();

@@ -1,4 +1,4 @@
-//! What the API server refuses by itself, with which words, and what `kubectl explain` tells.
+//! What the API server refuses by itself, with which words, and what `kubectl explain` reports.
 use serde_json::{Value, json};
 use tidemark::resource::crd;
 use tidemark::resource::keys::{ConfigType, TOPIC_KEYS, Unit};
@@ -338,7 +338,7 @@ fn numbers_with_an_exponent(kube: &KubeApi) {
                 "J1: {written}: {value}"
             );
         } else {
-            // Of a number with a fraction the API server tells the field and the type only.
+            // Of a number with a fraction the API server reports the field and the type only.
             let told = String::from_utf8_lossy(&output.stderr);
             let as_written = exact.map_or("config.retention.ms", |_| written.trim_matches('\''));
             assert!(told.contains(as_written), "J1: {written}: {told}");

@@ -26,7 +26,7 @@ pub struct Engine {
     pub changes: Vec<String>,
     /// Every question of any kind.
     pub requests: usize,
-    /// Every request is answered with 503 by somebody in front.
+    /// Every request is answered with 503 by a proxy.
     pub away: bool,
     /// Changes are made and their replies lost: this many times.
     pub lose_replies: usize,
@@ -86,7 +86,7 @@ impl Stub {
         self.engine.lock().expect("no panic under the lock")
     }
 
-    /// The reader reads on: what waits goes in, and the event stream tells.
+    /// The reader reads on: the pending change goes in, and the event stream reports it.
     pub fn catch_up(&self) {
         let mut engine = self.engine();
         engine.reader_at = None;
@@ -109,7 +109,7 @@ impl Stub {
 
     pub fn tell(&self, kind: &str, topic: &str) {
         let event = json!({"sequence": 1, "atMs": 1, "kind": kind, "topic": topic, "message": format!("{kind} {topic}")});
-        // Nobody may be listening.
+        // There may be no subscriber.
         let _ = self.events.send(event.to_string());
     }
 
@@ -160,7 +160,7 @@ fn away() -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, "nobody is there").into_response()
 }
 
-/// The lock, unless nobody is there.
+/// The lock, unless the engine is unreachable.
 fn enter(engine: &Mutex<Engine>) -> Option<MutexGuard<'_, Engine>> {
     let mut engine = engine.lock().expect("no panic under the lock");
     engine.requests += 1;

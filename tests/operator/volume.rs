@@ -40,7 +40,7 @@ impl Scene {
         })
     }
 
-    /// The group has read so far; no fetcher is seen, which would be a reader of its own.
+    /// The group has read so far; no fetcher is observed, which would be a reader of its own.
     fn commit(&self, offset: i64) {
         self.runtime.block_on(async {
             let mut client = Client::connect(self.engine.bootstrap(), "billing")
@@ -155,7 +155,7 @@ fn the_disk_is_full(scene: &mut Scene) {
     std::fs::remove_file(filler).expect("it is there");
 }
 
-/// C3 and F12: what a topic may come to hold is measured by what the file system says, and again when that changes.
+/// C3 and F12: what a topic may come to hold is measured by what the file system reports, and again when that changes.
 fn the_volume_grows(scene: &Scene) {
     scene.apply("retention.ms: 60h, retention.bytes: 32Mi");
     let topic = eventually("the warning", PATIENCE, || {
@@ -216,7 +216,7 @@ fn the_volume_is_read_only(scene: &mut Scene) {
             if told.contains(&lock) { Ok(()) } else { Err(told) }
         });
     }
-    // It looks again by itself: neither a person nor a new pod is needed.
+    // It checks again by itself: neither a person nor a new pod is needed.
     scene.volume.writable();
     scene.engine.wait_ready();
     let topic = ready(&scene.kube, "orders", "True/Applied");
@@ -329,7 +329,7 @@ fn files_of(folder: &std::path::Path) -> Vec<(std::path::PathBuf, u64, std::time
     files
 }
 
-/// F11: nobody answers, and that is told without an edit. What was known keeps its time, an edit is not seen, and nothing is decided.
+/// F11: the engine is unreachable, and that is reported without an edit. What was known keeps its time, an edit is not observed, and nothing is decided.
 fn the_engine_is_gone(scene: &mut Scene) {
     let before = topic(&scene.kube, "orders");
     scene.engine.kill();
@@ -337,7 +337,7 @@ fn the_engine_is_gone(scene: &mut Scene) {
     assert_eq!(condition(&gone, "StorageHealthy"), "Unknown/EngineUnreachable");
     let rounds = scene.operator.rounds();
     scene.apply("retention.ms: 30h");
-    // One for each Topic: then the edit has been looked at too.
+    // One for each Topic: then the edit has been reconciled too.
     until("rounds after the edit", PATIENCE, || {
         scene.operator.rounds() >= rounds + 4.0
     });

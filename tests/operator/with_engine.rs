@@ -93,7 +93,7 @@ fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
     fill(&engine, "orders");
     read(&engine, "billing", "orders", 100);
 
-    // Paused: the edit waits for a person, and the guard judges it when it goes on.
+    // Paused: the edit waits for a person, and the guard checks it when it goes on.
     pause(&kube, "orders", true);
     apply(&kube, "orders", &spec("3000", ""));
     let orders = ready(&kube, "orders", "False/Paused");
@@ -128,7 +128,7 @@ fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
     assert!(row.contains("SlowReader") && row.contains("billing"), "{row}");
     fails_at_once(&kube, &orders);
 
-    // Blocked another time for fewer records: the event says how many now.
+    // Blocked another time for fewer records: the event reports how many now.
     read(&engine, "billing", "orders", 40);
     apply(&kube, "orders", &spec("3001", ""));
     let orders = ready(&kube, "orders", "False/SlowReader");
@@ -199,7 +199,7 @@ fn fails_at_once(kube: &KubeApi, topic: &Value) {
     assert_eq!(blocked.status.code(), Some(1), "{blocked:?}");
 }
 
-/// A change that waits stays where it is while its Topic is paused, whatever its reader does, and goes in when that ends.
+/// A pending change stays where it is while its Topic is paused, whatever its reader does, and goes in when that ends.
 fn held_under_pause(kube: &KubeApi, engine: &Tidemark) {
     apply(kube, "held", &spec("-1", ""));
     ready(kube, "held", "True/Applied");
@@ -352,7 +352,7 @@ fn clamp_steps_down_allow_gives_up_and_a_deletion_waits() {
     engine.pass();
     assert!(log_start(&engine, "clamped") > 300);
 
-    // Allow: applied, with a warning that says what was given up.
+    // Allow: applied, with a warning that reports what was given up.
     apply(&kube, "allowed", &spec("3000", "").replace("Refuse", "Allow"));
     ready(&kube, "allowed", "True/Applied");
     until("the warning", PATIENCE, || {

@@ -19,7 +19,7 @@ use crate::support::{peers, schemas};
 
 const HOUR_MS: i64 = 3600 * 1000;
 
-/// GitHub is out of reach. This notes the methods that are called, and lists a comment once there is one.
+/// GitHub is unreachable. This notes the methods that are called, and lists a comment once there is one.
 const GH: &str =
     r#"gh() { if [ "$2" != --paginate ]; then echo "$4 $5" >>calls; elif [ -e calls ]; then echo 77; fi; }"#;
 

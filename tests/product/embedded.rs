@@ -1,4 +1,4 @@
-//! The embedded default, by the README's own words: run it, connect, write a Topic, lower it, be refused, be told.
+//! The embedded default, by the README's own words: run it, connect, write a Topic, lower it, be refused, read the reason.
 use std::path::Path;
 use std::process::{Command, Output};
 

@@ -1,4 +1,4 @@
-//! The command line as somebody meets it who has just installed it: slips, pipes, terminals, interruptions.
+//! The command line as a user meets it who has just installed it: typos, pipes, terminals, interruptions.
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::net::TcpListener;
@@ -13,7 +13,7 @@ use crate::support::temp::TempDir;
 use crate::support::tidemark::{BINARY, Tidemark, tidemark};
 use crate::support::wait::{PATIENCE, eventually, until};
 
-/// The commands that nobody types, and so are not listed.
+/// The commands that users do not type, and so are not listed.
 const HIDDEN: [&str; 3] = ["man", "probe", "release-topics"];
 
 fn stdout(output: &Output) -> String {
@@ -80,7 +80,7 @@ fn every_command_has_help_with_an_example() {
     }
 }
 
-/// Every flag of the examples is one; the examples are run, except those that serve or ask somebody.
+/// Every flag of the examples is one; the examples are run, except those that serve or need a server.
 #[test]
 fn the_examples_in_the_help_are_taken() {
     let home = TempDir::new("examples");
@@ -91,7 +91,7 @@ fn the_examples_in_the_help_are_taken() {
             let Some(arguments) = line.strip_prefix("tidemark ") else {
                 continue;
             };
-            // What is explained stands two spaces behind what is typed; a pipe ends it too.
+            // What is explained is two spaces behind what is typed; a pipe ends it too.
             let typed = arguments
                 .split("  ")
                 .next()
@@ -99,7 +99,7 @@ fn the_examples_in_the_help_are_taken() {
                 .split(['|', '>'])
                 .next()
                 .unwrap();
-            // An unknown flag or command is told before anything is looked at: with --help nothing else happens.
+            // An unknown flag or command is reported before anything is checked: with --help nothing else happens.
             let ended = shell(home.path(), &format!("tidemark {typed} --help")).output();
             assert!(ended.status.success(), "tidemark {typed}: {}", stderr(&ended));
         }
@@ -127,7 +127,7 @@ fn manual_pages_and_completions_know_every_command() {
     for script in &scripts {
         assert!(script.contains("TIDEMARK_COMPLETE"), "{script}");
     }
-    // As bash does it when somebody types `tidemark ` and the key.
+    // As bash does it when a user types `tidemark ` and the key.
     std::fs::write(home.join("script"), &scripts[0]).unwrap();
     let bin = Path::new(BINARY).parent().unwrap().display();
     let typed =
@@ -148,7 +148,7 @@ fn manual_pages_and_completions_know_every_command() {
     }
 }
 
-/// What is typed wrongly, and what the answer has to hold: the fault, and what to do about it.
+/// What is typed wrongly, and what the answer has to contain: the error, and what to do about it.
 #[test]
 fn a_slip_is_answered_with_what_to_do() {
     let home = TempDir::new("slips");
@@ -309,7 +309,7 @@ fn a_reader_that_goes_is_no_error_and_a_full_disk_is() {
     }
 }
 
-/// A directory that `tidemark run` has left: `orders` in force, `faulty` held back by a reader that is not known.
+/// A directory that `tidemark run` has left: `orders` in force, `faulty` blocked by a reader that is not known.
 fn left_by_a_run(home: &Path) {
     let topics = home.join("topics");
     std::fs::create_dir_all(&topics).unwrap();
@@ -363,7 +363,7 @@ fn status_is_told_for_people_and_for_scripts() {
             "{table}"
         );
     }
-    // Why it is not ready stands below, with the command that says what to do; the command works.
+    // Why it is not ready is below, with the command that says what to do; the command works.
     let why = table.split("\n\n").nth(1).unwrap();
     assert!(why.starts_with("clashing: "), "{table}");
     let page = why.trim().rsplit("What to do: ").next().unwrap();
@@ -406,7 +406,7 @@ fn status_is_told_for_people_and_for_scripts() {
     assert!(stderr(&nobody).contains("no Topic order"), "{}", stderr(&nobody));
 }
 
-/// A manifest that nobody ever finishes writing, there from the start: the others are read, and a signal ends the process.
+/// A manifest that is never completely written, there from the start: the others are read, and a signal ends the process.
 #[test]
 fn a_pipe_among_the_manifests_hangs_nobody() {
     let home = TempDir::new("pipe");

@@ -1,4 +1,4 @@
-//! `tidemark plan --data` on a directory at rest says what a running engine says, and changes nothing.
+//! `tidemark plan --data` on a directory at rest reports what a running engine reports, and changes nothing.
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, Output};
@@ -30,7 +30,7 @@ fn plan(home: &Path, flags: &[&str]) -> Output {
     command.env("TIDEMARK_CONTROL", "127.0.0.1:1").output().unwrap()
 }
 
-/// What a verdict says of partitions and readers.
+/// What a verdict reports of partitions and readers.
 fn essence(output: &Output) -> Value {
     let printed: Value = serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&output.stderr)));

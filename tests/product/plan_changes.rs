@@ -1,4 +1,4 @@
-//! `tidemark plan --base`: what a pull request would change, delete and leave alone, in the format of whoever reads it.
+//! `tidemark plan --base`: what a pull request would change, delete and leave alone, in each output format.
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};

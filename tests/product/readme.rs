@@ -1,4 +1,4 @@
-//! What the README says is so.
+//! The statements of the README are true.
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 

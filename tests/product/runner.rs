@@ -1,4 +1,4 @@
-//! `tests/run` leaves nothing behind, however it ends, and says what it did.
+//! `tests/run` leaves nothing behind, however it ends, and reports what it did.
 //!
 //! The script runs as it is, on a copy of the tree's outline, with a `cargo` that behaves as badly as tests can: it starts
 //! processes that leave its session, mounts, makes a network interface, and does not end.
@@ -65,7 +65,7 @@ impl Clone {
 
     fn start(&self) -> Start {
         let path = std::env::var("PATH").unwrap();
-        // Whoever starts these tests in the background may have left the signals ignored, and a shell cannot take that back.
+        // A process that starts these tests in the background may have left the signals ignored, and a shell cannot take that back.
         Start::new("run", "env")
             .arg("--default-signal=INT,HUP,TERM")
             .arg(self.home.join("tests/run"))

@@ -1,4 +1,4 @@
-//! The pure core of retention: no file, no socket, no clock. Everything here is held against a second implementation
+//! The pure core of retention: no file, no socket, no clock. Everything here is checked against a second implementation
 //! that was written from the description of Kafka's behaviour, record by record, and shares no code with the first.
 #![allow(
     clippy::unwrap_used,

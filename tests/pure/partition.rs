@@ -81,7 +81,7 @@ impl Partition {
         self.segments.last().and_then(Segment::since)
     }
 
-    /// For whoever wants to try out what a pass would do.
+    /// For trying out what a pass would do.
     pub fn naive(&self) -> Naive {
         let segments = self.segments.iter().map(|segment| {
             let facts = segment.facts();

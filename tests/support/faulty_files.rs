@@ -20,7 +20,7 @@ pub enum Operation {
     Open,
     /// Opening a file that may be made.
     Create,
-    /// A look at a path or handle.
+    /// A stat of a path or handle.
     Metadata,
     /// A positional read.
     Read,

@@ -63,7 +63,7 @@ pub struct Kafka {
     bootstrap: String,
     properties: PathBuf,
     logs: PathBuf,
-    /// Ended without telling its controller.
+    /// Ended without notifying its controller.
     killed: bool,
     /// It is its own controller.
     alone: bool,
@@ -212,7 +212,7 @@ impl Kafka {
         self.until_started(started);
     }
 
-    /// Starts the process; answers how often its log told of a start before.
+    /// Starts the process; answers how often its log reported a start before.
     #[track_caller]
     fn launch(&mut self) -> usize {
         assert!(self.process.is_none(), "the broker already runs");
@@ -365,7 +365,7 @@ fn java(name: &str, archive: &str, class: &str) -> Start {
         .arg(class)
 }
 
-/// A small JVM that leaves no file outside the tests' own folder; the class path and the class are still to be said.
+/// A small JVM that leaves no file outside the tests' own folder; the class path and the class are still to be added.
 pub fn jvm(name: &str) -> Start {
     let logging = peers::source("tests/peers/kafka/log4j2.properties");
     Start::new(name, "java")

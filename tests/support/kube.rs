@@ -177,7 +177,7 @@ impl KubeApi {
         self.kubeconfig_at(&self.url(), token)
     }
 
-    /// The same through another address, such as a proxy that makes faults.
+    /// The same through another address, such as a proxy that injects faults.
     pub fn kubeconfig_at(&self, url: &str, token: &str) -> String {
         let authority = self.certificate_authority();
         format!(

@@ -28,7 +28,7 @@ impl ManualClock {
         self.monotonic_ms.fetch_add(ms.max(0), Ordering::SeqCst);
     }
 
-    /// Boots the machine anew.
+    /// Reboots the machine.
     pub fn reboot(&self) {
         self.boots.fetch_add(1, Ordering::SeqCst);
         let now_ms = self.monotonic_ms.load(Ordering::SeqCst);

@@ -154,7 +154,7 @@ impl Node {
 
     /// NetworkPolicies are enforced until this process is stopped. The network of the pods itself does not; most clusters' does.
     pub fn enforce_policies(&self) -> ProcessGuard {
-        // Not among the node's processes: whoever enters those stands between this process and its signals.
+        // Not among the node's processes: a process that enters those stands between this process and its signals.
         self.inside("policies", &["--mount", "--net"])
             .arg(peers::executable("policies"))
             .arg(self.home.join("kubeconfig"))

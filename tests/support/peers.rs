@@ -6,7 +6,7 @@ use std::sync::{LazyLock, Mutex};
 
 pub const INSTALLER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/install");
 
-/// The folder of a peer, as `tests/peers/install where NAME` tells it. Panics when it is not installed.
+/// The folder of a peer, as `tests/peers/install where NAME` prints it. Panics when it is not installed.
 #[track_caller]
 pub fn folder(name: &str) -> PathBuf {
     static KNOWN: LazyLock<Mutex<HashMap<String, PathBuf>>> = LazyLock::new(Mutex::default);

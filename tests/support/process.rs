@@ -230,7 +230,7 @@ impl ProcessGuard {
 
     pub fn signal(&self, signal: Signal) {
         if self.status.is_none() {
-            // The process may be gone between two looks; whoever waits for its end will see that.
+            // The process may be gone between two polls; a caller that waits for its end will see that.
             let _gone = kill_process(self.rustix_pid(), signal);
         }
     }

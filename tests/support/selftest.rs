@@ -8,7 +8,7 @@ use std::path::Path;
 #[test]
 fn a_dropped_guard_kills_the_whole_group() {
     let home = TempDir::new("guard");
-    // The shell starts a child of its own and tells its id.
+    // The shell starts a child of its own and reports its id.
     let script = "sleep 600 & echo $!; wait";
     let guard = Start::new("group", "sh").args(["-c", script]).spawn(home.path());
     until("the child's id", PATIENCE, || guard.log().ends_with('\n'));

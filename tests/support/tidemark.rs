@@ -18,7 +18,7 @@ pub fn tidemark<A: Into<std::ffi::OsString>>(args: impl IntoIterator<Item = A>) 
         .args(args)
 }
 
-/// Starts an engine on `home/data` that must not come up; answers what it says.
+/// Starts an engine on `home/data` that must not come up; returns its output.
 #[track_caller]
 pub fn refused(home: &Path) -> String {
     let ended = tidemark([

@@ -64,7 +64,7 @@ impl Volume {
         mount(&self.path, &["-o", &format!("remount,size={megabytes}m")]);
     }
 
-    /// Whoever opens a file from now on finds the file system read-only, until [`Self::writable`]. The same directory is
+    /// A process that opens a file from now on finds the file system read-only, until [`Self::writable`]. The same directory is
     /// mounted once more over itself: one that is written to cannot be remounted.
     #[track_caller]
     pub fn read_only(&self) {

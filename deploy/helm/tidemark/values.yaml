@@ -13,7 +13,7 @@ image:
 engine:
   # Broker defaults of topic settings, as a Topic writes them: {retention.ms: 14d}
   defaults: {}
-  # HOST:PORT that clients are told to connect to. The name of the Service in the cluster when empty; set it for clients outside.
+  # HOST:PORT advertised to clients. The name of the Service in the cluster when empty; set it for clients outside.
   advertise: ""
   # When a record is on disk: page-cache, or interval=TIME. There is one copy: what a machine that stops has not flushed is gone.
   durability: interval=1s
@@ -69,7 +69,7 @@ networkPolicy:
   # Let nothing in but Kafka clients and scrapes of the cluster. Clients outside the cluster need it off, or a policy of their own.
   enabled: true
 
-# At `kubectl apply`, a warning that says who would lose what by a change of a Topic.
+# At `kubectl apply`, a warning that lists the readers that would lose records by a change of a Topic.
 admission:
   enabled: false
   # warn: the change goes through and stays pending. deny: it is refused.

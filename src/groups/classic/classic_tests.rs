@@ -319,7 +319,7 @@ fn sync_is_checked() {
 fn a_lost_answer_costs_no_rebalance() {
     let mut harness = Harness::default();
     let (ids, generation) = harness.stable(GROUP, 3);
-    // A follower that joins again with the same protocols is told the generation there is.
+    // A follower that joins again with the same protocols gets the current generation.
     let token = harness.join(again(&ids[1]));
     let reply = harness.joined(token).unwrap();
     assert_eq!((reply.error(), reply.generation_id), (None, generation));

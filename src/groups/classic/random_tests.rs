@@ -65,7 +65,7 @@ fn any_step() -> impl Strategy<Value = Step> {
 struct Clients {
     harness: Harness,
     members: BTreeMap<usize, Member>,
-    /// The highest generation anybody was told.
+    /// The highest generation returned to any member.
     generation: i32,
     /// Generation -> its leader.
     leaders: BTreeMap<i32, String>,
@@ -273,7 +273,7 @@ impl Clients {
                     Doing::Syncing(_) => {
                         let request = sync_request(GROUP, &member.id, member.generation, Vec::new())
                             .with_group_instance_id(member.instance.clone().map(text));
-                        // A leader that asks again without its assignment would give everybody nothing.
+                        // A leader that asks again without its assignment would give every member nothing.
                         if self.leaders.get(&member.generation) == Some(&member.id) {
                             self.rejoin(index);
                         } else {
@@ -320,7 +320,7 @@ impl Clients {
                 for index in waiting {
                     self.rejoin(index);
                 }
-                // Generations that nobody finished may be given out again.
+                // Generations that no member finished may be given out again.
                 self.generation = 0;
                 self.leaders.clear();
             }
@@ -352,7 +352,7 @@ proptest! {
             prop_assert!(restarts || last >= kept, "the generation went from {} back to {}", kept, last);
             kept = last;
         }
-        // Everybody that is left goes on for a while; whoever vanished is noticed.
+        // Every remaining member goes on for a while; those that vanished are detected.
         for _ in 0..200 {
             clients.harness.advance(3_000);
             for index in 0..MEMBERS {

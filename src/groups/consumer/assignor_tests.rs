@@ -154,7 +154,7 @@ proptest! {
         let partitions: Vec<(u128, i32)> = (1..5).zip(counts).collect();
         let result = assign(Assignor::Uniform, &members, &partitions, &Assignment::new());
         let size = |id: &Arc<str>| result[id].values().map(BTreeSet::len).sum::<usize>();
-        // Nobody has two more than somebody who could take one of them.
+        // No member has two more than another that could take one of them.
         for (many, own) in &result {
             for few in members.keys() {
                 let could_take = own.keys().any(|topic| members[few].topics.contains(topic));

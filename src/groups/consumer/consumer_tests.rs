@@ -35,13 +35,13 @@ fn joining(member: &str) -> ConsumerGroupHeartbeatRequest {
         .with_topic_partitions(partitions_of(Some(Vec::new())))
 }
 
-/// A member that does as it is told.
+/// A member that follows its assignment.
 struct Consumer {
     id: String,
     epoch: i32,
     owned: BTreeSet<i32>,
     instance: Option<StrBytes>,
-    /// It missed an answer, so it says and asks everything once more.
+    /// It missed an answer, so it sends all fields once more.
     in_full: bool,
 }
 

@@ -83,13 +83,13 @@ proptest! {
                 prop_assert!(group.group_epoch >= epoch && group.assignment_epoch <= group.group_epoch);
                 epoch = group.group_epoch;
             }
-            // What the coordinator has given out, nobody has twice.
+            // What the coordinator has given out, no member has twice.
             let readers = harness.coordinator.readers_of("orders");
             for reader in &readers {
                 prop_assert!(reader.owned.iter().all(|partition| (0..partitions).contains(partition)));
             }
         }
-        // Everybody that is left heartbeats; whoever vanished is noticed.
+        // Every remaining member heartbeats; those that vanished are detected.
         for _ in 0..30 {
             harness.advance(5_000);
             for index in 0..4 {

@@ -152,7 +152,7 @@ fn offsets_of_unknown_groups_are_none_and_no_error() {
     );
 }
 
-/// OffsetCommit and OffsetFetch 10: a topic that was made anew is another one, whatever its name.
+/// OffsetCommit and OffsetFetch 10: a topic that was recreated is another one, whatever its name.
 #[test]
 fn topics_are_named_by_their_ids_from_version_10_on() {
     let mut harness = Harness::default();
@@ -318,7 +318,7 @@ fn commits_of_a_group_age_from_when_it_became_empty() {
     harness.advance(7 * DAY_MS - 1);
     harness.expire();
     assert_eq!(harness.committed("g", "orders", 0), Some(3));
-    // Not even a restart starts the seven days anew.
+    // Not even a restart starts the seven days again.
     let mut harness = harness.restarted();
     harness.advance(1);
     harness.expire();

@@ -116,7 +116,7 @@ fn a_group_knows_the_partitions_there_were_at_its_first_commit() {
     assert_eq!(harness.commit(commit_request("g", "orders", 0, 8)), None);
     let mut harness = harness.restarted();
     assert_eq!(interest(&harness, "g", "orders"), Some((false, Some(6))));
-    // Whoever takes its commits away says that it has nothing to do with the topic any more.
+    // A group that deletes its commits no longer reads the topic.
     harness.delete_offsets("g", &[("orders", &[0])]).unwrap();
     assert_eq!(interest(&harness, "g", "orders"), None);
     assert_eq!(interest(&harness.restarted(), "g", "orders"), None);

@@ -64,7 +64,7 @@ impl Scene {
         self.folder.path().join("topics")
     }
 
-    /// In one step: however long a look at the directory takes, the file is the old one or the new one.
+    /// In one step: however long a scan of the directory takes, the file is the old one or the new one.
     fn write(&self, name: &str, text: &str) {
         let unfinished = self.topics().join(format!(".{name}"));
         fs::write(&unfinished, text).expect("writes");
@@ -347,7 +347,7 @@ async fn a_topic_stays_when_its_manifest_changes_its_form_and_place() {
 }
 
 /// A copy that sorts before the original, with another limit: it counts when the original has been gone for the grace, not before, and not
-/// because the process was started anew.
+/// because the process was restarted.
 #[tokio::test]
 async fn a_copy_does_not_take_the_topic_over() {
     let copy = ORDERS.replace("7d", "1ms");
@@ -407,7 +407,7 @@ async fn a_topic_can_be_removed_from_a_single_file() {
     scene.stop().await;
 }
 
-/// A manifest that nobody ever finishes writing hangs neither the others nor the stop.
+/// A manifest that is never completely written hangs neither the others nor the stop.
 #[tokio::test]
 async fn a_pipe_among_the_manifests_is_named_and_the_rest_goes_on() {
     let mut scene = Scene::start(&[("b.yaml", ORDERS)]);

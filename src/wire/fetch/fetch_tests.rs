@@ -95,7 +95,7 @@ async fn offsets_out_of_range_and_old_epochs_are_errors_at_once() {
         let response = Ask::of(11, vec![(&topic, 0, offset)]).send(&mut client).await;
         assert_eq!(sizes(&response)[0].1, code, "offset {offset}");
         let partition = &response.responses[0].partitions[0];
-        // Where the log starts is told to whoever is out of range too.
+        // An out-of-range response includes the log start too.
         let expected = if code == 0 { (5, 5, 0) } else { (-1, -1, 0) };
         let told = (
             partition.high_watermark,
@@ -137,7 +137,7 @@ async fn a_session_is_answered_with_news_only_and_takes_turns() {
     for partition in [0, 1, 2] {
         produce(&mut client, &topic, 9, vec![(partition, big.clone())]).await;
     }
-    // Room for one batch at a time: each partition is first once, and the others tell their high watermark
+    // Space for one batch at a time: each partition is first once, and the others report their high watermark
     // once.
     next.max_bytes = 10;
     let mut served = Vec::new();
@@ -152,7 +152,7 @@ async fn a_session_is_answered_with_news_only_and_takes_turns() {
         );
     }
     assert_eq!(served, [0, 1, 2]);
-    // A partition that is forgotten is not told about any more.
+    // A partition that is forgotten is not reported any more.
     next.session.1 = 5;
     let mut request = next.request();
     request.forgotten_topics_data = vec![

@@ -139,7 +139,7 @@ pub fn out_of_range(bench: &mut Bench<'_>, reset: &str) -> Cell {
     })
 }
 
-/// Without a reset policy the client is told, and no record comes.
+/// Without a reset policy the client gets an error, and no record comes.
 pub fn out_of_range_without_reset(bench: &mut Bench<'_>) -> Cell {
     let topic = topic_with(bench, &values("r", 40))?;
     bench

@@ -129,7 +129,7 @@ fn a_smaller_segment_ms_waits_for_a_slow_reader() {
     let pass = scene.engine.pass();
     assert_eq!(pass["partitions"][0]["rolled"], true, "{pass:#}");
     assert_eq!(scene.log_start(0), 0);
-    // Nobody waits for the time to pass: with half the limit they are too old now.
+    // No need to wait for the time to pass: with half the limit they are too old now.
     let verdict = scene.apply(large(1, HOUR / 2));
     assert_eq!(verdict["verdict"], "Applied", "{verdict:#}");
     assert_eq!(scene.engine.pass()["recordsDeleted"], 10);

@@ -210,7 +210,7 @@ impl Scene {
         start
     }
 
-    /// What waited has gone in; the pass then deletes exactly to where the verdict said.
+    /// The pending change is applied; the pass then deletes exactly to where the verdict said.
     pub fn goes_in_and_deletes(&mut self, partition: usize, start: i64) {
         self.events.next("Resumed", "t");
         assert_eq!(self.observe()["pending"], Value::Null);

@@ -122,7 +122,7 @@ async fn rsa_and_ed25519_keys_replace_a_withdrawn_one() {
     assert!(secured.engine.process().log().contains("User:ledger"));
 }
 
-/// Serves `keys` and the issuer over TLS to whoever has the token `second`.
+/// Serves `keys` and the issuer over TLS to clients with the token `second`.
 async fn serve_keys(secured: &Secured, port: u16, keys: Arc<Mutex<String>>) {
     let routes = axum::Router::new().fallback(async move |uri: Uri, headers: HeaderMap| match uri.path() {
         _ if headers["authorization"] != "Bearer second" => Err(StatusCode::UNAUTHORIZED),

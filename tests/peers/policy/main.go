@@ -53,7 +53,7 @@ func main() {
 	} {
 		must(informer.AddEventHandler(handler))
 	}
-	// Nobody asks whether it is well.
+	// No health check is made.
 	beats := make(chan *healthcheck.ControllerHeartbeat, 1)
 	go func() {
 		for range beats {

@@ -12,7 +12,7 @@ use crate::world::{Action, Crash, Event, World};
 struct Promise {
     before: Vec<Rules>,
     until: i64,
-    /// Log ends at the check: what came later was promised to nobody.
+    /// Log ends at the check: what came later is not covered by the guarantee.
     ends: Vec<i64>,
 }
 
@@ -43,12 +43,12 @@ impl Checker {
         }
     }
 
-    /// Lets `action` happen; the error says what it cost, or which verdict was wrong.
+    /// Lets `action` happen; the error reports what it cost, or which verdict was wrong.
     pub fn step(&mut self, action: &Action) -> Result<(), String> {
         let had_pending = self.world.pending.is_some();
         let before = self.world.clone();
         let events = self.world.act(action);
-        // A verdict is held against the world it was given in; only the last one of an action was given in this one.
+        // A verdict is checked against the world it was given in; only the last one of an action was given in this one.
         let last = events
             .iter()
             .rposition(|event| matches!(event, Event::Judged { .. }));

@@ -28,7 +28,7 @@ pub fn first_unread(
             })
         }
         commit => {
-            // A partition that came later is new to whoever has committed on the others.
+            // A partition that came later is new to a group that has committed on the others.
             let is_new = commit.is_none() && client.knew.is_some_and(|knew| index >= knew);
             (is_required(client, policy) || client.reads_all() || is_new).then_some(partition.start)
         }

@@ -1,4 +1,4 @@
-//! The one door for changes: the guard is asked, and what it says is done.
+//! The single entry point for changes: asks the guard and applies its verdict.
 use std::ops::Range;
 
 use tidemark::resource::contract::ReaderKind;

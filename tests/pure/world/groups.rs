@@ -75,7 +75,7 @@ pub struct Groups {
 fn config() -> GroupConfig {
     GroupConfig {
         offsets_retention_ms: RETENTION,
-        // Nobody here sends heartbeats.
+        // No member here sends heartbeats.
         consumer_session_timeout_ms: i64::MAX / 2,
         ..GroupConfig::default()
     }
@@ -158,7 +158,7 @@ impl Groups {
         }
     }
 
-    /// A commit of the group's member, or of nobody where it has none.
+    /// A commit of the group's member, or without a member id where it has none.
     pub fn commit(&mut self, group: &str, partition: usize, offset: i64, now: i64) {
         let member = self.members.get(group);
         let partition = OffsetCommitRequestPartition::default()
@@ -204,7 +204,7 @@ impl Groups {
         self.coordinator.set_topic(self.topic.clone());
     }
 
-    /// The topic is deleted and made anew.
+    /// The topic is deleted and recreated.
     pub fn recreate(&mut self, now: i64) {
         self.step(now, |groups, step| groups.remove_topic(TOPIC, step));
         self.topic.id = Uuid::from_u128(self.topic.id.as_u128() + 1);

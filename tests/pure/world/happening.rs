@@ -42,7 +42,7 @@ pub enum Action {
         crash: Crash,
     },
     /// A pass; killed after that many segments, if it is. Where it comes `late`, more has happened since a change that is in force in
-    /// part was last judged.
+    /// part was last checked.
     Pass {
         killed_after: Option<usize>,
         late: bool,
@@ -107,6 +107,6 @@ pub enum Event {
         /// The settings before a change that was in force in part.
         baseline: Option<Rules>,
     },
-    /// Readers can be elsewhere, or the log can be another, than when a change was judged.
+    /// Readers can be elsewhere, or the log can be another, than when a change was checked.
     Upset,
 }

@@ -229,7 +229,7 @@ impl World {
         }
     }
 
-    /// What changes are held against: the settings in force, or those before a change that is in force in part.
+    /// What changes are checked against: the settings in force, or those before a change that is in force in part.
     pub fn baseline(&self) -> &[Rules] {
         self.before().unwrap_or(&self.in_force)
     }

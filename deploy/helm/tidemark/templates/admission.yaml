@@ -2,7 +2,7 @@
 {{- if .enabled }}
 {{- $name := include "tidemark.name" $ }}
 {{- $global := printf "%s-%s-admission" $.Release.Namespace $name }}
-# Warnings at `kubectl apply`; deploy/admission/ says why each part is as it is.
+# Warnings at `kubectl apply`; deploy/admission/ explains why each part is as it is.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:

@@ -1,5 +1,5 @@
 {{- if .Values.networkPolicy.enabled }}
-# Clients of the cluster may reach the Kafka port, anybody who scrapes the metrics port; nothing else comes in.
+# Clients of the cluster may reach the Kafka port, any scraper the metrics port; nothing else comes in.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,6 +1,6 @@
 {{- if .Values.secure.enabled }}
 {{- $name := include "tidemark.name" . }}
-# deploy/secure/account.yaml says why the engine has an account of its own.
+# deploy/secure/account.yaml explains why the engine has an account of its own.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,5 +1,5 @@
 {{- $name := include "tidemark.name" . }}
-# All of these lead to the pod whether or not it is ready; deploy/services.yaml says why.
+# All of these lead to the pod whether or not it is ready; deploy/services.yaml explains why.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
 {{- $name := include "tidemark.name" . }}
-# One engine and the operator that drives it; deploy/statefulset.yaml says why each part is as it is.
+# One engine and the operator that drives it; deploy/statefulset.yaml explains why each part is as it is.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -187,7 +187,7 @@ func (a *adapter) open(c *protocol.Command) error {
 		return err
 	}
 	partition, err := consumer.ConsumePartition(c.Topic, c.Partition, offset)
-	// Outside of groups sarama leaves the reset to its user, who is told by this error.
+	// Outside of groups sarama leaves the reset to its user, who is notified by this error.
 	if errors.Is(err, sarama.ErrOffsetOutOfRange) && c.Reset != "none" {
 		offset = map[string]int64{"earliest": sarama.OffsetOldest, "latest": sarama.OffsetNewest}[c.Reset]
 		partition, err = consumer.ConsumePartition(c.Topic, c.Partition, offset)
