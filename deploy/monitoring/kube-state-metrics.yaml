@@ -37,7 +37,7 @@ spec:
             gauge:
               path: [metadata, generation]
         - name: observed_generation
-          help: Generation that the operator has seen
+          help: Generation that the operator has observed
           each:
             type: Gauge
             gauge:

@@ -19,8 +19,8 @@ spec:
           for: 5m
           labels: {severity: critical}
           annotations:
-            summary: "The engine is not scraped: nobody knows whether readers lose records"
-            description: "Its metrics come through the operator in the same pod: look at the pod first, then at the Service tidemark-metrics."
+            summary: "The engine is not scraped: it is unknown whether readers lose records"
+            description: "Its metrics come through the operator in the same pod: check the pod first, then the Service tidemark-metrics."
             runbook_url: https://tidemark.dev/source/deploy/docs/reasons/EngineUnreachable.md
         - alert: TidemarkOperatorNotScraped
           expr: >-
@@ -29,8 +29,8 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "The operator is not scraped: nobody knows whether Topics are in force"
-            description: "Look at the pod first, then at the Service tidemark-metrics. Clients of the engine do not need the operator."
+            summary: "The operator is not scraped: it is unknown whether Topics are in force"
+            description: "Check the pod first, then the Service tidemark-metrics. Clients of the engine do not need the operator."
             runbook_url: https://tidemark.dev/source/deploy/docs/how-to/monitoring.md#tidemarkoperatornotscraped
         - alert: TidemarkTopicNotReady
           expr: sum by (namespace, reason) (tidemark_operator_topics{ready!="True", reason!="ObserveOnly"}) > 0
@@ -48,7 +48,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: The operator cannot reach its engine
-            description: "Look at the container `engine` of the pod: `kubectl logs POD -c engine`."
+            description: "Check the container `engine` of the pod: `kubectl logs POD -c engine`."
             runbook_url: https://tidemark.dev/source/deploy/docs/reasons/EngineUnreachable.md
         - alert: TidemarkStorageUnhealthy
           expr: max by (namespace, reason) (tidemark_storage_healthy == 0)

@@ -41,9 +41,7 @@ pub enum ChangeError {
     #[error(transparent)]
     Cluster(#[from] ClusterError),
     /// The address leads to the cluster with this id by now.
-    #[error(
-        "this address leads to the cluster {0}, and the topics that are managed here are those of another one"
-    )]
+    #[error("this address leads to the cluster {0}, but the managed topics belong to another cluster")]
     OtherCluster(String),
     /// It cannot be noted.
     #[error(transparent)]

@@ -17,7 +17,7 @@ use crate::operator::source::cluster::ClusterSettings;
 use crate::operator::storage::Storage;
 use crate::telemetry::clock::SystemClock;
 
-/// What becomes of a change that the guard would block.
+/// How to handle a change that the guard would block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Effect {
     /// It is admitted with warnings, and stays pending
@@ -32,7 +32,7 @@ pub struct AdmissionFlags {
     /// Serve an admission webhook (HTTPS) on this address; off when left out
     #[arg(long, env = "TIDEMARK_ADMISSION", value_name = "ADDR", value_parser = address)]
     admission: Option<SocketAddr>,
-    /// What becomes of a change that the guard would block
+    /// How to handle a change that the guard would block
     #[arg(
         long,
         env = "TIDEMARK_ADMISSION_EFFECT",

@@ -74,7 +74,7 @@ pub struct ConsoleFlags {
         requires = "console_trusted_from"
     )]
     console_trusted_header: Option<HeaderName>,
-    /// The addresses of that proxy, such as 10.0.3.0/24; the header counts from no other. May be repeated
+    /// The addresses of that proxy, such as 10.0.3.0/24; the header is ignored from other addresses. May be repeated
     #[arg(
         long,
         env = "TIDEMARK_CONSOLE_TRUSTED_FROM",

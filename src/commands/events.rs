@@ -36,7 +36,7 @@ pub struct EventsView {
     /// Output format
     #[arg(short, long, value_enum, default_value = "text", value_name = "FORMAT")]
     output: EventsFormat,
-    /// Show new ones until interrupted
+    /// Show new events until interrupted
     #[arg(short, long)]
     watch: bool,
 }

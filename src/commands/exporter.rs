@@ -29,7 +29,7 @@ Examples:
 An alert for readers that lose records within an hour:
   tidemark_reader_headroom_seconds < 3600
 
-It reads only. A cluster that does not answer, or a missing permission, is a metric (tidemark_cluster_up, tidemark_readers_complete) and a
+It is read-only. A cluster that does not answer, or a missing permission, is a metric (tidemark_cluster_up, tidemark_readers_complete) and a
 line in the log.";
 
 /// Serves lag and headroom of every reader of a Kafka cluster as Prometheus metrics.

@@ -75,7 +75,7 @@ enum Command {
     Operator(operator::Operator),
     /// Check which unread records a manifest would delete; changes nothing
     Plan(plan::PlanCommand),
-    /// Show how far readers are, and how long they may stop before they lose a record
+    /// Show the lag of readers, and how long they may stop before they lose a record
     Readers(readers::ReadersCommand),
     /// Show what happened to topics: changes, blocked changes, losses
     Events(events::EventsCommand),

@@ -104,7 +104,8 @@ pub async fn serve(
             }
         }
     };
-    let rejected = |peer| tracing::debug!(%peer, "too many connections to the console; this one is closed");
+    let rejected =
+        |peer| tracing::debug!(%peer, "too many connections to the console; closing the new connection");
     accept(listener, MAX_CONNECTIONS, stop.clone(), serve, rejected).await;
 }
 

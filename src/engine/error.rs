@@ -14,7 +14,7 @@ pub enum EngineError {
     DataDirectory(#[from] DataDirectoryError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("the state store holds what this build cannot read: {what}")]
+    #[error("the state store contains data that this build cannot read: {what}")]
     State {
         /// Table, key and reason.
         what: String,

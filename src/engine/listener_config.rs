@@ -129,8 +129,8 @@ pub struct Advertised {
 /// Nothing that a client could connect to.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error(
-    "what clients connect to is written HOST or HOST:PORT, the port from 1 to 65535, such as broker.example.com:9092; an IPv6 address \
-     stands in brackets, and 0.0.0.0 is no address to connect to"
+    "the advertised address must be HOST or HOST:PORT, the port from 1 to 65535, such as broker.example.com:9092; an IPv6 address \
+     must be in brackets, and 0.0.0.0 is not allowed"
 )]
 pub struct InvalidAdvertised;
 

@@ -44,7 +44,7 @@ impl DurableLogStarts {
         let written = match checkpoints::read_offsets(files.as_ref(), &checkpoint) {
             Ok(written) => Some(written),
             Err(error) => {
-                tracing::warn!(%error, "the checkpoint of log starts cannot be read and counts as empty");
+                tracing::warn!(%error, "cannot read the log start offset checkpoint; treating it as empty");
                 None
             }
         };
@@ -96,7 +96,7 @@ impl DurableLogStarts {
         state.known = starts;
         // Under the lock: what is durable of a later deletion must not go with what is dropped here.
         if let Err(error) = self.store.write_blocking(batch) {
-            tracing::debug!(%error, "log starts that are no longer needed stay in the store");
+            tracing::debug!(%error, "cannot remove obsolete log start offsets from the state store");
         }
         Ok(())
     }
@@ -150,7 +150,7 @@ impl LogStarts for DurableLogStarts {
         state.known.insert((topic.to_owned(), partition), log_start);
         let known = state.known.clone();
         if let Err(error) = self.write(&mut state, &known) {
-            tracing::warn!(%error, "the log start is durable in the state store only");
+            tracing::warn!(%error, "cannot write the log start offset checkpoint; the offset is durable in the state store");
         }
         Ok(())
     }

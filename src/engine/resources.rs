@@ -47,7 +47,7 @@ impl Resources {
             files,
             connections = shared.clients.max_connections,
             segment_files = shared.open_files,
-            "budgets fit the limits of memory and open files"
+            "budgets derived from the memory and open file limits"
         );
         shared
     }

@@ -151,7 +151,7 @@ fn begin_generation(directory: &DataDirectory, store: &Store) -> Result<(), Stor
     batch.put(Table::Engine, GENERATION, next.to_string());
     store.write_blocking(batch)?;
     if let Err(error) = directory.record_state_generation(next) {
-        tracing::debug!(%error, "the generation of the state store is in the store only");
+        tracing::debug!(%error, "cannot write the generation file of the state store");
     }
     Ok(())
 }

@@ -72,7 +72,7 @@ impl PositionWriter {
             Err(error) => Err(error.to_string()),
         };
         if let Err(error) = &result {
-            tracing::error!(error, "cannot write positions and groups");
+            tracing::error!(error, "cannot write committed offsets and group metadata");
         }
         result.is_ok()
     }
@@ -114,7 +114,7 @@ impl PositionWriter {
             batch
         });
         applied.await.unwrap_or_else(|error| {
-            tracing::error!(%error, "cannot apply positions and groups that were written; they take effect at the next start");
+            tracing::error!(%error, "cannot apply stored offsets and group metadata; they take effect at the next start");
             Vec::new()
         })
     }

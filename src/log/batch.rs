@@ -65,7 +65,7 @@ pub enum BatchError {
     #[error("cannot decompress: {0}")]
     BadCompression(String),
     /// More comes out of the compressed records than the caller allows.
-    #[error("more than {cap} bytes come out of the compressed records")]
+    #[error("the records decompress to more than {cap} bytes")]
     Inflated {
         /// The bound in bytes.
         cap: usize,

@@ -58,7 +58,7 @@ pub enum CompressionError {
     #[error("{codec}: {what}", codec = codec.name())]
     Damaged { codec: Codec, what: String },
     /// More comes out than the cap allows.
-    #[error("{codec}: more than {cap} bytes come out", codec = codec.name())]
+    #[error("{codec}: decompresses to more than {cap} bytes", codec = codec.name())]
     TooLarge {
         codec: Codec,
         /// The cap in bytes.

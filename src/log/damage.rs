@@ -44,7 +44,7 @@ impl DamagedRange {
             base_offset = self.base_offset,
             from_offset = self.from_offset,
             to_offset = self.to_offset,
-            "damaged batches: these offsets cannot be read, everything around them can"
+            "damaged batches: these offsets cannot be read; other offsets are not affected"
         );
     }
 

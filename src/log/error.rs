@@ -194,7 +194,7 @@ pub enum AppendError {
     #[error("producer {producer_id}: {message}")]
     InvalidTxnState { producer_id: i64, message: &'static str },
     /// Not refused: the check takes more work than the caller allows. It can try again and allow more.
-    #[error("the batch takes more work to check than is allowed here")]
+    #[error("the batch exceeds the work limit for validation")]
     Costly,
     /// KAFKA_STORAGE_ERROR: the disk, not the request.
     #[error(transparent)]

@@ -87,7 +87,7 @@ impl<'a> LogLoader<'a> {
                 partition = open.partition,
                 from,
                 to,
-                "the end of the log is lost although it was on disk"
+                "flushed records are missing from the end of the log"
             );
             self.loader.report.lost_end = Some((from, to));
         }
@@ -272,7 +272,7 @@ fn report_damage(open: &OpenLog, damage: &[DamagedRange]) {
             topic,
             partition,
             ranges = damage.len(),
-            "more ranges are damaged than are listed here"
+            "too many damaged ranges to list them all"
         );
     }
 }

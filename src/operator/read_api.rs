@@ -54,8 +54,7 @@ pub async fn serve(
             }
         }
     };
-    let rejected =
-        |peer| tracing::debug!(%peer, "too many connections to the read-only API; this one is closed");
+    let rejected = |peer| tracing::debug!(%peer, "too many connections to the read-only API; closing the new connection");
     let connections = accept(listener, MAX_CONNECTIONS, stop.clone(), serve, rejected).await;
     connections.wait().await;
 }

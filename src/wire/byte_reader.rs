@@ -51,13 +51,13 @@ pub enum MalformedRequest {
     #[error("the message ends {missing} bytes early")]
     Truncated { missing: usize },
     /// A length below -1, -1 where the field is not nullable, or that of too long a string.
-    #[error("a length of {0} is not possible")]
+    #[error("invalid length {0}")]
     Length(i64),
     /// A string that is not UTF-8.
     #[error("a string is not UTF-8")]
     Text,
     /// A variable-length integer of more than five bytes.
-    #[error("a variable-length integer does not end")]
+    #[error("a variable-length integer is not terminated")]
     VarInt,
     /// More elements than one request may carry.
     #[error("the message holds more than {limit} elements")]

@@ -39,10 +39,10 @@ pub enum ClientError {
     #[error("the connection to the broker failed: {0}")]
     Io(#[from] io::Error),
     /// A message could not be encoded or decoded.
-    #[error("the broker and this client do not understand each other: {0}")]
+    #[error("protocol error between the broker and this client: {0}")]
     Protocol(String),
     /// What came is no response, or one beyond the limit. Its first four bytes are the length of a response, or identify another protocol.
-    #[error("a response of {length} bytes, where {limit} are taken")]
+    #[error("a response of {length} bytes exceeds the limit of {limit} bytes")]
     Length {
         /// The length that was announced, bytes.
         length: u32,

@@ -12,9 +12,9 @@ use crate::wire::frame::FrameError;
 /// Why a connection was closed.
 #[derive(Debug, Error)]
 pub(crate) enum CloseReason {
-    #[error("the peer closed it")]
+    #[error("closed by the peer")]
     Closed,
-    #[error("the server stops")]
+    #[error("the server is shutting down")]
     Stopping,
     #[error("no request for {0:?}")]
     Idle(Duration),

@@ -16,7 +16,7 @@ pub enum CallError {
     #[error("malformed request: {0}")]
     Decode(String),
     /// The response would exceed the memory limit of a single response.
-    #[error("the answer would be too large; ask for less at once")]
+    #[error("the response would be too large; split the request")]
     TooLarge,
     /// The response could not be encoded; a server error.
     #[error("the response could not be encoded: {0}")]

@@ -18,7 +18,7 @@ pub const LENGTH_BYTES: usize = 4;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum FrameError {
     /// Negative, smaller than a header, or larger than allowed.
-    #[error("a frame of {length} bytes, where 8 to {limit} are taken")]
+    #[error("a frame of {length} bytes is outside the allowed range of 8 to {limit} bytes")]
     Length { length: i32, limit: usize },
 }
 

@@ -74,7 +74,7 @@ async fn serve_listener<S: Broker>(socket: TcpListener, server: Arc<Server<S>>) 
     let serve = |stream, peer| serve_connection(Arc::clone(&server), stream, peer);
     let rejected = |peer| {
         server.service.metrics().connections_refused.inc();
-        tracing::debug!(%peer, "too many connections, in all or from its address; this one is closed");
+        tracing::debug!(%peer, "too many connections, in total or from one address; closing the new connection");
     };
     let (limit, stop) = (Arc::clone(&server.connections), server.stop.clone());
     let connections = accept_within(socket, limit, stop, serve, rejected).await;

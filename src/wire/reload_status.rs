@@ -34,7 +34,7 @@ impl ReloadStatus {
         }
         match problem {
             Some(problem) => tracing::error!(source, problem, "cannot load credentials"),
-            None => tracing::info!(source, "credentials load again"),
+            None => tracing::info!(source, "credentials loaded after an earlier failure"),
         }
     }
 }

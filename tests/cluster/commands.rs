@@ -62,7 +62,7 @@ pub async fn of_the_readme(bootstrap: &str) {
     let open = || ManagedTopics::open(&home.join("other/cluster.store"));
     assert!(open().unwrap().is_about("another").await.unwrap());
     let elsewhere = run.clone().args(["--data", "other"]);
-    until_printed(&elsewhere, 1, "are those of another one");
+    until_printed(&elsewhere, 1, "belong to another cluster");
     until_printed(
         &typed("tidemark readers --kafka localhost:9092 clicks"),
         1,

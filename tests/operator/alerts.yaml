@@ -96,7 +96,7 @@ tests:
           - exp_labels: {severity: critical, namespace: n}
             exp_annotations:
               summary: The operator cannot reach its engine
-              description: "Look at the container `engine` of the pod: `kubectl logs POD -c engine`."
+              description: "Check the container `engine` of the pod: `kubectl logs POD -c engine`."
               runbook_url: https://tidemark.dev/source/deploy/docs/reasons/EngineUnreachable.md
       - eval_time: 70m
         alertname: TidemarkStorageUnhealthy
@@ -147,16 +147,16 @@ tests:
         exp_alerts: &engine_gone
           - exp_labels: {severity: critical, namespace: n, job: e}
             exp_annotations: &engine_gone_why
-              summary: "The engine is not scraped: nobody knows whether readers lose records"
-              description: "Its metrics come through the operator in the same pod: look at the pod first, then at the Service tidemark-metrics."
+              summary: "The engine is not scraped: it is unknown whether readers lose records"
+              description: "Its metrics come through the operator in the same pod: check the pod first, then the Service tidemark-metrics."
               runbook_url: https://tidemark.dev/source/deploy/docs/reasons/EngineUnreachable.md
       - eval_time: 77m
         alertname: TidemarkOperatorNotScraped
         exp_alerts: &operator_gone
           - exp_labels: {severity: warning, namespace: n, job: o}
             exp_annotations: &operator_gone_why
-              summary: "The operator is not scraped: nobody knows whether Topics are in force"
-              description: Look at the pod first, then at the Service tidemark-metrics. Clients of the engine do not need the operator.
+              summary: "The operator is not scraped: it is unknown whether Topics are in force"
+              description: Check the pod first, then the Service tidemark-metrics. Clients of the engine do not need the operator.
               runbook_url: https://tidemark.dev/source/deploy/docs/how-to/monitoring.md#tidemarkoperatornotscraped
       - {eval_time: 20h, alertname: TidemarkEngineNotScraped, exp_alerts: *engine_gone}
       - {eval_time: 20h, alertname: TidemarkOperatorNotScraped, exp_alerts: *operator_gone}

@@ -55,7 +55,7 @@ enum PluginCommand {
     /// Show Topics and their status, and why one is not ready
     #[command(after_help = "Example:\n  kubectl tidemark status orders -n shop -o yaml")]
     Status(StatusView),
-    /// Show how far readers are, and how long they may stop before they lose a record
+    /// Show the lag of readers, and how long they may stop before they lose a record
     #[command(after_help = "Example:\n  kubectl tidemark readers orders --below 1h")]
     Readers(ReadersView),
     /// Check which unread records manifests would delete; changes nothing

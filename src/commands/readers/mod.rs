@@ -51,7 +51,7 @@ pub struct ReadersView {
     /// The topics; all that are not Kafka's own if none is named
     #[arg(value_name = "TOPIC", add = topic_names())]
     pub topics: Vec<String>,
-    /// End with exit code 2 if a reader has less headroom than this
+    /// Exit with code 2 if a reader has less headroom than this
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     below: Option<Duration>,
     /// Output format

@@ -46,7 +46,7 @@ pub(super) async fn serve(
         }
     };
     let rejected =
-        |peer| tracing::debug!(%peer, "too many connections to the control API; this one is closed");
+        |peer| tracing::debug!(%peer, "too many connections to the control API; closing the new connection");
     let connections = accept(listener, MAX_CONNECTIONS, stop.clone(), serve, rejected).await;
     connections.wait().await;
 }

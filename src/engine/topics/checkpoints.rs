@@ -71,7 +71,7 @@ impl Checkpoints {
         );
         drop(written);
         if let Err(error) = self.log_starts.checkpoint(|known| log_starts(catalog, known)) {
-            tracing::warn!(%error, "cannot write the checkpoint of log starts");
+            tracing::warn!(%error, "cannot write the log start offset checkpoint");
         }
     }
 

@@ -41,10 +41,11 @@ impl TopicScan {
         store: &Store,
         logs: &Path,
     ) -> Result<Self, EngineError> {
-        let recovery_points = checkpoints::read_offsets(files, &logs.join(names::RECOVERY_POINT_CHECKPOINT)).unwrap_or_else(|error| {
-            tracing::warn!(%error, "the checkpoint of recovery points cannot be read and counts as empty");
-            Offsets::new()
-        });
+        let recovery_points = checkpoints::read_offsets(files, &logs.join(names::RECOVERY_POINT_CHECKPOINT))
+            .unwrap_or_else(|error| {
+                tracing::warn!(%error, "cannot read the recovery point checkpoint; treating it as empty");
+                Offsets::new()
+            });
         let (records, deletions) = stored(store)?;
         let found = found_directories(files, logs, &records)?;
         let now_ms = config.clock.wall_ms();
@@ -172,7 +173,7 @@ impl TopicScan {
             })
             .collect();
         if let Err(error) = registry.store.write_blocking(batch) {
-            tracing::warn!(%error, "cannot store the records of topics found at start; the next start tries again");
+            tracing::warn!(%error, "cannot store the metadata of topics found at start; the next start tries again");
         }
         registry.catalog.put_all(topics);
     }
@@ -210,7 +211,7 @@ impl TopicScan {
             }
         }
         if let Err(error) = registry.store.write_blocking(batch) {
-            tracing::debug!(%error, "cannot remove the records of complete deletions");
+            tracing::debug!(%error, "cannot remove completed topic deletions from the state store");
         }
     }
 

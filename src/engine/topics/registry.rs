@@ -431,7 +431,7 @@ impl TopicRegistry {
             batch.remove(Table::Deletions, id.as_bytes().to_vec());
         }
         if let Err(error) = self.store.write_blocking(batch) {
-            tracing::debug!(%error, "cannot remove the records of complete deletions");
+            tracing::debug!(%error, "cannot remove completed topic deletions from the state store");
         }
     }
 

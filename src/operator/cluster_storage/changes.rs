@@ -65,7 +65,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     ) -> Result<(), StorageError> {
         if let Some(note) = managed.note.clone() {
             let changed = self.run_change(topic, managed, &note, Apply::resume).await?;
-            tracing::info!(%topic, outcome = ?changed.outcome, "ended a change that had been interrupted");
+            tracing::info!(%topic, outcome = ?changed.outcome, "finished an interrupted change");
         }
         Ok(())
     }

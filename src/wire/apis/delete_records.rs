@@ -37,7 +37,7 @@ pub(super) async fn handle<S: Broker>(
 if let Some(suppressed) = LINES.pass(broker.clock().monotonic()) {
 let (topic, code) = (text::name(&topic.name), error_code::describe(error.code.code()));
 tracing::info!(%topic, partition = asked.partition_index, offset = asked.offset, code,
-                            message = text::truncated(&error.message, 1_000), suppressed, "records are not deleted"); }
+                            message = text::truncated(&error.message, 1_000), suppressed, "DeleteRecords request failed"); }
                     result.with_low_watermark(-1).with_error_code(error.code.code())
                 }
             });

@@ -28,7 +28,7 @@ pub(super) async fn check(users: &Users, message: &[u8]) -> Result<String, Authe
     });
     checked
         .await
-        .map_err(|_| AuthenticationError::Unavailable("the server stops"))?
+        .map_err(|_| AuthenticationError::Unavailable("the server is shutting down"))?
 }
 
 fn parse(message: &[u8]) -> Option<[&str; 3]> {
