@@ -38,6 +38,9 @@ struct SummaryState {
     changed: BTreeSet<String>,
     /// Topics on which a known reader moved.
     moved: BTreeSet<String>,
+    /// Topics that were observed with other readers than the noted ones. The readers may change back before
+    /// the next sample, which would then find no difference while the status has one.
+    observed_between: HashSet<String>,
     all_at: Option<Duration>,
 }
 
@@ -108,6 +111,7 @@ impl ReaderSummaries {
         if state.all_at.is_none_or(|at| now.saturating_sub(at) >= ALL_EVERY) {
             state.all_at = Some(now);
             due = topics.iter().map(|topic| topic.record.name.clone()).collect();
+            state.observed_between.retain(|topic| due.contains(topic));
             let SummaryState { by_topic, moved, .. } = &mut *state;
             by_topic.retain(|topic, _| due.contains(topic));
             moved.retain(|topic| by_topic.contains_key(topic));
@@ -146,16 +150,23 @@ impl ReaderSummaries {
         summary.filter(|summary| summary.topic_id == topic.record.id)
     }
 
+    /// The last summary of a topic that is being observed with these readers.
+    fn observed(&self, topic: &TopicState, readers: &[CountedReader]) -> Option<Arc<Summary>> {
+        let summary = self.of(topic);
+        if topic.record.owner.is_some() && !has_readers(summary.as_deref(), &names_of(readers)) {
+            let mut state = self.0.lock();
+            state.observed_between.insert(topic.record.name.clone());
+            state.changed.insert(topic.record.name.clone());
+        }
+        summary
+    }
+
     /// Notes the readers of a topic; answers whether there are others than before, or another is furthest behind.
     fn note(&self, topic: &TopicState, readers: &[CountedReader], now: Duration) -> bool {
         let before = self.of(topic);
-        let names: HashSet<Arc<str>> = readers
-            .iter()
-            .map(|counted| Arc::clone(&counted.reader.name))
-            .collect();
-        let same_readers = before
-            .as_ref()
-            .map_or(names.is_empty(), |before| before.readers == names);
+        let names = names_of(readers);
+        let was_observed = self.0.lock().observed_between.remove(&topic.record.name);
+        let same_readers = !was_observed && has_readers(before.as_deref(), &names);
         let before = before.filter(|_| same_readers);
         let slowest = match before.as_deref() {
             Some(before) if !before.is_due(now) => return false,
@@ -190,6 +201,15 @@ impl Summary {
     fn is_due(&self, now: Duration) -> bool {
         now.saturating_sub(self.taken) >= SAMPLED_EVERY
     }
+}
+
+fn names_of(readers: &[CountedReader]) -> HashSet<Arc<str>> {
+    let names = readers.iter().map(|counted| Arc::clone(&counted.reader.name));
+    names.collect()
+}
+
+fn has_readers(summary: Option<&Summary>, names: &HashSet<Arc<str>>) -> bool {
+    summary.map_or(names.is_empty(), |summary| summary.readers == *names)
 }
 
 /// The high watermarks of a topic, by partition.
@@ -229,7 +249,7 @@ impl ReaderReports {
         let readers = self.readers.counted(topic);
         let pending = self.pending.get(&topic.record.name);
         let at_risk = pending.and_then(|pending| pending.verdict.readers_at_risk.into_iter().next());
-        let slowest = match (at_risk, self.summaries.of(topic)) {
+        let slowest = match (at_risk, self.summaries.observed(topic, &readers)) {
             (Some(at_risk), _) => Some((at_risk.kind, Arc::from(at_risk.name))),
             (None, Some(summary)) => summary.slowest.clone(),
             (None, None) => furthest_behind(topic, &readers, None)
