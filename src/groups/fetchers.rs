@@ -9,11 +9,12 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use uuid::Uuid;
 
+use crate::groups::fetcher_memory::{FetcherCharge, FetcherMemory};
 use crate::groups::step::Now;
 use crate::wire::group_coordinator::{ClientIdentity, FetchPosition};
 use crate::wire::principal::Principal;
@@ -55,6 +56,8 @@ type SourceKey = (Arc<str>, Arc<str>, Principal);
 #[derive(Debug)]
 struct FetchSource {
     name: Arc<str>,
+    /// Each sweep corrects it.
+    charge: FetcherCharge,
     connections: HashMap<u64, FetchConnection>,
     /// Its positions without a group before the engine started, by topic.
     restored: HashMap<Uuid, BTreeMap<i32, FetchedPosition>>,
@@ -65,8 +68,6 @@ struct FetchSource {
 #[derive(Debug, Default)]
 struct Shard {
     sources: HashMap<SourceKey, FetchSource>,
-    /// Bytes that the sources hold; each sweep corrects them.
-    held_bytes: usize,
 }
 
 fn weight_of_source(client: &ClientIdentity) -> usize {
@@ -115,12 +116,7 @@ pub struct Fetcher {
 pub struct Fetchers {
     shards: Vec<Mutex<Shard>>,
     hasher: RandomState,
-    /// Bytes that all shards hold.
-    held_bytes: AtomicUsize,
-    /// [`MAX_BYTES`], or less in a test.
-    max_bytes: usize,
-    /// When a fetch last exceeded the limit, monotonic; negative for never.
-    overflowed_ms: AtomicI64,
+    pub(super) memory: FetcherMemory,
     /// A client fetched from a new partition, or from a lower offset.
     changed: AtomicBool,
 }
@@ -151,6 +147,10 @@ pub(super) fn name(client_id: &str, host: &str, principal: &Principal) -> Arc<st
 fn source(client: &ClientIdentity) -> FetchSource {
     FetchSource {
         name: name(&client.id, &client.host, &client.principal),
+        charge: FetcherCharge {
+            creator: client.creator(),
+            bytes: 0,
+        },
         connections: HashMap::new(),
         restored: HashMap::new(),
         members: HashMap::new(),
@@ -162,22 +162,9 @@ impl Fetchers {
         Self {
             shards: (0..SHARDS).map(|_| Mutex::default()).collect(),
             hasher: RandomState::new(),
-            held_bytes: AtomicUsize::new(0),
-            max_bytes,
-            overflowed_ms: AtomicI64::new(-1),
+            memory: FetcherMemory::new(max_bytes),
             changed: AtomicBool::new(false),
         }
-    }
-
-    /// Whether a recent fetch exceeded the limit, so that the positions of some readers are unknown.
-    pub fn overflowed(&self, now_ms: i64) -> bool {
-        let at_ms = self.overflowed_ms.load(Ordering::Relaxed);
-        at_ms >= 0 && now_ms.saturating_sub(at_ms) < RETENTION_MS
-    }
-
-    /// A fetch exceeded the limit.
-    pub fn note_overflow(&self, now: Now) {
-        self.overflowed_ms.fetch_max(now.monotonic_ms, Ordering::Relaxed);
     }
 
     /// Whether a client fetched from a new partition or a lower offset since the last call.
@@ -194,15 +181,16 @@ impl Fetchers {
         now: Now,
     ) {
         let mut shard = self.shard(client).lock();
-        let Shard { sources, held_bytes } = &mut *shard;
-        if !self.reserve(held_bytes, NODE + POSITION * positions.len()) {
-            self.note_overflow(now);
-            return;
-        }
-        let Some(source) = self.source(sources, held_bytes, client) else {
-            self.note_overflow(now);
-            return;
+        let overflow = || self.memory.note_overflow(topic_id, now.monotonic_ms);
+        let Some(source) = self.source(&mut shard, client) else {
+            return overflow();
         };
+        if !self
+            .memory
+            .reserve(&mut source.charge, NODE + POSITION * positions.len())
+        {
+            return overflow();
+        }
         let last = positions.iter().map(|(partition, (offset, wall_ms))| {
             let last = FetchedPosition {
                 offset: *offset,
@@ -243,22 +231,6 @@ impl Fetchers {
         topics
     }
 
-    /// Reserves `bytes`, unless that exceeds the limit.
-    fn reserve(&self, held_bytes: &mut usize, bytes: usize) -> bool {
-        if self.held_bytes.load(Ordering::Relaxed).saturating_add(bytes) > self.max_bytes {
-            return false;
-        }
-        self.held_bytes.fetch_add(bytes, Ordering::Relaxed);
-        *held_bytes += bytes;
-        true
-    }
-
-    fn release(&self, held_bytes: &mut usize, bytes: usize) {
-        let bytes = bytes.min(*held_bytes);
-        self.held_bytes.fetch_sub(bytes, Ordering::Relaxed);
-        *held_bytes -= bytes;
-    }
-
     fn shard(&self, client: &ClientIdentity) -> &Mutex<Shard> {
         let hash = self.hasher.hash_one((&client.id, &client.host));
         let index = usize::try_from(hash % SHARDS as u64).unwrap_or(0);
@@ -273,9 +245,10 @@ impl Fetchers {
         now: Now,
     ) -> Option<(Arc<str>, Vec<FetchPosition>)> {
         let mut shard = self.shard(client).lock();
-        let Shard { sources, held_bytes } = &mut *shard;
-        let Some(source) = self.source(sources, held_bytes, client) else {
-            self.note_overflow(now);
+        let overflow =
+            |position: &FetchPosition| self.memory.note_overflow(position.topic_id, now.monotonic_ms);
+        let Some(source) = self.source(&mut shard, client) else {
+            positions.iter().for_each(overflow);
             return None;
         };
         let others_closed = source
@@ -284,8 +257,8 @@ impl Fetchers {
             .any(|(id, connection)| connection.closed && *id != client.connection);
         let connection = match source.connections.entry(client.connection) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(_) if !self.reserve(held_bytes, NODE) => {
-                self.note_overflow(now);
+            Entry::Vacant(_) if !self.memory.reserve(&mut source.charge, NODE) => {
+                positions.iter().for_each(overflow);
                 return None;
             }
             Entry::Vacant(free) => free.insert(FetchConnection::default()),
@@ -295,8 +268,8 @@ impl Fetchers {
         for position in positions {
             let partitions = match connection.topics.entry(position.topic_id) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(_) if !self.reserve(held_bytes, NODE) => {
-                    self.note_overflow(now);
+                Entry::Vacant(_) if !self.memory.reserve(&mut source.charge, NODE) => {
+                    overflow(position);
                     continue;
                 }
                 Entry::Vacant(free) => free.insert(BTreeMap::new()),
@@ -308,8 +281,8 @@ impl Fetchers {
             };
             let before = match partitions.get_mut(&position.partition) {
                 Some(known) => Some(std::mem::replace(known, last)),
-                None if !self.reserve(held_bytes, POSITION) => {
-                    self.note_overflow(now);
+                None if !self.memory.reserve(&mut source.charge, POSITION) => {
+                    overflow(position);
                     continue;
                 }
                 None => partitions.insert(position.partition, last),
@@ -323,7 +296,8 @@ impl Fetchers {
         }
         if others_closed {
             let removed = supersede(source, client.connection, positions);
-            self.release(held_bytes, removed * POSITION);
+            let bytes = source.charge.bytes.saturating_sub(removed * POSITION);
+            self.memory.resize(&mut source.charge, bytes);
         }
         (!moved.is_empty()).then(|| (Arc::clone(&source.name), moved))
     }
@@ -347,15 +321,17 @@ impl Fetchers {
         now_ms: i64,
     ) {
         let mut shard = self.shard(client).lock();
-        let Shard { sources, held_bytes } = &mut *shard;
-        let Some(source) = self.source(sources, held_bytes, client) else {
+        let Some(source) = self.source(&mut shard, client) else {
             return;
         };
         for topic in topics {
             match source.members.entry((Arc::from(topic), member.clone())) {
                 Entry::Occupied(mut known) => drop(known.insert(now_ms)),
                 Entry::Vacant(free) => {
-                    if self.reserve(held_bytes, weight_of_member(topic, member)) {
+                    if self
+                        .memory
+                        .reserve(&mut source.charge, weight_of_member(topic, member))
+                    {
                         free.insert(now_ms);
                     }
                 }
@@ -364,16 +340,14 @@ impl Fetchers {
     }
 
     /// The source of a client; `None` if another one would exceed the limit.
-    fn source<'a>(
-        &self,
-        sources: &'a mut HashMap<SourceKey, FetchSource>,
-        held_bytes: &mut usize,
-        client: &ClientIdentity,
-    ) -> Option<&'a mut FetchSource> {
-        match sources.entry(key(client)) {
+    fn source<'a>(&self, shard: &'a mut Shard, client: &ClientIdentity) -> Option<&'a mut FetchSource> {
+        match shard.sources.entry(key(client)) {
             Entry::Occupied(known) => Some(known.into_mut()),
-            Entry::Vacant(_) if !self.reserve(held_bytes, weight_of_source(client)) => None,
-            Entry::Vacant(free) => Some(free.insert(source(client))),
+            Entry::Vacant(free) => {
+                let mut source = source(client);
+                let fits = self.memory.reserve(&mut source.charge, weight_of_source(client));
+                fits.then(|| free.insert(source))
+            }
         }
     }
 
@@ -422,9 +396,7 @@ impl Fetchers {
         let since_ms = now_ms.saturating_sub(RETENTION_MS);
         let mut removed = BTreeSet::new();
         for shard in &self.shards {
-            let mut shard = shard.lock();
-            let Shard { sources, held_bytes } = &mut *shard;
-            sources.retain(|_, source| {
+            shard.lock().sources.retain(|_, source| {
                 for connection in source.connections.values_mut() {
                     connection.topics.retain(|topic, partitions| {
                         let before = partitions.len();
@@ -446,13 +418,14 @@ impl Fetchers {
                     .connections
                     .retain(|_, connection| !connection.topics.is_empty());
                 source.members.retain(|_, at_ms| *at_ms > since_ms);
-                !source.connections.is_empty() || !source.members.is_empty() || !source.restored.is_empty()
+                let is_empty =
+                    source.connections.is_empty() && source.members.is_empty() && source.restored.is_empty();
+                let bytes = if is_empty { 0 } else { source.weight() };
+                self.memory.resize(&mut source.charge, bytes);
+                !is_empty
             });
-            let (before, now) = (*held_bytes, sources.values().map(FetchSource::weight).sum());
-            *held_bytes = now;
-            self.held_bytes
-                .fetch_add(now.wrapping_sub(before), Ordering::Relaxed);
         }
+        self.memory.expire(since_ms);
         removed
     }
 }

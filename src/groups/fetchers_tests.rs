@@ -11,6 +11,18 @@ fn client(name: &str, connection: u64) -> ClientIdentity {
     }
 }
 
+fn charged(fetchers: &Fetchers) -> usize {
+    let of_shard = |shard: &Mutex<Shard>| {
+        shard
+            .lock()
+            .sources
+            .values()
+            .map(|source| source.charge.bytes)
+            .sum::<usize>()
+    };
+    fetchers.shards.iter().map(of_shard).sum()
+}
+
 fn at(ms: i64) -> Now {
     Now {
         monotonic_ms: ms,
@@ -64,7 +76,7 @@ fn the_last_fetch_counts_for_ten_minutes() {
         gone.into_iter().collect::<Vec<_>>(),
         [(TOPIC, "kcat@192.0.2.1".into())]
     );
-    assert_eq!(fetchers.held_bytes.load(Ordering::Relaxed), 0);
+    assert_eq!(charged(&fetchers), 0);
 }
 
 #[test]
@@ -97,9 +109,9 @@ fn a_closed_connection_gives_way_to_the_next_that_is_no_further_back() {
     fetch(&fetchers, &second, 1, 100, 4);
     let expected = vec![("kcat@192.0.2.1".to_owned(), vec![(0, vec![100]), (1, vec![100])])];
     assert_eq!(offsets(&fetchers, 5), expected);
-    let held = fetchers.held_bytes.load(Ordering::Relaxed);
+    let held = charged(&fetchers);
     fetchers.sweep(0);
-    assert!(held >= fetchers.held_bytes.load(Ordering::Relaxed));
+    assert!(held >= charged(&fetchers));
     // An open connection never gives way.
     fetch(&fetchers, &client("kcat", 3), 0, 500, 6);
     assert_eq!(offsets(&fetchers, 7)[0].1[0].1, [100, 500]);
@@ -125,15 +137,20 @@ fn names_without_end_are_not_all_remembered() {
     let fetchers = Fetchers::limited(most);
     let known = client("known", 0);
     assert_eq!(fetch(&fetchers, &known, 0, 1, 0), 1);
-    assert!(!fetchers.overflowed(0));
+    assert!(!fetchers.memory.has_overflowed(TOPIC));
     for number in 0..2_000 {
         let other = client(&format!("{number}-{}", "x".repeat(500)), number);
         fetch(&fetchers, &other, 0, 1, 0);
         let member = (Arc::from("g".repeat(500)), Arc::from(""));
         fetchers.attribute(&other, &member, [number.to_string().as_str()], 0);
     }
-    let held = fetchers.held_bytes.load(Ordering::Relaxed);
+    let held = charged(&fetchers);
     assert!((most / 2..=most).contains(&held), "{held}");
+    // Other addresses and other topics are not affected.
+    let mut elsewhere = client(&"y".repeat(2_000), 0);
+    elsewhere.host = "/192.0.2.2".into();
+    assert_eq!(fetch(&fetchers, &elsewhere, 0, 1, 0), 1);
+    assert!(!fetchers.memory.has_overflowed(Uuid::from_u128(2)));
     // Who was there before is still followed.
     assert_eq!(fetch(&fetchers, &known, 0, 7, 1), 1);
     let of_known = |fetchers: &Fetchers| {
@@ -142,10 +159,10 @@ fn names_without_end_are_not_all_remembered() {
     };
     assert_eq!(of_known(&fetchers).unwrap().1, [(0, vec![7])]);
     // That a consumer is missing is known for as long as it would have been remembered.
-    assert!(fetchers.overflowed(RETENTION_MS - 1));
-    assert!(!fetchers.overflowed(RETENTION_MS));
-    // Memory is released over time.
+    fetchers.sweep(RETENTION_MS - 1);
+    assert!(fetchers.memory.has_overflowed(TOPIC));
     fetchers.sweep(RETENTION_MS);
+    assert!(!fetchers.memory.has_overflowed(TOPIC));
     assert_eq!(fetch(&fetchers, &client("later", 1), 0, 1, RETENTION_MS), 1);
 }
 

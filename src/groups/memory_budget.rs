@@ -1,4 +1,4 @@
-//! The memory that groups and positions may hold, and how many groups a principal or address may create.
+//! The memory that groups and positions may hold, and the share of one principal or address.
 //!
 //! Kafka limits a group by the size of one record of its offsets topic and a broker by its heap, so a client
 //! that creates groups without end takes it down. Here every group and position is weighed, and a request
@@ -63,8 +63,16 @@ pub(super) fn weight_of_heartbeat(request: &ConsumerGroupHeartbeatRequest) -> us
 #[derive(Debug, Default)]
 struct GroupUsage {
     bytes: usize,
-    /// Who created the group; `None` for a group of an earlier process.
+    /// Bytes that its positions have grown by since the start.
+    positions: usize,
+    /// Who created the group, or first used it after a restart.
     creator: Option<Creator>,
+}
+
+impl GroupUsage {
+    fn total(&self) -> usize {
+        self.bytes.saturating_add(self.positions)
+    }
 }
 
 /// What all groups hold, and the limits.
@@ -74,6 +82,7 @@ pub(super) struct MemoryBudget {
     groups: HashMap<Arc<str>, GroupUsage>,
     bytes: usize,
     created: ClientShares<Creator>,
+    bytes_by_creator: ClientShares<Creator>,
 }
 
 impl MemoryBudget {
@@ -83,6 +92,7 @@ impl MemoryBudget {
             groups: HashMap::new(),
             bytes: 0,
             created: ClientShares::default(),
+            bytes_by_creator: ClientShares::default(),
         }
     }
 
@@ -96,31 +106,60 @@ impl MemoryBudget {
         let Some(weight) = weight else {
             if let Some(usage) = self.groups.remove(id) {
                 self.bytes = self.bytes.saturating_sub(usage.bytes);
-                usage
-                    .creator
-                    .iter()
-                    .for_each(|creator| self.created.remove(creator));
+                if let Some(creator) = &usage.creator {
+                    self.created.resize(creator, 1, 0);
+                    self.bytes_by_creator.resize(creator, usage.total(), 0);
+                }
             }
             return;
         };
         let usage = self.groups.entry(Arc::clone(id)).or_default();
         let bytes = sum([GROUP, id.len(), weight]);
         self.bytes = self.bytes.saturating_sub(usage.bytes).saturating_add(bytes);
+        if let Some(creator) = &usage.creator {
+            self.bytes_by_creator.resize(creator, usage.bytes, bytes);
+        }
         usage.bytes = bytes;
     }
 
-    /// Notes which client creates a group.
-    pub fn set_creator(&mut self, id: &Arc<str>, client: &ClientIdentity) {
-        let usage = self.groups.entry(Arc::clone(id)).or_default();
-        let earlier = std::mem::replace(&mut usage.creator, client.creator());
-        earlier.iter().for_each(|creator| self.created.remove(creator));
-        usage
-            .creator
-            .iter()
-            .for_each(|creator| self.created.add(creator.clone()));
+    /// A change of the group's positions took the weight of all positions from `before` to `after`.
+    pub fn resize_positions(&mut self, id: &str, before: usize, after: usize) {
+        if before != after
+            && let Some(usage) = self.groups.get_mut(id)
+        {
+            let positions = usage.positions.saturating_add(after).saturating_sub(before);
+            if let Some(creator) = &usage.creator {
+                self.bytes_by_creator.resize(creator, usage.positions, positions);
+            }
+            usage.positions = positions;
+        }
     }
 
-    /// Whether a group may hold `added` bytes more while `free` are left for all groups. A request that adds
+    /// Charges a group to the client that uses it, unless it is charged to another one.
+    pub fn charge_to(&mut self, id: &Arc<str>, client: &ClientIdentity) {
+        let usage = self.groups.entry(Arc::clone(id)).or_default();
+        if usage.creator.is_none()
+            && let Some(creator) = client.creator()
+        {
+            self.created.resize(&creator, 0, 1);
+            self.bytes_by_creator.resize(&creator, 0, usage.total());
+            usage.creator = Some(creator);
+        }
+    }
+
+    /// The part of `free` bytes that a group may grow by; one that is not charged yet uses the share of `client`.
+    pub fn share(&self, id: &str, client: Option<&ClientIdentity>, free: usize) -> usize {
+        let left = |creator: &Creator| self.bytes_by_creator.left(creator, free);
+        match self.groups.get(id).and_then(|usage| usage.creator.as_ref()) {
+            Some(creator) => left(creator),
+            None => client
+                .and_then(ClientIdentity::creator)
+                .as_ref()
+                .map_or(free, left),
+        }
+    }
+
+    /// Whether a group may hold `added` bytes more of its share of `free`. A request that adds
     /// nothing is always accepted.
     pub fn allows_growth(&self, id: &str, added: usize, free: usize) -> bool {
         let bytes = self.groups.get(id).map_or(0, |usage| usage.bytes);
@@ -139,12 +178,14 @@ impl MemoryBudget {
                 "There are {count} groups, of {max} that this server keeps for all clients together."
             ));
         }
+        let free = self.share(id, Some(client), free);
         if (exists || GROUP.saturating_add(id.len()) <= free) && self.allows_growth(id, added, free) {
             return Ok(());
         }
         let (own, all) = (self.config.max_group_bytes, self.config.max_bytes);
         Err(format!(
-            "The member needs {added} bytes: a group may hold {own} bytes and all groups together {all}."
+            "The member needs {added} bytes: a group may hold {own} bytes and all groups together {all}, \
+             of which {free} are left for this one."
         ))
     }
 }

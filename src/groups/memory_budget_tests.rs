@@ -244,3 +244,21 @@ fn one_principal_has_one_share_of_groups_from_any_address() {
     assert_eq!((0..100).filter(|number| joins("greedy", *number)).count(), 75);
     assert!(joins("honest", 0));
 }
+
+#[test]
+fn one_principal_leaves_memory_for_the_others() {
+    let mut harness = bounded(1_000_000, 1 << 20, 1 << 20);
+    let mut commits = |user: &str, number: usize| {
+        let mut context = context(8);
+        Arc::make_mut(&mut context.client).principal = Principal::user(user);
+        let partition = commit_partition(0, 1).with_committed_metadata(Some(text("n".repeat(4_000))));
+        let request = commit_request(&format!("{user}-{number}"), "orders", 0, 1)
+            .with_topics(vec![commit_topic("orders", vec![partition])]);
+        let response = harness.step(|coordinator, step| coordinator.commit_offsets(&context, request, step));
+        response.topics[0].partitions[0].error_code == 0
+    };
+    let accepted = (0..1_000).filter(|number| commits("greedy", *number)).count();
+    assert!((150..170).contains(&accepted), "{accepted}");
+    assert!((0..20).all(|number| commits("honest", number)));
+    assert!(commits("greedy", 0));
+}

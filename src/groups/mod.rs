@@ -16,6 +16,7 @@ pub mod coordinator;
 mod deadlines;
 #[cfg(test)]
 mod every_api_tests;
+mod fetcher_memory;
 pub mod fetchers;
 pub mod group;
 #[cfg(test)]

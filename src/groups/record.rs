@@ -129,6 +129,17 @@ pub enum CoordinatorRecord {
 }
 
 impl CoordinatorRecord {
+    pub(super) fn group(&self) -> &str {
+        match self {
+            Self::Commit { key, .. } | Self::RemoveCommit { key, .. } | Self::RemoveFormer { key } => {
+                &key.group
+            }
+            Self::Interest { group, .. } | Self::Group { group, .. } | Self::RemoveGroup { group, .. } => {
+                group
+            }
+        }
+    }
+
     /// The group's interest in a topic; `None` removes it.
     pub(super) fn interest(group: &Arc<str>, topic: &Arc<str>, interest: Option<Interest>) -> Self {
         Self::Interest {

@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use crate::groups::codec::{PositionsError, Unreadable, from_json, put_name, to_json};
 use crate::groups::coordinator::Coordinator;
+use crate::groups::fetcher_memory::ALL_TOPICS;
 use crate::groups::fetchers::{self, Fetcher, Fetchers};
 use crate::groups::ports::LogEnds;
 use crate::groups::runtime::CoordinatorRuntime;
@@ -29,7 +30,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 const WRITE_DELAY: Duration = Duration::from_millis(50);
 /// The most positions that are stored; if there are more, [`OVERFLOW`] is stored instead.
 const MAX_STORED: usize = 10_000;
-/// The key that marks that there are more consumers; others start with a topic id, which is longer.
+/// The key of the topics with more consumers than are stored: their ids, or nothing for all topics. Other keys
+/// start with a topic id, which is longer.
 const OVERFLOW: &[u8] = b"more";
 /// Stands for the consumers beyond the memory limit. They may read from the log start.
 const UNKNOWN_CONSUMERS: &str = "(consumers beyond those that can be remembered)";
@@ -127,7 +129,10 @@ impl StandaloneConsumers {
         let mut stored = StoredEntries::new();
         for (key, value) in store.scan(Table::Fetchers)? {
             if key == OVERFLOW {
-                fetchers.note_overflow(runtime.now());
+                let topics = value.as_chunks().0.iter().copied().map(Uuid::from_bytes);
+                for id in topics.chain(value.is_empty().then_some(ALL_TOPICS)) {
+                    fetchers.memory.note_overflow(id, runtime.now().monotonic_ms);
+                }
             } else {
                 let consumer: StandaloneConsumer = from_json(Table::Fetchers, &value)?;
                 let client = ClientIdentity {
@@ -222,7 +227,7 @@ impl StandaloneConsumers {
         let consumers: Vec<_> = consumers.collect();
         // A caller that reads many topics lets commits in between two of them.
         MutexGuard::unlock_fair(coordinator);
-        let unknown = self.fetchers.overflowed(now_ms).then(|| Reader {
+        let unknown = self.fetchers.memory.has_overflowed(id).then(|| Reader {
             kind: ReaderKind::Fetcher,
             name: Arc::from(UNKNOWN_CONSUMERS),
             positions: vec![Known::Assigned.into(); usize::try_from(partitions).unwrap_or(0)],
@@ -267,7 +272,7 @@ impl StandaloneConsumers {
     fn entries(&self) -> Result<StoredEntries, Unreadable> {
         let now_ms = self.runtime.now().monotonic_ms;
         let mut entries = StoredEntries::new();
-        let mut overflows = self.fetchers.overflowed(now_ms);
+        let mut overflows = self.fetchers.memory.overflowed_topics();
         let mut count = 0_usize;
         for id in self.fetchers.topics() {
             let Some(name) = self.topic_name(id) else {
@@ -276,13 +281,18 @@ impl StandaloneConsumers {
             for consumer in self.consumers_on(&name, id, now_ms) {
                 count = count.saturating_add(consumer.positions.len());
                 if count > MAX_STORED {
-                    overflows = true;
+                    overflows.push(id);
                     break;
                 }
                 entries.insert(consumer.key(), to_json(Table::Fetchers, &consumer)?);
             }
         }
-        entries.extend(overflows.then(|| (OVERFLOW.to_vec(), Vec::new())));
+        if !overflows.is_empty() {
+            entries.insert(
+                OVERFLOW.to_vec(),
+                overflows.into_iter().flat_map(Uuid::into_bytes).collect(),
+            );
+        }
         Ok(entries)
     }
 

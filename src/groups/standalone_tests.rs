@@ -107,7 +107,12 @@ async fn a_consumer_without_a_group_counts_for_ten_minutes_after_a_restart() {
 async fn too_many_consumers_without_a_group_are_too_many_after_a_restart() {
     let node = Node::new();
     let standalone = &node.positions.standalone;
-    standalone.fetchers.note_overflow(standalone.runtime.now());
+    for id in standalone.topic_names.read().keys() {
+        standalone
+            .fetchers
+            .memory
+            .note_overflow(*id, standalone.runtime.now().monotonic_ms);
+    }
     let node = node.restart().await;
     assert_eq!(alone(&node)[0].1, Known::Assigned);
 }

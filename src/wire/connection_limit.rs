@@ -1,9 +1,8 @@
 //! Limits the connections of a listener, and how many of them one address may hold.
 //!
-//! An address may hold three times as many as are free; the same rule limits groups and partitions. One that takes all it gets leaves a quarter, the next
+//! An address may hold three times as many as are free; the same rule limits groups, partitions and memory. One that takes all it gets leaves a quarter, the next
 //! one a quarter of that, so there is always a connection left for another address. The rule needs no setting
 //! and does not matter while plenty are free.
-use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::net::{IpAddr, Ipv6Addr};
@@ -24,28 +23,24 @@ impl<A> Default for ClientShares<A> {
     }
 }
 
-impl<A: Hash + Eq> ClientShares<A> {
+impl<A: Hash + Eq + Clone> ClientShares<A> {
     /// Whether the address may take one of `free`.
-    pub fn allows<Q: Hash + Eq + ?Sized>(&self, address: &Q, free: usize) -> bool
-    where
-        A: Borrow<Q>,
-    {
+    pub fn allows(&self, address: &A, free: usize) -> bool {
         may_take(self.0.get(address).copied().unwrap_or(0), free, 1)
     }
 
-    pub fn add(&mut self, address: A) {
-        *self.0.entry(address).or_default() += 1;
+    /// How many of `free` the address may take at once.
+    pub fn left(&self, address: &A, free: usize) -> usize {
+        let held = self.0.get(address).copied().unwrap_or(0);
+        free.saturating_mul(HELD_PER_FREE).saturating_sub(held) / (HELD_PER_FREE + 1)
     }
 
-    pub fn remove<Q: Hash + Eq + ?Sized>(&mut self, address: &Q)
-    where
-        A: Borrow<Q>,
-    {
-        if let Some(held) = self.0.get_mut(address) {
-            *held = held.saturating_sub(1);
-            if *held == 0 {
-                self.0.remove(address);
-            }
+    /// Something that the address holds changes its size.
+    pub fn resize(&mut self, address: &A, before: usize, after: usize) {
+        if before != after {
+            let held = self.0.remove(address).unwrap_or(0);
+            let held = held.saturating_sub(before).saturating_add(after);
+            self.0.extend((held > 0).then(|| (address.clone(), held)));
         }
     }
 }
@@ -90,7 +85,7 @@ impl ConnectionLimit {
             return None;
         }
         open.count += 1;
-        open.by_address.add(address);
+        open.by_address.resize(&address, 0, 1);
         Some(ConnectionPermit {
             limit: Arc::clone(self),
             address,
@@ -102,7 +97,7 @@ impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         let mut open = self.limit.open.lock();
         open.count = open.count.saturating_sub(1);
-        open.by_address.remove(&self.address);
+        open.by_address.resize(&self.address, 1, 0);
     }
 }
 

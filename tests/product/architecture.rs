@@ -126,6 +126,7 @@ const FILES: [(&str, &[&str]); 4] = [
         &[
             "standalone",
             "fetchers",
+            "fetcher_memory",
             "runtime",
             "position_writer",
             "pending_responses",

@@ -38,6 +38,8 @@ struct Commit {
     expire_ms: Option<i64>,
     /// Bytes that the accepted partitions add.
     added: usize,
+    /// Bytes that they may add.
+    share: usize,
     /// The group has not committed on the current topic yet.
     is_first: bool,
     records: Vec<CoordinatorRecord>,
@@ -60,6 +62,7 @@ impl Coordinator {
             commit_ms: now.wall_ms,
             expire_ms: (retention_ms >= 0).then(|| now.wall_ms.saturating_add(retention_ms)),
             added: 0,
+            share: self.budget.share(&group, Some(client), self.free_bytes()),
             is_first: false,
             records: Vec::new(),
             group,
@@ -94,9 +97,7 @@ impl Coordinator {
         });
         let response = OffsetCommitResponse::default().with_topics(topics.collect());
         if is_accepted {
-            if !self.groups.contains_key(&commit.group) {
-                self.budget.set_creator(&commit.group, client);
-            }
+            self.budget.charge_to(&commit.group, client);
             self.ensure_group(&commit.group, now);
         }
         self.emit(commit.records, step);
@@ -128,7 +129,7 @@ impl Coordinator {
         };
         let added = self.offsets.added_by(&key, &value);
         let total = commit.added.saturating_add(added);
-        if !commit.may_store || (added > 0 && total > self.free_bytes()) {
+        if !commit.may_store || (added > 0 && total > commit.share) {
             // Kafka's code for a commit that is too large to be written.
             return Err(ErrorCode::InvalidCommitOffsetSize);
         }

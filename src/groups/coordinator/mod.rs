@@ -134,16 +134,27 @@ impl Coordinator {
     pub fn written(&mut self, records: &[CoordinatorRecord], succeeded: bool) {
         for record in records {
             if succeeded {
-                self.offsets.apply(record);
+                self.change_offsets(record, CommittedOffsets::apply);
             } else {
                 self.offsets.abandon(record);
             }
         }
     }
 
+    fn change_offsets(
+        &mut self,
+        record: &CoordinatorRecord,
+        change: fn(&mut CommittedOffsets, &CoordinatorRecord),
+    ) {
+        let before = self.offsets.held_bytes();
+        change(&mut self.offsets, record);
+        self.budget
+            .resize_positions(record.group(), before, self.offsets.held_bytes());
+    }
+
     fn emit(&mut self, records: impl IntoIterator<Item = CoordinatorRecord>, step: &mut CoordinatorStep) {
         for record in records {
-            self.offsets.begin(&record);
+            self.change_offsets(&record, CommittedOffsets::begin);
             step.records.push(record);
         }
     }
@@ -228,11 +239,11 @@ impl Coordinator {
             }
             _ if !request.member_id.is_empty() => return join.reject(ErrorCode::UnknownMemberId, step),
             _ => {
-                self.budget.set_creator(&id, client);
                 let group = ClassicGroup::new(Arc::clone(&id), Arc::clone(&self.config), step.now.wall_ms);
                 self.groups.insert(Arc::clone(&id), Group::Classic(group));
             }
         }
+        self.budget.charge_to(&id, client);
         self.update_group(&id, step, |group, _, step| {
             if let Group::Classic(group) = group {
                 group.join(join, step);
@@ -242,7 +253,10 @@ impl Coordinator {
 
     pub fn sync_group(&mut self, token: Token, request: &SyncGroupRequest, step: &mut CoordinatorStep) {
         let assigned = request.assignments.iter().map(|given| given.assignment.len());
-        let (assigned, free) = (sum(assigned), self.free_bytes());
+        let (assigned, free) = (
+            sum(assigned),
+            self.budget.share(&request.group_id, None, self.free_bytes()),
+        );
         let error = match self.groups.get_mut(request.group_id.as_str()) {
             _ if request.group_id.is_empty() => ErrorCode::InvalidGroupId,
             Some(Group::Classic(group)) => {
@@ -336,10 +350,10 @@ impl Coordinator {
         };
         let mut replaced = None;
         if creates {
-            self.budget.set_creator(&id, client);
             let group = ConsumerGroup::new(Arc::clone(&id), Arc::clone(&self.config));
             replaced = self.groups.insert(Arc::clone(&id), Group::Consumer(group));
         }
+        self.budget.charge_to(&id, client);
         let result = self.update_group(&id, step, |group, topics, step| match group {
             Group::Consumer(group) => group.heartbeat(heartbeat, topics, step),
             Group::Classic(_) => Err(missing()),
