@@ -17,7 +17,7 @@ use crate::engine::{findings, segment_list};
 use crate::log::checkpoints::format_id;
 use crate::log::phase::Phase;
 use crate::resource::contract::{
-    Grant, Health, ObservedPartition, ObservedReader, ObservedTopic, PendingChange, PositionQuery,
+    Health, ObservedPartition, ObservedReader, ObservedTopic, OwnedTopic, PendingChange, PositionQuery,
     ReaderKind, ReaderList, ReaderOverviews, ReaderPosition, ReaderQuery, SegmentList, SegmentQuery,
     TopicFigures, TopicList, TopicOverviews, TopicQuery,
 };
@@ -66,15 +66,13 @@ impl Observer {
         headroom.min()
     }
 
-    /// The topics whose resources grant access that is enforced.
-    pub fn grants(&self) -> Vec<Grant> {
+    /// The topics that a resource owns.
+    pub fn owned_topics(&self) -> Vec<OwnedTopic> {
         let topics = self.catalog.snapshot();
         let records = topics.iter().map(|topic| &topic.record);
-        let granting =
-            records.filter(|record| self.config.authorization.is_some() && !record.access.is_empty());
-        granting
+        records
             .filter_map(|record| {
-                Some(Grant {
+                Some(OwnedTopic {
                     topic: record.name.clone(),
                     owner: record.owner.clone()?,
                 })

@@ -22,7 +22,7 @@ use tokio_util::io::StreamReader;
 use super::storage::{Storage, StorageError};
 use crate::resource::contract::ProblemCode;
 use crate::resource::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, Grant, ObservedTopic, Problem, Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, OwnedTopic, Problem, Verdict,
 };
 use crate::wire::http_client::{HttpClient, http_client};
 
@@ -389,8 +389,8 @@ impl Storage for ControlClient {
         self.call(Method::DELETE, &path, None::<&()>).await
     }
 
-    async fn grants(&self) -> Result<Vec<Grant>, StorageError> {
-        self.get("/v1/grants").await
+    async fn owned_topics(&self) -> Result<Vec<OwnedTopic>, StorageError> {
+        self.get("/v1/owners").await
     }
 
     async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {

@@ -8,7 +8,8 @@ use futures::stream::BoxStream;
 use thiserror::Error;
 
 use crate::resource::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, Grant, NotApplied, ObservedTopic, Problem, ProblemCode, Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, NotApplied, ObservedTopic, OwnedTopic, Problem, ProblemCode,
+    Verdict,
 };
 use crate::resource::reason::Reason;
 
@@ -73,8 +74,8 @@ pub trait Storage: Debug + Send + Sync + 'static {
         request: &DeleteTopic,
     ) -> impl Future<Output = Result<Verdict, StorageError>> + Send;
 
-    /// The topics on which access rules are enforced; none in a storage without such rules.
-    fn grants(&self) -> impl Future<Output = Result<Vec<Grant>, StorageError>> + Send {
+    /// The topics to release when their owner is gone; none in a storage that finds that out by itself.
+    fn owned_topics(&self) -> impl Future<Output = Result<Vec<OwnedTopic>, StorageError>> + Send {
         std::future::ready(Ok(Vec::new()))
     }
 

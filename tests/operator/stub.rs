@@ -64,7 +64,7 @@ impl Stub {
             .route("/healthz", get(|| async { "ok" }))
             .route("/readyz", get(|| async { "ok" }))
             .route("/metrics", get(|| async { "# EOF\n" }))
-            .route("/v1/grants", get(|| async { "[]" }))
+            .route("/v1/owners", get(|| async { "[]" }))
             .route("/v1/events", get(listen))
             .route("/v1/topics", get(list))
             .route("/v1/topics/{topic}", put(apply).get(observe).delete(delete))

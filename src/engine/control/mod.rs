@@ -139,7 +139,7 @@ impl Control {
                 "/v1/topics/{topic}/partitions/{partition}/segments",
                 get(topics::segments),
             )
-            .route("/v1/grants", get(topics::grants))
+            .route("/v1/owners", get(topics::owned_topics))
             .route("/v1/retention/pass", post(topics::pass))
             .route("/v1/retention/clock", post(topics::confirm_clock))
             .route("/v1/retention/state", post(topics::confirm_state))

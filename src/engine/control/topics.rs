@@ -10,7 +10,7 @@ use super::problem::Failure;
 use crate::engine::Engine;
 use crate::engine::refusal::Refusal;
 use crate::resource::contract::{
-    DeleteTopic, DesiredTopic, Grant, ObservedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
+    DeleteTopic, DesiredTopic, ObservedTopic, OwnedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
     ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, Verdict,
 };
 
@@ -123,6 +123,6 @@ pub(super) async fn confirm_state(State(control): State<Control>) -> Answer<Pass
     ask(&control, |engine| engine.confirm_state()).await
 }
 
-pub(super) async fn grants(State(control): State<Control>) -> Answer<Vec<Grant>> {
-    ask(&control, |engine| Ok(engine.observer.grants())).await
+pub(super) async fn owned_topics(State(control): State<Control>) -> Answer<Vec<OwnedTopic>> {
+    ask(&control, |engine| Ok(engine.observer.owned_topics())).await
 }

@@ -18,7 +18,7 @@ pub use self::desired::{
 };
 pub use self::events::{EngineEvent, EventKind, EventList};
 pub use self::observed::{
-    Grant, Health, ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, ReaderList,
+    Health, ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, OwnedTopic, ReaderList,
     ReaderOverview, ReaderOverviews, ReaderPosition, ReadersSummary, SegmentList, SlowestReader, TopicList,
     Volume,
 };

@@ -97,10 +97,10 @@ pub struct Volume {
     pub free_bytes: i64,
 }
 
-/// A topic whose resource grants access that the engine enforces: `GET /v1/grants` lists them.
+/// A topic and the resource that owns it: `GET /v1/owners` lists them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
-pub struct Grant {
+pub struct OwnedTopic {
     pub topic: String,
     pub owner: Owner,
 }

@@ -4,8 +4,8 @@
 //! one, and events; never the spec. A reconciliation that fails is repeated with backoff for each Topic. Topics of the engine and of each
 //! Kafka cluster are reconciled side by side: whatever waits for one of them waits alone.
 mod listen;
+mod orphans;
 mod owners;
-mod revoke;
 mod topic_index;
 
 use std::collections::{BTreeMap, HashMap};
@@ -320,7 +320,7 @@ async fn lead<S: Storage>(
         future::join_all(stores.iter().map(Store::wait_until_ready)).await;
         readiness.set_ready(true);
         future::join3(
-            revoke::revoke_access(&context),
+            orphans::release_after_deletions(&context),
             count(&stores, &context, stop.clone()),
             watch_clusters(&stores, &context),
         )
@@ -400,7 +400,7 @@ fn controller<S: Storage>(
             watcher::Event::Delete(_) => wake_blocked(&shared, &known),
             _ => shared.index.update(event, &known),
         })
-        .inspect_ok(revoke::on_deletions(Arc::clone(&context)))
+        .inspect_ok(orphans::on_deletions(Arc::clone(&context)))
         .applied_objects()
         // The operator's own status writes change none of these.
         .predicate_filter(

@@ -1,4 +1,4 @@
-//! Revokes the access that deleted Topics declared.
+//! Releases the topics of deleted Topics: their access rules and pending changes end, their data stays.
 //!
 //! A Topic with `deletionPolicy: Retain` has no finalizer, so no reconciliation follows its deletion, and it
 //! can be deleted while no operator runs.
@@ -10,27 +10,24 @@ use kube::runtime::watcher::Event;
 use super::Context;
 use crate::operator::reconcile::{Existence, Owners as _};
 use crate::operator::storage::Storage;
-use crate::resource::contract::{DeleteTopic, DeletionPolicy, Grant, Owner};
+use crate::resource::contract::{DeleteTopic, DeletionPolicy, OwnedTopic, Owner};
 use crate::resource::topic::Topic;
 
 /// Between two lists, so that many deletions share one.
 const PAUSE: Duration = Duration::from_millis(500);
 const LONGEST_BACKOFF: Duration = Duration::from_secs(30);
 
-/// Wakes [`revoke_access`] on the events of a watch whose cache shows them already.
+/// Wakes [`release_after_deletions`] on the events of a watch whose cache shows them already.
 pub(super) fn on_deletions<S>(context: Arc<Context<S>>) -> impl Fn(&Event<Topic>) {
-    let may_grant = |topic: &Topic| {
-        topic.spec.access.is_some() || topic.status.as_ref().is_none_or(|status| status.access.is_some())
-    };
-    move |event| match event {
-        Event::Delete(topic) if may_grant(topic) => context.deleted.notify_one(),
-        Event::InitDone => context.deleted.notify_one(),
-        _ => {}
+    move |event| {
+        if matches!(event, Event::Delete(_) | Event::InitDone) {
+            context.deleted.notify_one();
+        }
     }
 }
 
 /// Runs for ever, whenever a Topic may have been deleted.
-pub(super) async fn revoke_access<S: Storage>(context: &Context<S>) {
+pub(super) async fn release_after_deletions<S: Storage>(context: &Context<S>) {
     loop {
         context.deleted.notified().await;
         let mut backoff = PAUSE;
@@ -44,26 +41,30 @@ pub(super) async fn revoke_access<S: Storage>(context: &Context<S>) {
     }
 }
 
-/// Returns whether no deleted Topic grants anything any more.
+/// Returns whether no deleted Topic owns a topic any more.
 async fn release_orphans<S: Storage>(context: &Context<S>) -> bool {
     // Every Topic reports an engine that does not answer.
-    let Ok(grants) = context.reconciler.storage().grants().await else {
+    let Ok(owned) = context.reconciler.storage().owned_topics().await else {
         return false;
     };
-    let mut is_done = true;
-    for Grant { topic, owner } in grants {
+    let mut failed = Vec::new();
+    for OwnedTopic { topic, owner } in owned {
         if !context.is_cached(&owner)
             && let Err(error) = release(context, &topic, owner).await
         {
-            tracing::warn!(
-                topic,
-                error,
-                "cannot revoke the access of a Topic that may be deleted"
-            );
-            is_done = false;
+            failed.push((topic, error));
         }
     }
-    is_done
+    if let Some((topic, error)) = failed.first() {
+        let count = failed.len();
+        tracing::warn!(
+            topic,
+            error,
+            count,
+            "cannot release topics whose Topic may be deleted"
+        );
+    }
+    failed.is_empty()
 }
 
 /// Takes owner and access off the topic if the API server confirms that the owner is gone. Deletes no data.
