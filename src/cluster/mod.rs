@@ -38,7 +38,7 @@ pub use lag::{LagPoller, Lags, ReaderLag};
 pub use limits::Lowered;
 pub use lowering::{Lowering, ReplicaSettings};
 pub use observe::{ClusterState, LogOffsets};
-pub use plan::{CheckedChange, PlanError, check, check_support, plan};
+pub use plan::{CheckedChange, PlanError, as_applied, check, check_support, partition_decrease, plan};
 pub use rollback::lost_since;
 pub use settings::{CHECK_INTERVAL, DELETING_KEYS, LIMIT_KEYS};
 pub use verdict_counts::VerdictCounts;

@@ -15,7 +15,7 @@ use super::partition_logs::partition_logs;
 use super::settings::SettingsChange;
 use super::unread::unread;
 use crate::log::checkpoints::format_id;
-use crate::resource::contract::{DesiredTopic, Outcome, ReadersPolicy, Verdict};
+use crate::resource::contract::{DesiredTopic, NotApplied, OnLoss, Outcome, ReadersPolicy, Verdict};
 use crate::resource::keys::InvalidValue;
 use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
@@ -113,6 +113,29 @@ pub async fn plan(
         now_ms,
     )
     .await
+}
+
+/// The verdict of [`check`] on the settings of `desired`, with what else an apply would report.
+pub fn as_applied(mut verdict: Verdict, desired: &DesiredTopic) -> Verdict {
+    let count = verdict.partition_count;
+    if verdict.reason == Reason::SlowReader && desired.readers.on_loss == OnLoss::Clamp {
+        (verdict.verdict, verdict.reason) = (Outcome::Clamped, Reason::Clamped);
+        verdict
+            .message
+            .insert_str(0, "would be applied as far as readers allow. ");
+    } else if verdict.verdict != Outcome::Refused
+        && let Some(part) = partition_decrease(desired.partitions.unwrap_or(count), count)
+    {
+        (verdict.verdict, verdict.reason, verdict.message) = (Outcome::Refused, part.reason, part.message);
+    }
+    verdict
+}
+
+/// Why a topic of `count` partitions cannot have the `declared` number; `None` if it can.
+pub fn partition_decrease(declared: i32, count: i32) -> Option<NotApplied> {
+    let message =
+        format!("{declared} partitions are declared, the topic has {count}: partitions cannot be removed");
+    (declared < count).then(|| NotApplied::new(Reason::PartitionDecrease, message))
 }
 
 /// Refuses what only Tidemark's own engine can do.

@@ -117,3 +117,21 @@ async fn a_leader_that_changes_under_a_poll_has_it_made_again() {
     let error = state(100).await.unwrap_err();
     assert_eq!(error.code(), Some(ErrorCode::NotLeaderOrFollower));
 }
+
+#[test]
+fn fewer_partitions_than_there_are_refuse_a_plan() {
+    let reason = |partitions| {
+        let mut verdict = Verdict::of(Outcome::Unchanged, Reason::Applied, String::new());
+        verdict.partition_count = 3;
+        as_applied(
+            verdict,
+            &DesiredTopic {
+                partitions,
+                ..DesiredTopic::default()
+            },
+        )
+        .reason
+    };
+    assert_eq!(reason(Some(2)), Reason::PartitionDecrease);
+    assert_eq!([None, Some(3), Some(4)].map(reason), [Reason::Applied; 3]);
+}

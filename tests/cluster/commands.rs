@@ -80,6 +80,24 @@ pub fn of_a_pull_request(bootstrap: &str) {
     write_manifest(&home, "old", TOPIC, "orders", "{config: {retention.ms: 7d}}");
     write_manifest(&home, "new", TOPIC, "orders", "{}");
     until_printed(&plan, 2, "retention.ms 7d → 1h blocked");
+    let paused = "orders, annotations: {tidemark.dev/paused: 'true'}";
+    let rival = format!(
+        "{{config: {{retention.ms: 8d}}}}\n---\n{TOPIC}\nmetadata: {{name: rival}}\nspec: {{topicName: orders}}"
+    );
+    for (name, spec, reason) in [
+        ("orders", "{readers: {onLoss: Clamp}}", "(Clamped)"),
+        ("orders", "{topicName: renamed}", "(Immutable)"),
+        (
+            "orders",
+            "{access: [{principal: 'User:a', allow: [Read]}]}",
+            "(Unsupported)",
+        ),
+        (paused, "{config: {retention.ms: 8d}}", "(Paused)"),
+        ("orders", &rival, "(Conflict)"),
+    ] {
+        write_manifest(&home, "new", TOPIC, name, spec);
+        until_printed(&plan, 2, reason);
+    }
     write_manifest(&home, "new", TOPIC, "another", "{}");
     until_printed(&plan, 0, "keeps its data");
     for (kind, spec) in [(TOPIC, "{deletionPolicy: Delete}"), (KAFKA_TOPIC, "{}")] {

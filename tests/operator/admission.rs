@@ -15,7 +15,7 @@ use crate::support::ports::free_port;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{BINARY, Tidemark};
-use crate::support::wait::eventually;
+use crate::support::wait::{eventually, until};
 use crate::with_engine::{fill, read, spec};
 
 /// The first warning of the scene: a reader at 100 of 400 records, and a limit that keeps the last segment only.
@@ -171,12 +171,31 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     ready(&scene.kube, "fresh", "True/Applied");
     assert_eq!(reviews(&operator) - before, 2.0, "one edit and one creation");
 
-    kubectl(&scene.kube, ["delete", "topic", "orders"]).run();
-    let heir = warnings(&scene.apply("heir", &spec("-1", ", topicName: orders, adopt: true"), true));
+    let heir = || warnings(&scene.apply("heir", &spec("-1", ", topicName: orders, adopt: true"), true));
     assert!(
-        heir[0].starts_with("not checked: the topic is adopted"),
-        "{heir:?}"
+        heir()[0].starts_with("not checked: the topic is adopted"),
+        "{:?}",
+        heir()
     );
+    kubectl(&scene.kube, ["delete", "topic", "orders"]).run();
+    until("the topic to be free for adoption", PATIENCE, || {
+        heir().is_empty()
+    });
+    kubectl(
+        &scene.kube,
+        ["annotate", "topic", "fresh", "tidemark.dev/paused=true"],
+    )
+    .run();
+    let paused = warnings(&scene.apply("fresh", &spec("30d", ""), true));
+    assert_eq!(
+        paused,
+        ["not applied: the Topic is paused; tidemark explain Paused"]
+    );
+    kubectl(
+        &scene.kube,
+        ["annotate", "topic", "fresh", "tidemark.dev/paused-"],
+    )
+    .run();
     apply(&scene.kube, "orders", &spec("-1", ""));
     ready(&scene.kube, "orders", "True/Applied");
 

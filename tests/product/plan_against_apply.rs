@@ -226,3 +226,42 @@ fn topics_of_one_change_are_planned_together() {
     assert_eq!(deleted, ["SlowReader", READY]);
     installation.remove("c");
 }
+
+#[test]
+fn a_topic_that_is_replaced_in_one_change_is_no_conflict() {
+    for (policy, adopt, retention, expected) in [
+        ("Retain", true, "30d", READY),
+        ("Retain", true, "1d", "SlowReader"),
+        ("Retain", false, "30d", "Conflict"),
+        ("Delete", false, "1d", READY),
+    ] {
+        let installation = Installation::start();
+        let config = |retention| json!({"segment.ms": "1h", "retention.ms": retention});
+        let old = manifest(
+            "old",
+            &json!({"topicName": "t", "deletionPolicy": policy, "config": config("30d")}),
+        );
+        let new = manifest(
+            "new",
+            &json!({"topicName": "t", "adopt": adopt, "config": config(retention)}),
+        );
+        installation.apply(&old);
+        installation.fill("t", Some(if policy == "Delete" { 3 } else { 0 }));
+        let base = installation.home.join("topics/old.json");
+        let planned = installation.plan(&["-f", "-", "--base", base.to_str().unwrap()], &[&new]);
+        assert_eq!(planned, [expected, READY], "{old} to {new}");
+        installation.remove("old");
+        assert_eq!(installation.apply(&new), expected);
+    }
+}
+
+#[test]
+fn unhealthy_storage_is_part_of_a_plan() {
+    let mut installation = Installation::start();
+    installation.engine.stop();
+    std::fs::remove_dir_all(installation.home.join("data/logs/stays-0")).unwrap();
+    installation.engine.start_again();
+    let edited = manifest("stays", &json!({"config": {"retention.ms": "30d"}}));
+    assert_eq!(installation.plan(&["-f", "-"], &[&edited]), ["Corrupt"]);
+    assert_eq!(installation.apply(&edited), "Corrupt");
+}

@@ -5,17 +5,18 @@ use std::sync::Arc;
 use anyhow::Context;
 use clap::Args;
 
-use super::Question;
 use super::manifests::Declared;
+use super::operator_rules;
 use super::planned::Planned;
+use super::planner::{Planner, Question};
 use crate::cluster::apply::edits;
 use crate::cluster::change::overrides;
 use crate::cluster::client::{ClusterClient, ClusterError};
-use crate::cluster::{CheckedChange, ClusterState, check, check_support};
+use crate::cluster::{CheckedChange, ClusterState, PlanError, as_applied, check, check_support};
 use crate::commands::kafka::KafkaConnection;
-use crate::operator::preview;
-use crate::resource::contract::{DesiredTopic, Outcome, ReadersPolicy, Verdict, WhenNone};
-use crate::resource::desired::desired;
+use crate::operator::plan::blocked_by_error;
+use crate::operator::storage::StorageError;
+use crate::resource::contract::{DesiredTopic, Outcome, ProblemCode, ReadersPolicy, Verdict, WhenNone};
 use crate::resource::keys;
 use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
@@ -56,7 +57,7 @@ impl KafkaFlags {
     /// The question that `--topic` and `--set` ask, if they do.
     pub fn question(&self) -> Option<Question> {
         let topic = Topic::new(self.topic.as_deref()?, TopicSpec::default());
-        Some(Question::Declared(Box::new(Declared {
+        Some(Question::Declared(Declared {
             topic,
             desired: DesiredTopic {
                 config: self.settings.iter().cloned().collect(),
@@ -67,7 +68,8 @@ impl KafkaFlags {
             setting_lines: BTreeMap::new(),
             removes_others: false,
             removed_keys: Vec::new(),
-        })))
+            renamed_from: None,
+        }))
     }
 }
 
@@ -75,77 +77,92 @@ impl KafkaFlags {
 ///
 /// # Errors
 /// The cluster does not answer, or a topic cannot be checked.
-pub(super) async fn ask(
-    client: &impl ClusterClient,
-    questions: Vec<Question>,
-) -> anyhow::Result<Vec<Planned>> {
-    let topics = questions.iter().map(|question| match question {
-        Question::Declared(declared) => declared.topic.topic_name().into(),
-        Question::Deleted(topic, _) => topic.topic_name().into(),
-    });
-    let topics: BTreeSet<Arc<str>> = topics.collect();
+pub(super) async fn ask(client: &impl ClusterClient, questions: &[Question]) -> anyhow::Result<Vec<Planned>> {
+    let mut topics = BTreeSet::new();
+    for manifest in questions.iter().map(Question::manifest) {
+        topics.insert(Arc::from(manifest.topic.topic_name()));
+        topics.extend(manifest.renamed_from.as_deref().map(Arc::from));
+    }
     let state = ClusterState::observe(client, Some(&topics)).await?;
-    let mut planned = Vec::with_capacity(questions.len());
-    for question in questions {
-        let verdict = match &question {
-            Question::Declared(declared) => plan_declared(client, &state, declared).await?,
-            Question::Deleted(topic, _) => match preview::kept(topic) {
-                Some(verdict) => verdict,
-                None => plan_deletion(client, &state, topic).await?,
-            },
+    ClusterPlanner { client, state }.ask(questions).await
+}
+
+struct ClusterPlanner<'a, C> {
+    client: &'a C,
+    state: ClusterState,
+}
+
+impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
+    async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict> {
+        // `--topic` asks about a topic that exists, and there is no Topic that could have a condition.
+        if declared.line == 0 {
+            return Ok(self.change(declared).await?);
+        }
+        let name = declared.topic.topic_name();
+        if let Some(before) = &declared.renamed_from
+            && !is_missing(&self.state, before)
+        {
+            let message =
+                format!("spec.topicName changed from {before} to {name}: a topic cannot be renamed");
+            return Ok(Verdict::of(Outcome::Refused, Reason::Immutable, message));
+        }
+        let verdict = if is_missing(&self.state, name) {
+            let message = format!("{name}: topic would be created");
+            check_support(&declared.desired).map(|()| Verdict::of(Outcome::Applied, Reason::Applied, message))
+        } else {
+            self.change(declared).await
         };
-        planned.push(question.planned(verdict));
+        Ok(operator_rules::if_paused(declared, verdict.or_else(condition)?))
     }
-    Ok(planned)
+
+    async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
+        let name = deleted.topic.topic_name();
+        if is_missing(&self.state, name) {
+            let message = format!("there is no topic {name}");
+            return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
+        }
+        self.check(deleted, CheckedChange::Deletion)
+            .await
+            .or_else(condition)
+    }
 }
 
-async fn plan_declared(
-    client: &impl ClusterClient,
-    state: &ClusterState,
-    declared: &Declared,
-) -> anyhow::Result<Verdict> {
-    let topic = Arc::from(declared.topic.topic_name());
-    // A name on the command line is more likely a slip.
-    let may_be_new = declared.line > 0;
-    if may_be_new && is_missing(state, &topic) {
-        let message = format!("{topic}: topic would be created");
-        return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
+impl<C: ClusterClient> ClusterPlanner<'_, C> {
+    async fn change(&self, declared: &Declared) -> Result<Verdict, PlanError> {
+        check_support(&declared.desired)?;
+        let mut removed = Overrides::new();
+        if declared.removes_others || !declared.removed_keys.is_empty() {
+            removed = own_settings(self.client, &self.state, declared.topic.topic_name()).await?;
+            removed.retain(|key, _| declared.removes_others || declared.removed_keys.contains(key));
+        }
+        let edits = edits(&removed, &declared.desired.config);
+        let verdict = self.check(declared, CheckedChange::Proposed(&edits)).await?;
+        Ok(as_applied(verdict, &declared.desired))
     }
-    let context = || format!("plan {topic}");
-    check_support(&declared.desired).with_context(context)?;
-    let mut removed = Overrides::new();
-    if declared.removes_others || !declared.removed_keys.is_empty() {
-        removed = own_settings(client, state, &topic).await.with_context(context)?;
-        removed.retain(|key, _| declared.removes_others || declared.removed_keys.contains(key));
-    }
-    let edits = edits(&removed, &declared.desired.config);
-    let change = (&topic, CheckedChange::Proposed(&edits));
-    let policy = policy(&declared.topic, &declared.desired);
-    check(client, state, change, &policy, SystemClock::new().wall_ms())
+
+    async fn check(&self, manifest: &Declared, change: CheckedChange<'_>) -> Result<Verdict, PlanError> {
+        let topic = Arc::from(manifest.topic.topic_name());
+        let policy = policy(&manifest.topic, &manifest.desired);
+        check(
+            self.client,
+            &self.state,
+            (&topic, change),
+            &policy,
+            SystemClock::new().wall_ms(),
+        )
         .await
-        .with_context(context)
+    }
 }
 
-async fn plan_deletion(
-    client: &impl ClusterClient,
-    state: &ClusterState,
-    resource: &Topic,
-) -> anyhow::Result<Verdict> {
-    let topic = Arc::from(resource.topic_name());
-    if is_missing(state, &topic) {
-        return Ok(Verdict::of(
-            Outcome::Unchanged,
-            Reason::Applied,
-            format!("there is no topic {topic}"),
-        ));
-    }
-    let policy = policy(
-        resource,
-        &desired(resource, preview::owner(resource)).unwrap_or_default(),
-    );
-    let change = (&topic, CheckedChange::Deletion);
-    let verdict = check(client, state, change, &policy, SystemClock::new().wall_ms()).await;
-    verdict.with_context(|| format!("plan the deletion of {topic}"))
+/// An error that the operator would report as a condition of one Topic.
+fn condition(error: PlanError) -> anyhow::Result<Verdict> {
+    let error = StorageError::from(error);
+    let reason = match error.code() {
+        Some(ProblemCode::Invalid) => Reason::Invalid,
+        Some(_) => blocked_by_error(&error).reason,
+        None => return Err(error.into()),
+    };
+    Ok(Verdict::of(Outcome::Refused, reason, error.to_string()))
 }
 
 fn is_missing(state: &ClusterState, topic: &str) -> bool {

@@ -16,7 +16,7 @@ use crate::resource::{desired, keys, strimzi};
 const STANDARD_INPUT: &str = "-";
 
 /// A Topic in a manifest.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Declared {
     /// The resource.
     pub topic: Topic,
@@ -32,6 +32,8 @@ pub struct Declared {
     pub removes_others: bool,
     /// Settings that the manifest named before the change and no longer does.
     pub removed_keys: Vec<String>,
+    /// The topic that the manifest named before the change, if that was another one.
+    pub renamed_from: Option<String>,
 }
 
 /// Which resources are read.
@@ -107,13 +109,13 @@ fn text(file: &Path) -> io::Result<String> {
 }
 
 impl Read {
-    /// Finds the settings that each Topic had in `base` only.
-    pub fn note_removed_keys(&mut self, base: &BTreeMap<Key, Declared>) {
+    /// Finds the settings and the topic name that each Topic had in `base` only.
+    pub fn compare_with(&mut self, base: &BTreeMap<Key, Declared>) {
         for (key, declared) in &mut self.topics {
-            let before = base
-                .get(key)
-                .into_iter()
-                .flat_map(|before| before.desired.config.keys());
+            let Some(before) = base.get(key) else { continue };
+            let name = before.topic.topic_name();
+            declared.renamed_from = (name != declared.topic.topic_name()).then(|| name.to_owned());
+            let before = before.desired.config.keys();
             let removed = before.filter(|key| !declared.desired.config.contains_key(*key));
             declared.removed_keys = removed.cloned().collect();
         }
@@ -146,6 +148,7 @@ impl Read {
                         line,
                         removes_others,
                         removed_keys: Vec::new(),
+                        renamed_from: None,
                     };
                     self.topics.insert(key, declared);
                 }

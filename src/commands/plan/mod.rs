@@ -1,8 +1,7 @@
 //! `tidemark plan`: what would this manifest delete, and who would lose what?
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::str::FromStr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -13,17 +12,11 @@ use super::engine_flags::duration;
 use super::kafka::with_progress;
 use super::output::{self, Tip, show};
 use super::shared::{EngineAddress, runtime};
-use crate::engine::offline::AtRest;
-use crate::operator::plan::is_in_force;
-use crate::operator::preview::{self, ManifestChange};
 use crate::operator::source::scan::Key;
 use crate::operator::storage::{Storage, StorageError};
-use crate::resource::contract::{Outcome, ProblemCode, Verdict};
-use crate::resource::reason::Reason;
-use crate::resource::topic::Topic;
-use crate::telemetry::clock::SystemClock;
 use crate::telemetry::text;
 
+mod engine;
 mod github;
 mod junit;
 mod kafka;
@@ -31,12 +24,14 @@ mod manifests;
 mod markdown;
 mod operator_rules;
 mod planned;
+mod planner;
 pub mod render;
 mod sarif;
 
+use engine::RunningEngine;
 use manifests::{Declared, Kinds, Read};
-use operator_rules::ClaimedNames;
 use planned::Planned;
+use planner::{Planner as _, Question};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -144,15 +139,6 @@ pub struct PlanCommand {
     cluster: kafka::KafkaFlags,
 }
 
-/// A topic to plan.
-#[derive(Debug)]
-enum Question {
-    /// It is declared like this.
-    Declared(Box<Declared>),
-    /// Its Topic is deleted, which was declared in this file.
-    Deleted(Box<Topic>, String),
-}
-
 /// What is asked about, and the validation errors of the rest.
 #[derive(Debug, Default)]
 struct Subject {
@@ -183,15 +169,14 @@ impl PlanCommand {
         let planned = match (&self.cluster.kafka, &self.data) {
             (Some(bootstrap), _) => {
                 let client = self.cluster.connection.client(bootstrap)?;
-                runtime()?.block_on(with_progress(bootstrap, kafka::ask(&client, questions)))?
+                runtime()?.block_on(with_progress(bootstrap, kafka::ask(&client, &questions)))?
             }
-            (None, Some(data)) => {
-                runtime()?.block_on(async { read_at_rest(data, self.check_interval, questions) })?
-            }
+            (None, Some(data)) => runtime()?
+                .block_on(async { engine::at_rest(data, self.check_interval)?.ask(&questions).await })?,
             (None, None) => {
                 let storage = self.engine.client()?;
                 runtime()?
-                    .block_on(ask(&storage, questions))
+                    .block_on(RunningEngine(&storage).ask(&questions))
                     .map_err(|error| self.helped(error))?
             }
         };
@@ -220,7 +205,7 @@ impl PlanView {
     /// A manifest is invalid, or the engine cannot be asked.
     pub async fn ask(&self, storage: &impl Storage, namespace: &str) -> anyhow::Result<ExitStatus> {
         let subject = self.read(Kinds::Topic, namespace)?;
-        let planned = ask(storage, subject.questions).await?;
+        let planned = RunningEngine(storage).ask(&subject.questions).await?;
         self.print(&planned, &subject.errors)
     }
 
@@ -239,7 +224,7 @@ impl PlanView {
         // A misspelt base would hide every deletion.
         self.check_missing(&base)?;
         let mut before: BTreeMap<Key, Declared> = base.topics;
-        read.note_removed_keys(&before);
+        read.compare_with(&before);
         let mut questions = Vec::new();
         for (key, declared) in read.topics {
             let is_same = |before: Declared| {
@@ -247,11 +232,11 @@ impl PlanView {
                     && before.topic.is_paused() == declared.topic.is_paused()
             };
             if !before.remove(&key).is_some_and(is_same) {
-                questions.push(Question::Declared(Box::new(declared)));
+                questions.push(Question::Declared(declared));
             }
         }
         let gone = before.into_iter().filter(|(key, _)| !read.named.contains(key));
-        questions.extend(gone.map(|(_, before)| Question::Deleted(Box::new(before.topic), before.file)));
+        questions.extend(gone.map(|(_, before)| Question::Deleted(before)));
         Ok(Subject {
             questions,
             errors: read.errors,
@@ -325,110 +310,4 @@ fn table(planned: &[Planned], columns: Option<usize>) -> String {
         texts.push(planned::sum(planned) + "\n");
     }
     texts.join("\n")
-}
-
-fn read_at_rest(
-    data: &Path,
-    check_interval: Duration,
-    questions: Vec<Question>,
-) -> anyhow::Result<Vec<Planned>> {
-    let scratch = std::env::temp_dir().join(format!("tidemark-plan-{}", uuid::Uuid::new_v4()));
-    std::fs::create_dir(&scratch).with_context(|| format!("make {}", scratch.display()))?;
-    let at_rest = AtRest::open(data, &scratch, check_interval, Arc::new(SystemClock::new()));
-    // It is open, or of no use: without a name it goes with the process, however that ends.
-    let _ = std::fs::remove_dir_all(&scratch);
-    let at_rest = at_rest?;
-    let mut claimed = ClaimedNames::default();
-    let plan = |question: Question| {
-        let verdict = match &question {
-            Question::Declared(declared) => {
-                let verdict = verdict_at_rest(&at_rest, declared)
-                    .with_context(|| format!("plan {}:{}", declared.file, declared.line))?;
-                claimed.check(declared, verdict)
-            }
-            Question::Deleted(topic, _) => match preview::kept(topic) {
-                Some(verdict) => verdict,
-                None => bail!(
-                    "the deletion of {} is planned by a running engine only; name one with --control",
-                    topic.topic_name()
-                ),
-            },
-        };
-        Ok(question.planned(verdict))
-    };
-    questions.into_iter().map(plan).collect()
-}
-
-fn verdict_at_rest(at_rest: &AtRest, declared: &Declared) -> anyhow::Result<Verdict> {
-    let Declared { topic, desired, .. } = declared;
-    let verdict = at_rest.plan(topic.topic_name(), &preview::requested(topic, desired))?;
-    if !topic.is_paused() {
-        return Ok(verdict);
-    }
-    let has_partitions = desired
-        .partitions
-        .is_none_or(|count| count == verdict.partition_count);
-    let in_force = verdict.verdict == Outcome::Unchanged && has_partitions;
-    Ok(operator_rules::paused(verdict, in_force))
-}
-
-async fn ask(storage: &impl Storage, questions: Vec<Question>) -> anyhow::Result<Vec<Planned>> {
-    let mut planned = Vec::with_capacity(questions.len());
-    let mut claimed = ClaimedNames::default();
-    for question in questions {
-        let verdict = match &question {
-            Question::Declared(declared) => {
-                let verdict = verdict_on(storage, declared)
-                    .await
-                    .with_context(|| format!("plan {}:{}", declared.file, declared.line))?;
-                claimed.check(declared, verdict)
-            }
-            Question::Deleted(topic, file) => preview::verdict(storage, ManifestChange::Deleted(topic))
-                .await
-                .with_context(|| format!("plan the deletion of what {file} declared"))?,
-        };
-        planned.push(question.planned(verdict));
-    }
-    Ok(planned)
-}
-
-async fn verdict_on(storage: &impl Storage, declared: &Declared) -> Result<Verdict, StorageError> {
-    let Declared { topic, desired, .. } = declared;
-    let verdict = match preview::verdict(storage, ManifestChange::Declared(topic, desired)).await {
-        // A condition of this Topic; an error would hide the verdicts on the others.
-        Err(error) if error.code() == Some(ProblemCode::Invalid) => {
-            Verdict::of(Outcome::Refused, Reason::Invalid, error.to_string())
-        }
-        verdict => verdict?,
-    };
-    if !topic.is_paused() || topic.cluster().is_some() {
-        return Ok(verdict);
-    }
-    let found = storage.observe(topic.topic_name()).await?;
-    let in_force = found.is_some_and(|found| is_in_force(desired, &found));
-    Ok(operator_rules::paused(verdict, in_force))
-}
-
-impl Question {
-    fn planned(self, verdict: Verdict) -> Planned {
-        let name = |topic: &Topic| topic.metadata.name.clone().unwrap_or_default();
-        match self {
-            Self::Declared(declared) => Planned {
-                resource: name(&declared.topic),
-                topic: declared.topic.topic_name().to_owned(),
-                file: declared.file,
-                line: declared.line,
-                setting_lines: declared.setting_lines,
-                verdict,
-            },
-            Self::Deleted(topic, file) => Planned {
-                resource: name(&topic),
-                topic: topic.topic_name().to_owned(),
-                file,
-                line: 0,
-                setting_lines: BTreeMap::new(),
-                verdict,
-            },
-        }
-    }
 }

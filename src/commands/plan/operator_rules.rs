@@ -1,9 +1,11 @@
-//! What an apply reports and storage cannot know: the pause annotation, and other Topics of the same change.
+//! What an apply reports beside the verdict of the guard: pause, storage health, and other Topics of the same
+//! change.
 use std::collections::BTreeMap;
 
 use super::manifests::Declared;
 use crate::operator::plan::PAUSED_MESSAGE;
-use crate::resource::contract::{Outcome, Verdict};
+use crate::operator::source::scan::Key;
+use crate::resource::contract::{Health, Outcome, Verdict};
 use crate::resource::reason::Reason;
 
 /// The verdict on a paused Topic, which is ready only if what it declares is in force already.
@@ -19,18 +21,49 @@ pub fn paused(verdict: Verdict, is_in_force: bool) -> Verdict {
     }
 }
 
-/// The topics that the Topics planned so far would own: name and manifest, by the name as Kafka compares it.
+/// [`paused`] for a Topic that may be, where only the verdict shows what is in force.
+pub fn if_paused(declared: &Declared, verdict: Verdict) -> Verdict {
+    if !declared.topic.is_paused() {
+        return verdict;
+    }
+    let partitions = declared.desired.partitions.unwrap_or(verdict.partition_count);
+    let is_in_force = verdict.verdict == Outcome::Unchanged && partitions == verdict.partition_count;
+    paused(verdict, is_in_force)
+}
+
+/// A Topic on unhealthy storage is not ready, whatever it declares. The exception is a change that deletes
+/// records on a full volume: that is the remedy, and a pipeline must not stop it.
+pub fn with_health(mut verdict: Verdict, health: &Health) -> Verdict {
+    let frees = verdict
+        .partitions
+        .iter()
+        .any(|partition| partition.bytes_freed > 0);
+    if health.is_healthy() || (health.reason == Reason::DiskFull && frees) {
+        return verdict;
+    }
+    if matches!(verdict.verdict, Outcome::Applied | Outcome::Unchanged) {
+        (verdict.verdict, verdict.reason) = (Outcome::Refused, health.reason);
+        verdict.message = format!(
+            "the guard allows it, but the Topic would not be ready: {}",
+            health.message
+        );
+    }
+    verdict
+}
+
+/// The topics that the Topics planned so far would own: name and manifest, by cluster and by the name as Kafka
+/// compares it.
 #[derive(Debug, Default)]
-pub struct ClaimedNames(BTreeMap<String, (String, String)>);
+pub struct ClaimedNames(BTreeMap<(Option<Key>, String), (String, String)>);
 
 impl ClaimedNames {
     /// Refuses a Topic whose topic an earlier one of the same change takes.
     pub fn check(&mut self, declared: &Declared, verdict: Verdict) -> Verdict {
-        if verdict.verdict == Outcome::Refused || declared.topic.cluster().is_some() {
+        if verdict.verdict == Outcome::Refused {
             return verdict;
         }
         let name = declared.topic.topic_name();
-        let key = name.replace('.', "_");
+        let key = (declared.topic.cluster(), name.replace('.', "_"));
         let Some((other, place)) = self.0.get(&key) else {
             let place = format!("{}:{}", declared.file, declared.line);
             self.0.insert(key, (name.to_owned(), place));
@@ -45,5 +78,26 @@ impl ClaimedNames {
             "{name}: {place} declares topic {other}; only the Topic that is applied first gets its topic"
         );
         Verdict::of(Outcome::Refused, reason, message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::plan::planned::examples;
+
+    #[test]
+    fn only_a_change_that_deletes_records_passes_on_a_full_volume() {
+        let on = |reason, verdict: &Verdict| {
+            let message = String::new();
+            with_health(verdict.clone(), &Health { reason, message }).reason
+        };
+        let mut verdict = examples::three().remove(0).verdict;
+        assert_eq!(on(Reason::Corrupt, &verdict), Reason::SlowReader);
+        (verdict.verdict, verdict.reason) = (Outcome::Applied, Reason::Applied);
+        assert_eq!(on(Reason::Corrupt, &verdict), Reason::Corrupt);
+        assert_eq!(on(Reason::DiskFull, &verdict), Reason::Applied);
+        verdict.partitions.clear();
+        assert_eq!(on(Reason::DiskFull, &verdict), Reason::DiskFull);
     }
 }

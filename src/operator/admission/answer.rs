@@ -49,6 +49,14 @@ impl Answer {
         }
     }
 
+    /// The change is safe and is applied when the pause ends. It is never denied: edits are what a pause is for.
+    pub fn paused() -> Self {
+        Self {
+            check: Check::Notable,
+            warnings: first("not applied", "the Topic is paused", Reason::Paused),
+        }
+    }
+
     /// The Topic is invalid.
     pub fn invalid(violations: &[Violation]) -> Self {
         let violations: Vec<String> = violations.iter().map(ToString::to_string).collect();

@@ -21,6 +21,7 @@ use crate::operator::plan::has_finalizer;
 use crate::operator::preview::{self, ManifestChange};
 use crate::operator::source::kafka_clusters::{ClusterLookup, Place};
 use crate::operator::storage::Storage;
+use crate::resource::contract::Outcome;
 use crate::resource::desired;
 use crate::resource::reason::Reason;
 use crate::resource::topic::Topic;
@@ -143,10 +144,19 @@ impl<S: Storage> Webhook<S> {
 /// What the storage of a topic says about a change, if it does so in time.
 async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>) -> Answer {
     let adopts = matches!(change, ManifestChange::Declared(topic, _) if topic.spec.adopt == Some(true));
+    let waits = match change {
+        ManifestChange::Declared(topic, _) => topic.is_paused(),
+        ManifestChange::Deleted(topic) => topic.is_paused() && preview::kept(topic).is_none(),
+    };
     match tokio::time::timeout(PLANNED_WITHIN, Box::pin(preview::verdict_of(storage, change))).await {
-        // Storage does not know that a Topic without a finalizer was deleted.
+        // GitOps tools apply the new Topic before they delete the old one.
         Ok(Ok(verdict)) if adopts && verdict.reason == Reason::Conflict => {
             Answer::unchecked("the topic is adopted only if its owner is gone")
+        }
+        Ok(Ok(verdict))
+            if waits && verdict.verdict == Outcome::Applied && verdict.readers_at_risk.is_empty() =>
+        {
+            Answer::paused()
         }
         Ok(verdict) => Answer::from(verdict),
         Err(_) => Answer::unchecked(&format!(

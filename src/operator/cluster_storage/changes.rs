@@ -8,7 +8,7 @@ use crate::cluster::apply::{Apply, ApplyOutcome, edits};
 use crate::cluster::change::{Changed, Changing};
 use crate::cluster::client::{ClusterClient, TopicMetadata};
 use crate::cluster::managed::ManagedTopic;
-use crate::cluster::{CheckedChange, ClusterState, check, lost_since};
+use crate::cluster::{CheckedChange, ClusterState, check, lost_since, partition_decrease};
 use crate::operator::storage::StorageError;
 use crate::resource::contract::{
     DesiredTopic, EventKind, NotApplied, OnLoss, Outcome, PendingChange, Verdict,
@@ -286,11 +286,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let Some(declared) = declared.filter(|declared| *declared != count) else {
             return Ok(None);
         };
-        if declared < count {
-            let message = format!(
-                "{declared} partitions are declared, the topic has {count}: partitions cannot be removed"
-            );
-            return Ok(Some(NotApplied::new(Reason::PartitionDecrease, message)));
+        if let Some(decrease) = partition_decrease(declared, count) {
+            return Ok(Some(decrease));
         }
         if !self.manages() {
             let message = format!("{declared} partitions are declared, the topic has {count}: {OBSERVED}");

@@ -30,7 +30,9 @@ use crate::cluster::client::{ClusterClient, NeededAcl, TopicMetadata};
 use crate::cluster::managed::{ManagedTopic, ManagedTopics};
 use crate::cluster::metrics::{ClusterMetrics, MOST_FETCHES};
 use crate::cluster::observed::observed;
-use crate::cluster::{CheckedChange, ClusterState, DeclaredByTopic, LagPoller, check, check_support};
+use crate::cluster::{
+    CheckedChange, ClusterState, DeclaredByTopic, LagPoller, as_applied, check, check_support,
+};
 use crate::resource::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, EngineEvent, ObservedTopic, Outcome, Owner, PendingChange,
     ProblemCode, Verdict,
@@ -226,7 +228,11 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
             return blocked(Reason::Unsupported, error.to_string());
         }
         let managed = self.topics.get(topic);
-        if let (Some(owner), Some(us)) = (&managed.owner, &desired.owner)
+        let former = managed
+            .retained_for
+            .as_ref()
+            .filter(|_| desired.takes_over.is_none());
+        if let (Some(owner), Some(us)) = (managed.owner.as_ref().or(former), &desired.owner)
             && !owner.is_namesake_of(us)
         {
             return blocked(Reason::Conflict, owned_by(topic, owner));
@@ -242,14 +248,9 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
         let before = self.changing(topic).overrides().await?;
         let edits = edits(&before, &managed.overrides_after(&before, &desired.config));
         let change = (topic, CheckedChange::Proposed(&edits));
-        Ok(check(
-            &self.client,
-            &state,
-            change,
-            &desired.readers,
-            self.clock.wall_ms(),
-        )
-        .await?)
+        let now_ms = self.clock.wall_ms();
+        let verdict = check(&self.client, &state, change, &desired.readers, now_ms).await?;
+        Ok(as_applied(verdict, desired))
     }
 
     fn set_paused(&self, topic: &str, paused: bool) {

@@ -1,0 +1,70 @@
+//! Plans on Tidemark's own engine: one that runs, or its data directory at rest.
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+
+use super::manifests::Declared;
+use super::operator_rules;
+use super::planner::Planner;
+use crate::engine::offline::AtRest;
+use crate::operator::plan::is_in_force;
+use crate::operator::preview::{self, ManifestChange};
+use crate::operator::storage::Storage;
+use crate::resource::contract::{Outcome, ProblemCode, Verdict};
+use crate::resource::reason::Reason;
+use crate::telemetry::clock::SystemClock;
+
+/// An engine that is asked over HTTP.
+pub struct RunningEngine<'a, S>(pub &'a S);
+
+impl<S: Storage> Planner for RunningEngine<'_, S> {
+    async fn declared(&self, Declared { topic, desired, .. }: &Declared) -> anyhow::Result<Verdict> {
+        let mut verdict = match preview::verdict(self.0, ManifestChange::Declared(topic, desired)).await {
+            Err(error) if error.code() == Some(ProblemCode::Invalid) => {
+                Verdict::of(Outcome::Refused, Reason::Invalid, error.to_string())
+            }
+            verdict => verdict?,
+        };
+        if topic.cluster().is_some() {
+            return Ok(verdict);
+        }
+        let found = self.0.observe(topic.topic_name()).await?;
+        if topic.is_paused() {
+            let in_force = found.as_ref().is_some_and(|found| is_in_force(desired, found));
+            verdict = operator_rules::paused(verdict, in_force);
+        }
+        Ok(match found {
+            Some(found) => operator_rules::with_health(verdict, &found.health),
+            None => verdict,
+        })
+    }
+
+    async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
+        Ok(preview::verdict(self.0, ManifestChange::Deleted(&deleted.topic)).await?)
+    }
+}
+
+/// Opens a data directory on which no engine runs. Must be called within a runtime.
+pub fn at_rest(data: &Path, check_interval: Duration) -> anyhow::Result<AtRest> {
+    let scratch = std::env::temp_dir().join(format!("tidemark-plan-{}", uuid::Uuid::new_v4()));
+    std::fs::create_dir(&scratch).with_context(|| format!("make {}", scratch.display()))?;
+    let at_rest = AtRest::open(data, &scratch, check_interval, Arc::new(SystemClock::new()));
+    // It is open, or of no use: without a name it goes with the process, however that ends.
+    let _ = std::fs::remove_dir_all(&scratch);
+    Ok(at_rest?)
+}
+
+impl Planner for AtRest {
+    async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict> {
+        let Declared { topic, desired, .. } = declared;
+        let verdict = self.plan(topic.topic_name(), &preview::requested(topic, desired))?;
+        Ok(operator_rules::if_paused(declared, verdict))
+    }
+
+    async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
+        let name = deleted.topic.topic_name();
+        bail!("the deletion of {name} is planned by a running engine only; name one with --control")
+    }
+}
