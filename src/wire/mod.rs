@@ -34,6 +34,7 @@ pub mod not_served;
 pub mod partition;
 pub mod principal;
 mod produce;
+mod produce_budget;
 pub mod registry;
 pub mod reload_status;
 pub mod response_writer;

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use crate::log::append::Appended;
 use crate::log::batch;
 use crate::log::compression::Codec;
-use crate::log::error::{AppendError, LogError, RecordError};
+use crate::log::error::{AppendError, RecordError};
 use crate::log::partition::PartitionLog;
 use crate::log::validate;
 use crate::resource::access::Operation;
@@ -27,8 +27,9 @@ use crate::wire::codec::CallError;
 use crate::wire::encode;
 use crate::wire::error_code::{self, ErrorCode};
 use crate::wire::frame;
-use crate::wire::limits::{Budget, SEVERAL_CHECK_BYTES};
+use crate::wire::limits::AnswerBudget;
 use crate::wire::partition::{self, Partition};
+use crate::wire::produce_budget::ProduceBudget;
 use crate::wire::registry::{ApiEntry, ApiHandler, Call};
 use crate::wire::response_writer::EncodedResponse;
 use crate::wire::server::Server;
@@ -47,6 +48,8 @@ const WITH_TOPIC_IDS: i16 = 13;
 /// The error message for a transactional producer.
 const NO_TRANSACTIONS: &str =
     "Transactions are not supported by this server; produce without a transactional.id.";
+
+const TOO_COSTLY: &str = "The batches of this request decompress to too many bytes; send this one again.";
 
 pub fn entry<S>() -> ApiEntry<S> {
     ApiEntry {
@@ -135,6 +138,20 @@ struct Rejected {
     log_start: i64,
 }
 
+impl Rejected {
+    /// Without its messages, once the response has used up its budget.
+    fn within(mut self, answer: &AnswerBudget) -> Self {
+        let records = self
+            .records
+            .iter()
+            .map(|record| size_of_val(record) + record.message.len());
+        if !answer.take(self.error.message.len() + records.sum::<usize>()) {
+            (self.error.message, self.records) = (String::new(), Vec::new());
+        }
+        self
+    }
+}
+
 impl From<ApiError> for Rejected {
     fn from(error: ApiError) -> Self {
         Self {
@@ -195,6 +212,7 @@ pub(crate) async fn respond<S: Broker>(
     let mut outcomes = Vec::with_capacity(envelope.partitions.len());
     let mut appended = Vec::new();
     let mut bytes = 0_u64;
+    let mut budget = ProduceBudget::new(&server.budget, body.len());
     let rejection = reject_all(&**service, &envelope);
     for topic in &envelope.topics {
         let known = match topic.key {
@@ -216,7 +234,7 @@ pub(crate) async fn respond<S: Broker>(
             let outcome = match denied.as_ref().or(rejection.as_ref()) {
                 Some(error) => Err(error.clone().into()),
                 None => match find(topic.key, known.as_deref(), partition.index) {
-                    Ok((topic, partition)) => append(&server.budget, topic, partition, sent).await,
+                    Ok((topic, partition)) => append(&mut budget, topic, partition, sent).await,
                     Err(rejected) => Err(rejected),
                 },
             };
@@ -224,6 +242,7 @@ pub(crate) async fn respond<S: Broker>(
                 bytes = bytes.saturating_add(size);
                 appended.push((Arc::clone(partition), done.last_offset.saturating_add(1)));
             }
+            let outcome = outcome.map_err(|rejected| rejected.within(&call.answer));
             outcomes.push(outcome.map(|(_, done)| done));
         }
     }
@@ -236,7 +255,7 @@ pub(crate) async fn respond<S: Broker>(
     if let Err(error) = durable {
         for outcome in &mut outcomes {
             if outcome.is_ok() {
-                *outcome = Err(error.clone().into());
+                *outcome = Err(Rejected::from(error.clone()).within(&call.answer));
             }
         }
     }
@@ -292,7 +311,7 @@ fn find<'a>(
 }
 
 async fn append(
-    budget: &Budget,
+    budget: &mut ProduceBudget<'_>,
     topic: &Topic,
     partition: &Arc<Partition>,
     sent: PartitionRecords<'_>,
@@ -313,15 +332,12 @@ async fn append(
         let message = format!("Partition {name}-{index} is offline: {reason}");
         rejected(ErrorCode::KafkaStorageError, message)
     })?;
-    let epoch = partition.leader_epoch();
-    let appended = match log.append_within(records, epoch, CHECKED_AT_ONCE) {
-        Err(AppendError::Costly) => {
-            let records = sent.body.slice(sent.records);
-            append_costly(budget, log, records, epoch).await
-        }
-        appended => appended,
-    };
-    match appended {
+    match budget
+        .append(log, sent.body, records, partition.leader_epoch())
+        .await
+    {
+        // A code on which clients retry.
+        Err(AppendError::Costly) => Err(rejected(ErrorCode::RequestTimedOut, TOO_COSTLY)),
         Ok(appended) => Ok((Arc::clone(partition), appended)),
         Err(error) => {
             let log_start = if returns_log_start(&error) {
@@ -335,35 +351,6 @@ async fn append(
             })
         }
     }
-}
-
-/// Plain bytes of a compressed batch that are checked on the thread of the connection: about a millisecond.
-const CHECKED_AT_ONCE: usize = 1 << 20;
-
-/// Appends a batch that takes long to check, on a blocking thread. The larger it is, the fewer others are
-/// checked at the same time.
-async fn append_costly(
-    budget: &Budget,
-    log: &Arc<PartitionLog>,
-    records: Bytes,
-    epoch: i32,
-) -> Result<Appended, AppendError> {
-    let failed = |error: String| AppendError::Storage(LogError::malformed(log.directory(), error));
-    for most in [SEVERAL_CHECK_BYTES, usize::MAX] {
-        let permit = budget.check(most).await;
-        let (log, records) = (Arc::clone(log), records.clone());
-        let checked = tokio::task::spawn_blocking(move || {
-            let appended = log.append_within(&records, epoch, most);
-            drop(permit);
-            appended
-        });
-        match checked.await {
-            Ok(Err(AppendError::Costly)) => {}
-            Ok(appended) => return appended,
-            Err(error) => return Err(failed(error.to_string())),
-        }
-    }
-    Err(AppendError::Costly)
 }
 
 /// What a Produce request may hold for one partition, beyond what the log checks of every batch.

@@ -158,6 +158,7 @@ const FILES: [(&str, &[&str]); 4] = [
             "apis",
             "fetch",
             "produce",
+            "produce_budget",
             "server",
             "sasl",
             "http_client",
