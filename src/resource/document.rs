@@ -89,7 +89,12 @@ impl Node {
         match &self.value {
             Value::Scalar { text, .. } => 1 + text.len() / 256,
             Value::List(items) => 1 + items.iter().map(Self::count).sum::<usize>(),
-            Value::Map(fields) => 1 + fields.iter().map(|field| field.node.count()).sum::<usize>(),
+            Value::Map(fields) => {
+                1 + fields
+                    .iter()
+                    .map(|field| field.name.len() / 256 + field.node.count())
+                    .sum::<usize>()
+            }
         }
     }
 }

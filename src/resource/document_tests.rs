@@ -59,6 +59,10 @@ fn what_a_file_stands_for_is_bounded() {
         documents(&format!("[&a {text}, {aliases}]"))[0].is_err(),
         "text counts as well"
     );
+    assert!(
+        documents(&format!("a: &a\n  ? {text}\n  : 1\nb: [{aliases}]"))[0].is_err(),
+        "and so do keys"
+    );
     let deep = "[".repeat(10_000);
     assert!(documents(&deep)[0].is_err(), "nesting is bounded");
     assert!(documents("&a [*a]")[0].is_err());
