@@ -13,7 +13,10 @@ use crate::wire::connection_limit::ConnectionLimit;
 /// How long to wait after an accept that failed for lack of descriptors or memory.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// Accepts connections until `stop` and serves each in a task of its own. Connections beyond
+/// How long an HTTP client may leave a response unread before the kernel closes its connection, ms.
+const WRITE_STALL_MS: u32 = 60_000;
+
+/// Accepts HTTP connections until `stop` and serves each in a task of its own. Connections beyond
 /// `max_connections` are closed at once, so that the others continue to be served; `rejected` is called for
 /// each. Returns the tasks that are still running.
 pub async fn accept<F>(
@@ -26,6 +29,12 @@ pub async fn accept<F>(
 where
     F: Future<Output = ()> + Send + 'static,
 {
+    let serve = |stream: TcpStream, peer| {
+        if let Err(error) = rustix::net::sockopt::set_tcp_user_timeout(&stream, WRITE_STALL_MS) {
+            tracing::debug!(%peer, %error, "cannot set the write timeout of a connection");
+        }
+        serve(stream, peer)
+    };
     accept_within(
         listener,
         ConnectionLimit::new(max_connections),

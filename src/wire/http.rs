@@ -3,7 +3,11 @@ use std::io;
 use std::time::Duration;
 
 use axum::Router;
+use axum::body::{Body, HttpBody as _};
+use futures::{StreamExt as _, stream};
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
+use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -11,6 +15,10 @@ use tokio_util::sync::CancellationToken;
 
 /// How long a connection may be without a whole request head, from its begin or from its last answer on.
 const HEAD_TIME: Duration = Duration::from_secs(10);
+/// How long the body of a request may take after its head.
+const BODY_TIME: Duration = Duration::from_secs(10);
+/// How long a stop waits for the request under way.
+const DRAIN_TIME: Duration = Duration::from_secs(10);
 
 /// Serves it to its end; after `stop` only the request under way.
 ///
@@ -21,18 +29,35 @@ pub async fn serve_connection(
     routes: Router,
     stop: CancellationToken,
 ) -> io::Result<()> {
+    let routes = TowerToHyperService::new(routes);
+    let service = service_fn(move |request: http::Request<Incoming>| routes.call(request.map(with_deadline)));
     let mut connection = std::pin::pin!(
         http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(HEAD_TIME)
-            .serve_connection(TokioIo::new(stream), TowerToHyperService::new(routes))
+            .serve_connection(TokioIo::new(stream), service)
     );
     let served = tokio::select! {
         served = connection.as_mut() => served,
         () = stop.cancelled() => {
             connection.as_mut().graceful_shutdown();
-            connection.await
+            tokio::time::timeout(DRAIN_TIME, connection).await?
         }
     };
     served.map_err(io::Error::other)
+}
+
+fn with_deadline(body: Incoming) -> Body {
+    if body.is_end_stream() {
+        return Body::empty();
+    }
+    let deadline = tokio::time::Instant::now() + BODY_TIME;
+    let chunks = Body::new(body).into_data_stream();
+    Body::from_stream(stream::try_unfold(chunks, move |mut chunks| async move {
+        let late = |_| axum::Error::new(format!("the body did not arrive within {BODY_TIME:?}"));
+        let chunk = tokio::time::timeout_at(deadline, chunks.next())
+            .await
+            .map_err(late)?;
+        Ok::<_, axum::Error>(chunk.transpose()?.map(|chunk| (chunk, chunks)))
+    }))
 }
