@@ -2,7 +2,17 @@
 //!
 //! The texts of [`warnings`] go into a Topic's status, so they name nothing that changes with every append.
 use crate::log::partition::PartitionLog;
+use crate::log::phase::Phase;
 use crate::retention::{Blocked, Rules};
+
+/// Why a partition is unhealthy, in a sentence.
+pub(crate) fn failure(log: &PartitionLog) -> Option<String> {
+    match log.phase() {
+        Phase::Open => damage(log),
+        Phase::Poisoned(what) => Some(what.to_string()),
+        Phase::Closed | Phase::Deleted => Some("it is closed".to_owned()),
+    }
+}
 
 /// Records that are damaged or gone, in a sentence.
 pub(crate) fn damage(log: &PartitionLog) -> Option<String> {

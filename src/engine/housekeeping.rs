@@ -11,6 +11,7 @@ use parking_lot::{Condvar, Mutex};
 use crate::engine::clock_guard::ClockGuard;
 use crate::engine::config::EngineConfig;
 use crate::engine::events::Events;
+use crate::engine::findings;
 use crate::engine::guard::pending_runner::PendingRunner;
 use crate::engine::health::StorageHealth;
 use crate::engine::reader_summaries::ReaderReports;
@@ -20,6 +21,7 @@ use crate::groups::Groups;
 use crate::log::open_log::Durability;
 use crate::log::partition::PartitionLog;
 use crate::log::phase::Phase;
+use crate::log::producer_count;
 use crate::resource::contract::EventKind;
 use crate::resource::reason::Reason;
 use crate::telemetry::clock::millis;
@@ -46,6 +48,8 @@ pub(crate) struct Housekeeping {
     pub health: Arc<StorageHealth>,
     pub events: Arc<Events>,
     pub stop: StopSignal,
+    /// Topic, partition and what is wrong with it, as of the last tick.
+    pub damaged: Mutex<HashSet<(String, i32, String)>>,
 }
 
 #[derive(Debug, Default)]
@@ -114,6 +118,8 @@ impl Housekeeping {
         }
         self.runner.wake_due();
         self.reports.refresh();
+        self.report_damage();
+        self.limit_producers();
         self.events.store(&self.health.now(), self.health.volume());
         self.free_full_disk();
         self.each_log(|_, _, log| {
@@ -142,6 +148,42 @@ impl Housekeeping {
             for (partition, log) in topic.logs() {
                 work(&topic.record.name, partition, log);
             }
+        }
+    }
+
+    /// Has the operator observe topics whose partitions failed or recovered while the volume stayed as it was.
+    fn report_damage(&self) {
+        let mut damaged = HashSet::new();
+        self.each_log(|topic, partition, log| {
+            damaged.extend(findings::failure(log).map(|what| (topic.to_owned(), partition, what)));
+        });
+        let mut before = self.damaged.lock();
+        let changed: HashSet<&str> = damaged
+            .symmetric_difference(&before)
+            .map(|(topic, ..)| &**topic)
+            .collect();
+        for topic in changed
+            .into_iter()
+            .filter_map(|name| self.topics.catalog.by_name(name))
+        {
+            self.events.wake(&topic.record.name, topic.record.owner.as_ref());
+        }
+        *before = damaged;
+    }
+
+    /// While memory for producer ids is scarce, the partitions with most of them forget their oldest.
+    fn limit_producers(&self) {
+        let topics = self.topics.catalog.snapshot();
+        producer_count::set_partitions(topics.iter().map(|topic| topic.partitions.len()).sum());
+        if producer_count::is_scarce() {
+            let count = |log: &PartitionLog| log.with_producers(|states| states.producers().len());
+            let mut most = 0;
+            self.each_log(|_, _, log| most = count(log).max(most));
+            self.each_log(|_, _, log| {
+                if count(log) > most / 2 {
+                    log.forget_oldest_producers();
+                }
+            });
         }
     }
 
@@ -211,10 +253,11 @@ impl Housekeeping {
         } else {
             new.message.clone()
         };
-        self.events.emit(EventKind::StorageChanged, "", None, message);
         if new.is_healthy() {
             self.topics.reopen_failed();
             self.runner.guard.pending.wake_all();
         }
+        // Last, or the operator would observe partitions that are about to be opened.
+        self.events.emit(EventKind::StorageChanged, "", None, message);
     }
 }

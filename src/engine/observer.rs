@@ -15,7 +15,6 @@ use crate::engine::state_check::StateCheck;
 use crate::engine::topics::catalog::{Catalog, Snapshot, TopicState};
 use crate::engine::{findings, segment_list};
 use crate::log::checkpoints::format_id;
-use crate::log::phase::Phase;
 use crate::resource::contract::{
     Health, ObservedPartition, ObservedReader, ObservedTopic, OwnedTopic, PendingChange, PositionQuery,
     ReaderKind, ReaderList, ReaderOverviews, ReaderPosition, ReaderQuery, SegmentList, SegmentQuery,
@@ -182,11 +181,7 @@ impl Observer {
             }
         };
         let rules = Rules::from(&*log.settings());
-        let unhealthy = match log.phase() {
-            Phase::Open => findings::damage(log).map(|what| corrupt(&what)),
-            Phase::Poisoned(what) => Some(corrupt(&what)),
-            Phase::Closed | Phase::Deleted => Some(corrupt("it is closed")),
-        };
+        let unhealthy = findings::failure(log).map(|what| corrupt(&what));
         let by_future = findings::blocked_by_future(log, now_ms, &rules);
         let blocked = by_future
             .as_ref()

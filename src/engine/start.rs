@@ -457,6 +457,7 @@ impl Engine {
                 health: Arc::clone(&health),
                 events: Arc::clone(&events),
                 stop: StopSignal::default(),
+                damaged: Mutex::default(),
             }),
             config,
             directory,

@@ -539,17 +539,15 @@ impl PartitionLog {
         }
     }
 
-    /// Ids of the producers whose sequences are known, rising.
-    pub fn producer_ids(&self) -> Vec<i64> {
-        let mut ids: Vec<i64> = self.with_producers(|states| states.producers().keys().copied().collect());
-        ids.sort_unstable();
-        ids
-    }
-
     /// Forgets producers that have been idle since `idle_since_ms`, wall time, and have no open transaction;
     /// returns how many.
     pub fn expire_producers(&self, idle_since_ms: i64) -> usize {
         self.writer.lock().producers.expire(idle_since_ms)
+    }
+
+    /// Forgets the eighth of its producers that wrote longest ago.
+    pub fn forget_oldest_producers(&self) {
+        self.writer.lock().producers.forget_oldest();
     }
 
     /// Gives what the guard sees of a change from `in_force` to `proposed` to `decide`: a copy, so that it

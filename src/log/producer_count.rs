@@ -9,15 +9,30 @@ pub const PRODUCER_BYTES: usize = 400;
 
 static COUNTED: AtomicUsize = AtomicUsize::new(0);
 static LIMIT: AtomicUsize = AtomicUsize::new(1_000_000);
+static PARTITIONS: AtomicUsize = AtomicUsize::new(0);
 
 /// Limits the producers that all partitions together remember to `most`.
 pub fn set_limit(most: usize) {
     LIMIT.store(most, Ordering::Relaxed);
 }
 
-/// Whether the limit is reached.
-pub fn is_full() -> bool {
-    COUNTED.load(Ordering::Relaxed) >= LIMIT.load(Ordering::Relaxed)
+/// Sets how many partitions share the limit.
+pub fn set_partitions(count: usize) {
+    PARTITIONS.store(count, Ordering::Relaxed);
+}
+
+/// Whether only the last quarter of the limit is left, of which each partition has an equal share.
+pub fn is_scarce() -> bool {
+    COUNTED.load(Ordering::Relaxed) >= LIMIT.load(Ordering::Relaxed) / 4 * 3
+}
+
+/// Whether a partition that remembers `own` producers must forget some for a new one. Those that fill the
+/// memory do so first; otherwise two producers of another partition would evict each other.
+pub fn must_evict(own: usize) -> bool {
+    let limit = LIMIT.load(Ordering::Relaxed);
+    // With some more partitions, which may be created before the next count.
+    let share = || limit / 4 / (PARTITIONS.load(Ordering::Relaxed) + 64);
+    is_scarce() && (own >= share() || COUNTED.load(Ordering::Relaxed) >= limit)
 }
 
 /// One producer of the count, until it is dropped.

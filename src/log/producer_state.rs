@@ -238,9 +238,9 @@ impl ProducerStates {
         })
     }
 
-    /// Forgets some of the oldest for a new producer, if the process remembers as many as it may.
+    /// Forgets some of the oldest for a new producer, if the partition remembers as many as it may.
     fn evict_for(&mut self, producer_id: i64) {
-        if producer_count::is_full() && !self.producers.contains_key(&producer_id) {
+        if producer_count::must_evict(self.producers.len()) && !self.producers.contains_key(&producer_id) {
             self.forget_oldest();
         }
     }
@@ -248,7 +248,7 @@ impl ProducerStates {
     /// Forgets the eighth that has been idle for longest, by offset: timestamps are set by clients. Like
     /// after an expiry, such a producer goes on with any sequence; only a retry from before would be written
     /// twice.
-    fn forget_oldest(&mut self) {
+    pub fn forget_oldest(&mut self) {
         let idle = self
             .producers
             .iter()

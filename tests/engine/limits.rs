@@ -89,8 +89,13 @@ async fn commit(client: &mut Client, group: &str, topic: &str, partitions: i32, 
 
 /// A few thousand bytes that decompress to 30 MB.
 fn bomb() -> Bytes {
+    batch(Codec::Zstd, 30 << 20, -1)
+}
+
+/// The first batch of a producer, with one record of so many zeros.
+fn batch(codec: Codec, bytes: usize, producer_id: i64) -> Bytes {
     let mut writer = RecordWriter::default();
-    writer.push(0, Some(b"key"), Some(&vec![0; 30 << 20]), 0, &[]);
+    writer.push(0, Some(b"key"), Some(&vec![0; bytes]), 0, &[]);
     let now = SystemClock::new().wall_ms();
     let header = BatchHeader {
         base_offset: 0,
@@ -98,16 +103,16 @@ fn bomb() -> Bytes {
         leader_epoch: -1,
         magic: 2,
         crc: 0,
-        attributes: attributes(Codec::Zstd, false, false, false),
+        attributes: attributes(codec, false, false, false),
         last_offset_delta: 0,
         base_timestamp: now,
         max_timestamp: now,
-        producer_id: -1,
-        producer_epoch: -1,
-        base_sequence: -1,
+        producer_id,
+        producer_epoch: -i16::from(producer_id < 0),
+        base_sequence: -i32::from(producer_id < 0),
         record_count: 1,
     };
-    let packed = compress(Codec::Zstd, &writer.into_bytes(), None).unwrap();
+    let packed = compress(codec, &writer.into_bytes(), None).unwrap();
     encode(&header, &packed).into()
 }
 
@@ -383,4 +388,113 @@ async fn one_principal_leaves_partitions_for_the_others_over_a_restart() {
     let refusal = format!("{:?}", create(&scene, "greedy", 1).await.unwrap_err());
     assert!(refusal.contains("User:greedy, which created 9"), "{refusal}");
     create(&scene, "honest", 2).await.unwrap();
+}
+
+#[tokio::test]
+async fn the_work_and_the_answer_of_a_produce_request_are_bounded() {
+    const REQUEST_TIMED_OUT: i16 = 7;
+    let home = TempDir::new("costly-produce");
+    let engine = Tidemark::engine(home.path(), &[]);
+    let mut client = Client::connect(engine.bootstrap(), "greedy").await.unwrap();
+    create(&mut client, vec![topic("t", 1, &[])]).await;
+    let mut repeated = async |records, times| {
+        let mut request = produce("t", records);
+        let partitions = &mut request.topic_data[0].partition_data;
+        partitions.resize(times, partitions[0].clone());
+        client
+            .call(9, &request)
+            .await
+            .unwrap()
+            .responses
+            .remove(0)
+            .partition_responses
+    };
+
+    let answers = repeated(bomb(), 20).await;
+    assert_eq!(answers[0].error_code, 0);
+    assert!(
+        answers[1..]
+            .iter()
+            .all(|answer| answer.error_code == REQUEST_TIMED_OUT)
+    );
+
+    let future = vec![ClientRecord::new(i64::MAX / 2, ""); 100];
+    let answers = repeated(tidemark::wire::client::encode_batch(&future).unwrap(), 2_000).await;
+    let (first, last) = (&answers[0], &answers[1_999]);
+    assert_eq!((first.record_errors.len(), last.record_errors.len()), (100, 0));
+    assert_eq!(first.error_code, last.error_code);
+}
+
+#[test]
+fn a_request_without_its_body_is_not_waited_for() {
+    let home = TempDir::new("no-body");
+    let engine = Tidemark::engine(home.path(), &[]);
+    let mut connection = TcpStream::connect(engine.control()).unwrap();
+    connection.set_read_timeout(Some(DEADLINE)).unwrap();
+    let head = "PUT /v1/topics/t HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 9\r\n\r\n";
+    connection.write_all(head.as_bytes()).unwrap();
+    let answer = std::io::read_to_string(connection).unwrap();
+    assert!(answer.contains("body did not arrive"), "{answer}");
+}
+
+#[tokio::test]
+async fn producer_ids_on_one_topic_do_not_end_idempotence_on_another() {
+    let home = TempDir::new("producer-ids");
+    let engine = Tidemark::engine(home.path(), &["--memory", "128Mi"]);
+    let mut client = Client::connect(engine.bootstrap(), "greedy").await.unwrap();
+    let names = [
+        "junk-1", "junk-2", "junk-3", "junk-4", "junk-5", "junk-6", "orders",
+    ];
+    create(&mut client, names.map(|name| topic(name, 1, &[])).into()).await;
+    let mut offset_of = async |topic, ids: std::ops::Range<i64>| {
+        let mut request = produce(topic, Bytes::new());
+        let of = |id| PartitionProduceData::default().with_records(Some(batch(Codec::None, 1, id)));
+        request.topic_data[0].partition_data = ids.map(of).collect();
+        let answer = client.call(9, &request).await.unwrap();
+        let answer = &answer.responses[0].partition_responses[0];
+        assert_eq!(answer.error_code, 0, "{answer:?}");
+        answer.base_offset
+    };
+    for first in [0, 10_000, 20_000] {
+        offset_of("junk-1", first..first + 10_000).await;
+    }
+    for (junk, count) in names[1..6].iter().zip([4_000, 500, 100, 100, 100]) {
+        offset_of(junk, 0..count).await;
+    }
+    assert_eq!(offset_of("orders", 0..20).await, 0);
+    assert_eq!(offset_of("orders", 0..1).await, 0, "a retry is a duplicate");
+    assert_eq!(
+        offset_of("junk-1", 0..1).await,
+        30_000,
+        "the oldest id is forgotten"
+    );
+}
+
+/// The figures to compare with the pod's grace period are printed.
+#[test]
+fn an_engine_with_many_partitions_stops_cleanly() {
+    let topics = if std::env::var_os("TIDEMARK_LONG").is_some() {
+        98
+    } else {
+        1
+    };
+    let home = TempDir::new("many-partitions");
+    let mut engine = Tidemark::engine(home.path(), &[]);
+    for number in 0..topics {
+        let owner =
+            serde_json::json!({"uid": format!("{number}"), "namespace": "n", "name": format!("t{number}")});
+        let body = serde_json::json!({"owner": owner, "partitions": 1_000}).to_string();
+        let path = format!("/v1/topics/t{number}");
+        let reply =
+            crate::support::tidemark::request(engine.control(), "PUT", &path, None, Some(&body)).unwrap();
+        assert_eq!(reply.status, 200, "{}", reply.body);
+    }
+    let began = std::time::Instant::now();
+    engine.stop();
+    println!("{topics},000 partitions stopped in {:?}", began.elapsed());
+    assert!(
+        home.join("data/logs")
+            .join(tidemark::log::names::CLEAN_SHUTDOWN)
+            .exists()
+    );
 }

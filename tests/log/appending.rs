@@ -171,7 +171,7 @@ fn s106_a_damaged_snapshot_is_removed_and_the_state_replayed() {
         bench.log().close().unwrap();
         std::fs::write(bench.file("00000000000000000003.snapshot"), damage).unwrap();
         bench.open(true, 0).unwrap();
-        assert_eq!(bench.log().producer_ids(), [7]);
+        assert_eq!(bench.producer_ids(), [7]);
         assert!(bench.append(&from(7, 0, 2)).unwrap().duplicate);
     }
 }

@@ -54,6 +54,15 @@ pub struct Bench {
 }
 
 impl Bench {
+    /// Ids of the producers whose sequences are known, rising.
+    pub fn producer_ids(&self) -> Vec<i64> {
+        let mut ids: Vec<i64> = self
+            .log()
+            .with_producers(|states| states.producers().keys().copied().collect());
+        ids.sort_unstable();
+        ids
+    }
+
     /// A fresh log with five batches of 100 bytes to a segment, and these settings besides.
     pub fn new(settings: &[(&str, &str)]) -> Self {
         Self::with(Arc::new(DiskFiles), settings)

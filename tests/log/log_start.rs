@@ -215,9 +215,9 @@ fn s055_producers_outlive_their_records_but_not_a_restart() {
     bench.append(&from(2)).unwrap();
     bench.log().delete_records(1).unwrap();
     bench.run();
-    assert_eq!(bench.log().producer_ids(), [1, 2]);
+    assert_eq!(bench.producer_ids(), [1, 2]);
     bench.crash();
-    assert_eq!(bench.log().producer_ids(), [2]);
+    assert_eq!(bench.producer_ids(), [2]);
 }
 
 #[test]
