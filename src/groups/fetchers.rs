@@ -202,11 +202,15 @@ impl Fetchers {
         source.restored.insert(topic_id, last.collect());
     }
 
-    /// Moves restored positions beyond the log end to the log start: records appended there are new.
+    /// Moves positions beyond the log end to the log start: records appended there are new.
     pub fn reset_beyond_end(&self, log_end: impl Fn(Uuid, i32) -> Option<i64>) {
         for shard in &self.shards {
             for source in shard.lock().sources.values_mut() {
-                for (topic, partitions) in &mut source.restored {
+                let live = source
+                    .connections
+                    .values_mut()
+                    .flat_map(|connection| &mut connection.topics);
+                for (topic, partitions) in live.chain(&mut source.restored) {
                     for (partition, last) in partitions {
                         if log_end(*topic, *partition).is_some_and(|log_end| last.offset > log_end) {
                             last.offset = 0;

@@ -147,12 +147,18 @@ impl Groups {
     /// the end is unknown until the next commit: a log that lost its end, in a crash or with a restored copy,
     /// will hold other records there.
     pub fn compare_with(&self, log_ends: Arc<dyn LogEnds>) -> Durable {
+        let durable = self.mark_beyond_end(&*log_ends);
+        let _ = self.log_ends.set(log_ends);
+        durable
+    }
+
+    /// The same comparison once, for logs that were recovered while the engine runs.
+    pub fn mark_beyond_end(&self, log_ends: &dyn LogEnds) -> Durable {
         let log_end = |topic: &str, partition| log_ends.log_end(topic, partition);
         let step = self
             .runtime
             .step(|coordinator, step| coordinator.mark_beyond_end(log_end, step));
-        self.standalone.reset_beyond_end(&*log_ends);
-        let _ = self.log_ends.set(log_ends);
+        self.standalone.reset_beyond_end(log_ends);
         step.1
     }
 

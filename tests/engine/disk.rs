@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
+use futures::StreamExt as _;
 use tidemark::engine::Platform;
 use tidemark::engine::health::{AskFileSystem, file_system};
 use tidemark::log::files::DiskFiles;
 use tidemark::log::open_log::Durability;
+use tidemark::operator::storage::Storage as _;
 use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::leader_epochs::announced;
@@ -227,12 +229,17 @@ async fn a_partition_whose_disk_fails_takes_no_other_with_it() {
     for topic in ["bad", "good"] {
         scene.segment(topic, 0, 10, T - 2 * DAY).await;
     }
+    let mut events = scene.control.watch().await.unwrap();
     files.inject(Fault::every(Operation::Sync, Effect::Eio).on("bad-0"));
     assert_eq!(code(produce(&mut scene, "bad").await).0, KAFKA_STORAGE_ERROR);
     files.heal();
     // It is not tried again: the state on disk is unknown.
     assert_eq!(code(produce(&mut scene, "bad").await).0, KAFKA_STORAGE_ERROR);
     assert_eq!(scene.segment("good", 0, 10, T).await, 10);
+    let woken = async { while events.next().await.unwrap().unwrap().topic != "bad" {} };
+    tokio::time::timeout(PATIENCE, woken)
+        .await
+        .expect("the operator is woken");
     let bad = scene.observe("bad").await;
     assert_eq!(bad.health.reason, "Corrupt");
     assert!(bad.partitions[0].unhealthy.is_some());
@@ -451,4 +458,52 @@ fn a_directory_in_use_and_one_of_another_identity_are_refused_in_words() {
     other.kill();
     let adopted = Tidemark::engine(home.path(), &["--identity", "cluster-b", "--adopt-identity"]);
     assert_eq!(adopted.get("/v1/topics/orders")["partitions"][0]["logEnd"], 500);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_position_beyond_the_end_of_a_reopened_log_stays_unknown() {
+    let (files, read_only, platform) = breakable();
+    let mut data = std::path::PathBuf::new();
+    let mut scene = Scene::on(Some(platform), |config| {
+        config.durability = Durability::Ack;
+        data.clone_from(&config.data);
+    })
+    .await;
+    scene.apply("t", &Desired::new()).await;
+    for _ in 0..5 {
+        produce(&mut scene, "t").await.unwrap();
+    }
+    scene.kafka.commit("g", "t", 0, 5).await.unwrap();
+    files.inject(Fault::every(Operation::Sync, Effect::Eio).on("t-0"));
+    assert_eq!(code(produce(&mut scene, "t").await).0, KAFKA_STORAGE_ERROR);
+    files.heal();
+    read_only.store(true, Ordering::SeqCst);
+    scene.ready(200, "ReadOnly").await;
+    std::fs::write(data.join("logs/t-0/00000000000000000000.log"), "").unwrap();
+    files.inject(Fault::nth(Operation::List, 0, Effect::Emfile).on("t-0"));
+    read_only.store(false, Ordering::SeqCst);
+    let first =
+        crate::scene::eventually("the log to be reopened", async || produce(&mut scene, "t").await).await;
+    assert_eq!(first, 0);
+    for _ in 0..4 {
+        produce(&mut scene, "t").await.unwrap();
+    }
+    scene.clock.advance_ms(MINUTE);
+    let verdict = scene.apply("t", &Desired::new().set("retention.ms", 1)).await;
+    assert_eq!(verdict.reason, "ReaderUnknown", "{}", verdict.message);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lack_of_file_descriptors_passes() {
+    let (files, _, platform) = breakable();
+    let mut scene = Scene::on(Some(platform), |config| config.durability = Durability::Ack).await;
+    scene.apply("t", &Desired::new().set("segment.ms", MINUTE)).await;
+    scene.segment("t", 0, 10, T - DAY).await;
+    for operation in [Operation::Open, Operation::Create, Operation::SyncDir] {
+        files.inject(Fault::every(operation, Effect::Emfile).on("t-0"));
+    }
+    assert_eq!(code(produce(&mut scene, "t").await).0, KAFKA_STORAGE_ERROR);
+    files.heal();
+    assert_eq!(produce(&mut scene, "t").await.unwrap(), 10);
+    assert!(scene.observe("t").await.health.is_healthy());
 }

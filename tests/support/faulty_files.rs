@@ -82,6 +82,8 @@ pub enum Effect {
     Enospc,
     /// EINTR; nothing is done. To be retried by the caller.
     Eintr,
+    /// EMFILE; nothing is done.
+    Emfile,
     /// EROFS; nothing is done.
     Erofs,
     /// Only so many bytes (at least 1) are read or written, without an error.
@@ -262,6 +264,7 @@ fn error_of(effect: Effect) -> io::Error {
     let errno = match effect {
         Effect::Enospc => Errno::NOSPC,
         Effect::Eintr => Errno::INTR,
+        Effect::Emfile => Errno::MFILE,
         Effect::Erofs => Errno::ROFS,
         Effect::Eio | Effect::Short(_) | Effect::Torn(_) | Effect::Crash(_) => Errno::IO,
     };

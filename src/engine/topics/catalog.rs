@@ -149,3 +149,10 @@ impl LogEnds for Catalog {
         Some(self.by_name(topic)?.log(partition)?.bounds().log_end)
     }
 }
+
+impl LogEnds for TopicState {
+    fn log_end(&self, topic: &str, partition: i32) -> Option<i64> {
+        let log = self.log(partition).filter(|_| topic == self.record.name)?;
+        Some(log.bounds().log_end)
+    }
+}

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use backon::{BlockingRetryable as _, ExponentialBuilder};
 use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
 
@@ -460,8 +461,15 @@ impl TopicRegistry {
                 recovery_point: log.recovery_point(),
             };
             log.retire();
-            let directory = log.directory().to_path_buf();
-            *state = match self.opener.open(record, partition, directory, last_stop) {
+            let open = || {
+                self.opener
+                    .open(record, partition, log.directory().to_path_buf(), last_stop)
+            };
+            let opened = open
+                .retry(ExponentialBuilder::new())
+                .sleep(std::thread::sleep)
+                .when(LogError::is_passing);
+            *state = match opened.call() {
                 Ok(log) => {
                     tracing::info!(
                         topic = record.name,
@@ -477,7 +485,12 @@ impl TopicRegistry {
             };
         }
         let state = self.opener.topic(record.clone(), partitions, Term::Begins);
-        self.catalog.put(Arc::new(state));
+        // Recovery may have cut the log. Marked before it can grow again, and afterwards for a commit that
+        // was compared with the old end meanwhile.
+        drop(self.groups.mark_beyond_end(&state));
+        let state = Arc::new(state);
+        self.catalog.put(Arc::clone(&state));
+        drop(self.groups.mark_beyond_end(&*state));
     }
 
     /// Whether the leader epochs that clients know are stored; stores those that are not yet. Clients ignore a broker that names an older one
