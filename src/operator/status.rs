@@ -397,7 +397,7 @@ fn retention(facts: &Facts<'_>) -> Finding {
     if let Some(desired) = &facts.plan.desired
         && state != ConditionStatus::Unknown
     {
-        message.push_str(&notes::of(desired));
+        message.push_str(&notes::appended(facts.topic, desired));
     }
     Finding::new(RETENTION_APPLIED, state, reason, message)
 }

@@ -337,6 +337,7 @@ impl GuardVerdict {
         };
         Verdict {
             readers_checked: count(self.readers_checked),
+            warnings: self.warnings(),
             partitions: self.partitions.clone(),
             readers_at_risk: self
                 .at_risk

@@ -94,7 +94,7 @@ impl ShortStop {
             _ => String::new(),
         };
         format!(
-            "Warning: a consumer of partition {partition} that stops for {} loses records ({}{rate}); readers.headroom \
+            "a consumer of partition {partition} that stops for {} loses records ({}{rate}); readers.headroom \
              asks for more",
             about_duration_ms(self.ms),
             self.limit
@@ -176,15 +176,18 @@ impl GuardVerdict {
                 about_bytes(bytes)
             );
         }
-        if let Some((partition, stop)) = self.short_stop {
-            _ = write!(text, ". {}", stop.warning(partition));
-        }
-        if self.looks_like_seconds {
-            text.push_str(
-                ". Warning: the new retention.ms is 1/1000 of the old one; it is in milliseconds, not in seconds",
-            );
+        for warning in self.warnings() {
+            _ = write!(text, ". Warning: {warning}");
         }
         text
+    }
+
+    /// What is risky about the new settings, whatever the decision.
+    pub fn warnings(&self) -> Vec<String> {
+        let short_stop = self.short_stop.map(|(partition, stop)| stop.warning(partition));
+        let seconds = "the new retention.ms is 1/1000 of the old one; it is in milliseconds, not in seconds";
+        let seconds = self.looks_like_seconds.then(|| seconds.to_owned());
+        short_stop.into_iter().chain(seconds).collect()
     }
 
     fn list(&self) -> String {

@@ -74,7 +74,10 @@ impl Scene {
         eventually("a warning", PATIENCE, || {
             let output = self.apply(name, spec, true);
             let warnings = warnings(&output);
-            match warnings.is_empty() {
+            match warnings
+                .first()
+                .is_none_or(|first| first.contains("did not answer within"))
+            {
                 true => Err(format!("{output:?}")),
                 false => Ok(warnings),
             }
@@ -199,6 +202,12 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     apply(&scene.kube, "orders", &spec("-1", ""));
     ready(&scene.kube, "orders", "True/Applied");
 
+    let short =
+        "{config: {retention.ms: 1m}, readers: {headroom: 10m, ignored: [{group: '*', reason: ad hoc}]}}";
+    let notes = scene.warned("fresh", short);
+    assert!(notes[0].contains("that stops for 1m loses records"), "{notes:?}");
+    assert!(notes[1].contains("excludes every consumer group"), "{notes:?}");
+
     // What the API server does not check is reported as well.
     let invalid = scene.apply("orders", "{config: {retention.sm: 7d}}", true);
     assert!(
@@ -260,7 +269,7 @@ fn denied(scene: &Scene, engine: &Tidemark) {
         "orders",
         r#"{"spec": {"config": {"retention.bytes": -1}}}"#,
     );
-    let flags = ["--admission-effect", "deny", "--admission-rotation", "12s"];
+    let flags = ["--admission-effect", "deny", "--admission-rotation", "30s"];
     let operator = scene.operator(engine, "denying", &flags);
     ready(&scene.kube, "orders", "True/Applied");
     let refused = |output: &Output| {

@@ -73,6 +73,15 @@ impl Answer {
         }
     }
 
+    /// Adds warnings that never deny a change.
+    pub fn with_notes(mut self, notes: &[String]) -> Self {
+        if self.check == Check::Safe && !notes.is_empty() {
+            self.check = Check::Notable;
+        }
+        self.warnings.extend(notes.iter().map(|note| fit(note, LONGEST)));
+        self
+    }
+
     fn of_verdict(verdict: &Verdict) -> Self {
         let (check, lead) = match verdict.verdict {
             Outcome::Refused => (Check::Blocked, "blocked"),
@@ -100,7 +109,7 @@ impl Answer {
 impl From<Result<Verdict, StorageError>> for Answer {
     fn from(answer: Result<Verdict, StorageError>) -> Self {
         match answer {
-            Ok(verdict) => Self::of_verdict(&verdict),
+            Ok(verdict) => Self::of_verdict(&verdict).with_notes(&verdict.warnings),
             Err(StorageError::Refused(problem)) if problem.code == ProblemCode::Invalid => Self {
                 check: Check::Blocked,
                 warnings: first("invalid", &problem.detail, Reason::Invalid),

@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::answer::{Answer, Check};
 use crate::operator::metrics::OperatorMetrics;
+use crate::operator::notes;
 use crate::operator::plan::has_finalizer;
 use crate::operator::preview::{self, ManifestChange};
 use crate::operator::source::kafka_clusters::{ClusterLookup, Place};
@@ -87,7 +88,7 @@ impl<S: Storage> Webhook<S> {
                 }
             }
         };
-        let rejected = |peer| tracing::debug!(%peer, "too many connections to the admission webhook; this one is closed");
+        let rejected = |peer| tracing::debug!(%peer, "too many connections to the admission webhook; closing the new connection");
         let connections = accept(listener, MAX_CONNECTIONS, stop.clone(), serve, rejected).await;
         connections.wait().await;
     }
@@ -116,11 +117,15 @@ impl<S: Storage> Webhook<S> {
             };
             ManifestChange::Declared(topic, &desired)
         };
-        match self.clusters.place(topic) {
+        let answer = match self.clusters.place(topic) {
             Place::Engine => ask(&*self.storage, change).await,
             Place::Cluster(cluster) => ask(&**cluster.reconciler.storage(), change).await,
             Place::Nowhere(blocked) => Answer::unchecked(&blocked.message),
             Place::Unknown => Answer::unchecked("this process is not connected to the Kafka cluster"),
+        };
+        match change {
+            ManifestChange::Declared(topic, desired) => answer.with_notes(&notes::of(topic, desired)),
+            ManifestChange::Deleted(_) => answer,
         }
     }
 

@@ -191,12 +191,15 @@ pub struct Verdict {
     /// Parts that were not applied for a reason of their own: reason and sentence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_applied: Vec<NotApplied>,
-    /// In the answer to a plan: the effective settings that change.
+    /// In the answer to a plan: the effective settings that change, then other fields by their path below `spec`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<SettingChange>,
     /// In the answer to a plan with readers at risk: the limits that would lose nothing instead.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lowest_safe: Vec<SafeLimit>,
+    /// The warnings that end the message, one by one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// The lowest value of a lowered limit under which no reader loses a record at the time of the check.
@@ -264,6 +267,7 @@ impl Verdict {
             not_applied: Vec::new(),
             changes: Vec::new(),
             lowest_safe: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 }
