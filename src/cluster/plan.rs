@@ -15,7 +15,9 @@ use super::partition_logs::partition_logs;
 use super::settings::SettingsChange;
 use super::unread::unread;
 use crate::log::checkpoints::format_id;
-use crate::resource::contract::{DesiredTopic, NotApplied, OnLoss, Outcome, ReadersPolicy, Verdict};
+use crate::resource::contract::{
+    DesiredTopic, NotApplied, OnLoss, Outcome, ReadersPolicy, SettingChange, Verdict,
+};
 use crate::resource::keys::InvalidValue;
 use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
@@ -118,6 +120,17 @@ pub async fn plan(
 /// The verdict of [`check`] on the settings of `desired`, with what else an apply would report.
 pub fn as_applied(mut verdict: Verdict, desired: &DesiredTopic) -> Verdict {
     let count = verdict.partition_count;
+    if let Some(declared) = desired.partitions.filter(|declared| *declared != count) {
+        verdict.changes.push(SettingChange {
+            key: "partitions".to_owned(),
+            partition: None,
+            from: count.to_string(),
+            to: declared.to_string(),
+        });
+        if verdict.verdict == Outcome::Unchanged {
+            verdict.verdict = Outcome::Applied;
+        }
+    }
     if verdict.reason == Reason::SlowReader && desired.readers.on_loss == OnLoss::Clamp {
         (verdict.verdict, verdict.reason) = (Outcome::Clamped, Reason::Clamped);
         verdict

@@ -12,7 +12,7 @@ use std::time::Duration;
 use rustix::fs::FlockOperation;
 use uuid::Uuid;
 
-use crate::engine::guard::{declare, planned};
+use crate::engine::guard::{declare, planned, spec_changes};
 use crate::engine::log_starts::DurableLogStarts;
 use crate::engine::refusal::Refusal;
 use crate::engine::state_check;
@@ -146,6 +146,7 @@ impl AtRest {
         if let Some(verdict) = planned::renamed(self.records.values(), topic, desired.owner.as_ref()) {
             return Ok(verdict);
         }
+        let others = spec_changes::of(self.records.get(topic), desired);
         let Some(record) = self.records.get(topic) else {
             if let Some(other) = self.records.keys().find(|other| collide(topic, other)) {
                 let (name, other) = (topic.to_owned(), other.clone());
@@ -153,7 +154,7 @@ impl AtRest {
             }
             let partitions = desired.partitions.unwrap_or(1);
             let record = TopicRecord::new(topic, Uuid::nil(), partitions, Layers::default(), 0);
-            return Ok(declare::would_be_created(&record));
+            return Ok(spec_changes::add(declare::would_be_created(&record), others));
         };
         let desired = &planned::as_requested(Some(record), desired);
         if let Err(refusal) = declare::check_owner(record, desired) {
@@ -192,12 +193,11 @@ impl AtRest {
             verdict.verdict = Outcome::Unchanged;
         }
         record.describe(&mut verdict);
-        verdict.changes = record.changes_to(&proposed, &desired.access);
+        verdict.changes = record.layers.changes_to(&proposed);
         if desired.partitions.is_some_and(|count| count < record.partitions) {
             verdict.not_applied.push(declare::partition_decrease(record));
         }
-        let verdict = planned::verdict(Ok(verdict))?;
-        Ok(verdict)
+        Ok(planned::verdict(Ok(spec_changes::add(verdict, others)))?)
     }
 
     fn inspect(&self, topic: &str, number: i32) -> Result<PartitionReport, OfflineError> {

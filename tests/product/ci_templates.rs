@@ -7,7 +7,7 @@ use tidemark::engine::Engine;
 use tidemark::engine::config::EngineConfig;
 use tidemark::operator::control_client::ControlClient;
 use tidemark::operator::storage::Storage as _;
-use tidemark::resource::contract::{DesiredTopic, Owner};
+use tidemark::resource::contract::{DeletionPolicy, DesiredTopic, Owner};
 use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::certificates::Certificates;
@@ -40,6 +40,7 @@ async fn engine(data: &Path) -> Arc<Engine> {
             ("segment.ms".to_owned(), HOUR_MS.to_string()),
         ]
         .into(),
+        deletion_policy: DeletionPolicy::Delete,
         ..DesiredTopic::default()
     };
     control.apply("orders", &desired).await.unwrap();
@@ -114,13 +115,26 @@ fn pipelines_plan_over_https() {
     only_a_trusted_server_is_asked(&shell, ingress);
     let by_hand = shell
         .start(&script("git worktree add"))
-        .env("TIDEMARK_CONTROL", control);
+        .env("TIDEMARK_CONTROL", &control);
     ends_with(&by_hand, 0, "nothing changes").unwrap();
     both_jobs_report_each_kind_of_change(&shell);
     ends_with(
         &shell.start("deploy/ci/plan mian topics plan"),
         1,
         "no commit 'mian'",
+    )
+    .unwrap();
+    ends_with(
+        &shell.start("deploy/ci/plan main topcis plan"),
+        1,
+        "there is no 'topcis'",
+    )
+    .unwrap();
+    let from_inside = shell.start("cd topics; rm orders.yaml; ../deploy/ci/plan main . ../plan");
+    ends_with(
+        &from_inside.env("TIDEMARK_CONTROL", control),
+        2,
+        "deletion blocked",
     )
     .unwrap();
     runtime.block_on(engine.shutdown());
@@ -171,6 +185,7 @@ fn both_jobs_report_each_kind_of_change(shell: &Shell) {
         );
         let sarif = serde_json::from_str(&shell.read("plan/plan.sarif")).unwrap();
         schemas::validate("sarif-2.1.0.json", &sarif);
+        assert_eq!(sarif["runs"][0]["results"][0].is_object(), code != 0, "{sarif}");
         shell.run(&format!(
             "xmllint --noout --schema '{}' plan/plan.xml",
             junit.display()

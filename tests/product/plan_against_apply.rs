@@ -70,6 +70,31 @@ impl Installation {
         reasons
     }
 
+    /// Exit code, standard output and standard error of a plan of these files against those that are applied.
+    fn plan_files(&self, files: &[&[u8]], flags: &[&str]) -> (i32, String, String) {
+        let new = TempDir::new("planned");
+        for (number, bytes) in files.iter().enumerate() {
+            std::fs::write(new.join(format!("{number}.yaml")), bytes).unwrap();
+        }
+        let base = self.home.join("topics");
+        let plan = tidemark([
+            "plan",
+            "-f",
+            ".",
+            "--base",
+            base.to_str().unwrap(),
+            "--control",
+            self.engine.control(),
+        ]);
+        let output = plan.args(flags).directory(new.path()).output();
+        let text = |bytes| String::from_utf8(bytes).unwrap();
+        (
+            output.status.code().unwrap(),
+            text(output.stdout),
+            text(output.stderr),
+        )
+    }
+
     /// The reason of the first status after `generation`; `None` once a Topic that had one is gone.
     fn reported(&self, name: &str, generation: i64) -> Option<String> {
         eventually(name, PATIENCE, || {
@@ -264,4 +289,67 @@ fn unhealthy_storage_is_part_of_a_plan() {
     let edited = manifest("stays", &json!({"config": {"retention.ms": "30d"}}));
     assert_eq!(installation.plan(&["-f", "-"], &[&edited]), ["Corrupt"]);
     assert_eq!(installation.apply(&edited), "Corrupt");
+}
+
+#[test]
+fn a_plan_shows_changes_beside_the_settings() {
+    let readers = json!({"onLoss": "Allow", "ignored": [{"group": "billing", "reason": "none"}]});
+    let edited = manifest(
+        "stays",
+        &json!({"partitions": 12, "deletionPolicy": "Delete", "readers": readers}),
+    );
+    let new = manifest(
+        "new",
+        &json!({"access": [{"principal": "User:*", "allow": ["Delete"]}]}),
+    );
+    let (code, text, _) =
+        Installation::start().plan_files(&[format!("{edited}\n---\n{new}").as_bytes()], &[]);
+    for change in [
+        "partitions 1 → 12, deletionPolicy Retain → Delete, readers.onLoss Refuse → Allow",
+        "readers.ignored (new) → billing",
+        "access (new) → User:* may Delete",
+        "2 apply",
+    ] {
+        assert!(code == 0 && text.contains(change), "{text}");
+    }
+}
+
+#[test]
+fn an_unreadable_file_hides_no_verdict_and_is_no_deletion() {
+    let (installation, new) = (Installation::start(), manifest("new", &json!({})).to_string());
+    for unreadable in [&b"# caf\xe9"[..], b"kind: [Topic"] {
+        let (code, text, _) =
+            installation.plan_files(&[unreadable, new.as_bytes()], &["-o=table", "-o=github"]);
+        assert!(
+            code == 1 && text.contains("would be created") && !text.contains("stays"),
+            "{text}"
+        );
+        assert!(text.contains("::error file=./0.yaml"), "{text}");
+    }
+    let invalid = manifest("invalid", &json!({"partitions": 0})).to_string();
+    std::fs::write(installation.home.join("topics/invalid.json"), invalid).unwrap();
+    let (code, _, error) = installation.plan_files(&[new.as_bytes()], &[]);
+    assert!(
+        code == 1 && error.contains("default/invalid is removed"),
+        "{error}"
+    );
+}
+
+#[test]
+fn a_topic_of_another_engine_is_not_taken_for_new() {
+    let (installation, mut blue) = (Installation::start(), manifest("blue", &json!({})));
+    blue["metadata"]["labels"] = json!({"tidemark.dev/engine": "blue"});
+    let plan = |flags| installation.plan_files(&[blue.to_string().as_bytes()], flags);
+    let (code, _, error) = plan(&[]);
+    assert!(code == 1 && error.contains("--selector"), "{error}");
+    let (_, text, note) = plan(&["-l", "!tidemark.dev/engine"]);
+    assert!(
+        !text.contains("blue") && note.contains("is not planned"),
+        "{text}{note}"
+    );
+    assert!(
+        plan(&["-l", "tidemark.dev/engine=blue"])
+            .1
+            .contains("would be created")
+    );
 }

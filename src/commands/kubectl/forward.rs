@@ -16,7 +16,7 @@ const ENGINES: &str = "app.kubernetes.io/name=tidemark,app.kubernetes.io/compone
 ///
 /// # Errors
 /// No engine of this name is found, or more than one.
-pub(super) async fn to_engine(config: &Config, name: Option<&str>) -> anyhow::Result<SocketAddr> {
+pub(super) async fn to_engine(config: &Config, name: Option<&str>) -> anyhow::Result<(SocketAddr, Pod)> {
     let client = Client::try_from(config.clone()).context("create a Kubernetes client")?;
     let pod = find(&client, &config.default_namespace, name).await?;
     let (namespace, name) = (pod.namespace().unwrap_or_default(), pod.name_any());
@@ -35,7 +35,7 @@ pub(super) async fn to_engine(config: &Config, name: Option<&str>) -> anyhow::Re
             });
         }
     });
-    Ok(address)
+    Ok((address, pod))
 }
 
 async fn forward(pods: &Api<Pod>, name: &str, mut stream: TcpStream) -> anyhow::Result<()> {
@@ -87,4 +87,12 @@ fn described(pod: &Pod) -> String {
     let instance = pod.labels().get("app.kubernetes.io/instance");
     let instance = instance.map_or_else(|| pod.name_any(), Clone::clone);
     format!("{instance} in namespace {}", pod.namespace().unwrap_or_default())
+}
+
+/// The label selector of the pod's operator; empty for all Topics.
+pub(super) fn selector(pod: &Pod) -> &str {
+    let containers = pod.spec.iter().flat_map(|spec| &spec.containers);
+    let mut variables = containers.flat_map(|container| container.env.iter().flatten());
+    let found = variables.find(|variable| variable.name == "TIDEMARK_SELECTOR");
+    found.and_then(|variable| variable.value.as_deref()).unwrap_or("")
 }

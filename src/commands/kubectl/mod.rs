@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use clap::{Args, CommandFactory as _, Parser, Subcommand};
+use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ListParams};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
@@ -176,9 +177,13 @@ impl Plugin {
                 let (client, _) = cluster.engine().await?;
                 console.serve(client).await
             }),
-            PluginCommand::Plan(view) => runtime()?.block_on(async {
-                let (client, namespace) = cluster.engine().await?;
-                view.ask(&client, &namespace).await
+            PluginCommand::Plan(mut view) => runtime()?.block_on(async {
+                let (client, pod) = cluster.engine().await?;
+                if view.selector.is_none() {
+                    view.selector = Some(forward::selector(&pod).parse()?);
+                }
+                view.ask(&client, &cluster.config().await?.default_namespace)
+                    .await
             }),
         }
     }
@@ -223,14 +228,14 @@ impl ClusterFlags {
             .items)
     }
 
-    /// A client for the read-only API of the engine, for as long as this process runs, and the namespace that commands are about.
-    async fn engine(&self) -> anyhow::Result<(ControlClient, String)> {
+    /// A client for the read-only API of the engine, for as long as this process runs, and its pod.
+    async fn engine(&self) -> anyhow::Result<(ControlClient, Pod)> {
         if self.all_namespaces {
             bail!("-A is for `kubectl tidemark status`; an engine answers for all of its topics");
         }
         let config = self.config().await?;
-        let address = forward::to_engine(&config, self.engine.as_deref()).await?;
+        let (address, pod) = forward::to_engine(&config, self.engine.as_deref()).await?;
         let client = ControlClient::new(&format!("http://{address}/api"), self.token_file.clone())?;
-        Ok((client, config.default_namespace))
+        Ok((client, pod))
     }
 }

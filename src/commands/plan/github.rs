@@ -1,12 +1,22 @@
 //! A plan as workflow commands of GitHub Actions: an annotation at file and line of each changed setting.
 use std::fmt::Write;
 
+use super::manifests::ManifestError;
 use super::planned::Planned;
 use crate::resource::contract::Outcome;
+use crate::resource::reason::Reason;
 
-/// One annotation for each Topic that does not simply apply.
-pub fn commands(planned: &[Planned]) -> String {
+/// One annotation for each validation error, and for each Topic that does not simply apply.
+pub fn commands(planned: &[Planned], errors: &[ManifestError]) -> String {
     let mut text = String::new();
+    for ManifestError { file, error } in errors {
+        let (file, line, message) = (property(file), error.line.max(1), data(&error.to_string()));
+        let _ = writeln!(
+            text,
+            "::error file={file},line={line},title={}::{message}",
+            Reason::Invalid
+        );
+    }
     for one in planned {
         let level = match one.verdict.verdict {
             Outcome::Refused => "error",
@@ -38,7 +48,7 @@ mod tests {
 
     #[test]
     fn a_refusal_is_an_error_at_the_changed_setting_and_one_line() {
-        let text = commands(&examples::three());
+        let text = commands(&examples::three(), &[]);
         assert_eq!(text.lines().count(), 1, "{text}");
         let start = "::error file=topics/orders.yaml,line=9,title=orders%3A SlowReader::group <b>billing</b>";
         assert!(

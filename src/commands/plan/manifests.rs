@@ -8,7 +8,7 @@ use anyhow::{Context, bail};
 use crate::operator::preview;
 use crate::operator::source::scan::{self, Key};
 use crate::resource::contract::DesiredTopic;
-use crate::resource::manifest::{self, Manifests};
+use crate::resource::manifest::{self, Manifests, ValidationError};
 use crate::resource::topic::Topic;
 use crate::resource::{desired, keys, strimzi};
 
@@ -36,6 +36,14 @@ pub struct Declared {
     pub renamed_from: Option<String>,
 }
 
+/// A validation error, and the manifest that has it.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("{file}: {error}")]
+pub struct ManifestError {
+    pub file: String,
+    pub error: ValidationError,
+}
+
 /// Which resources are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kinds {
@@ -53,7 +61,9 @@ pub struct Read {
     /// Every Topic that is named, valid or not.
     pub named: Vec<Key>,
     /// Validation errors, each with file and line.
-    pub errors: Vec<String>,
+    pub errors: Vec<ManifestError>,
+    /// Whether an error hides which Topics are declared.
+    pub hidden: bool,
     /// Paths that are not there, and files without a Topic.
     pub missing: Vec<String>,
 }
@@ -61,7 +71,7 @@ pub struct Read {
 /// Reads files, directories with their folders, and `-` for standard input.
 ///
 /// # Errors
-/// A path cannot be read; one that does not exist is only noted.
+/// A directory cannot be listed; a path that does not exist is only noted.
 pub fn read(paths: &[PathBuf], kinds: Kinds, namespace: &str) -> anyhow::Result<Read> {
     let mut read = Read::default();
     for path in paths {
@@ -73,8 +83,15 @@ pub fn read(paths: &[PathBuf], kinds: Kinds, namespace: &str) -> anyhow::Result<
             continue;
         }
         for file in files(path)? {
-            let text = text(&file).with_context(|| format!("read {}", file.display()))?;
             let shown = file.display().to_string();
+            let text = match text(&file) {
+                Ok(text) => text,
+                Err(error) => {
+                    read.error(&shown, 0, error.to_string());
+                    read.hidden = true;
+                    continue;
+                }
+            };
             read.take((&shown, &text), manifest::read(&text, namespace), false);
             if kinds == Kinds::TopicAndKafkaTopic {
                 read.take((&shown, &text), strimzi::read(&text, namespace), true);
@@ -121,9 +138,37 @@ impl Read {
         }
     }
 
+    /// Reports the Topics that are removed and were invalid in `base`: what their deletion does is unknown.
+    pub fn check_removed(&mut self, base: &Self) {
+        for key in base.named.iter().filter(|key| !base.topics.contains_key(*key)) {
+            if !self.named.contains(key) {
+                let message = format!(
+                    "{}/{} is removed, and its deletion cannot be planned because it was invalid; correct it first",
+                    key.0, key.1
+                );
+                self.error("--base", 0, message);
+            }
+        }
+    }
+
+    fn error(&mut self, file: &str, line: usize, message: String) {
+        let error = ValidationError {
+            line,
+            ..ValidationError::of_file(message)
+        };
+        self.errors.push(ManifestError {
+            file: file.to_owned(),
+            error,
+        });
+    }
+
     fn take(&mut self, (file, text): (&str, &str), manifests: Manifests, removes_others: bool) {
-        let errors = manifests.errors.iter();
-        self.errors.extend(errors.map(|error| format!("{file}: {error}")));
+        let errors = manifests.errors.into_iter();
+        self.errors.extend(errors.map(|error| ManifestError {
+            file: file.to_owned(),
+            error,
+        }));
+        self.hidden |= manifests.hidden;
         self.named.extend(manifests.named);
         for located in manifests.topics {
             let (topic, line) = (located.topic, located.line);
@@ -131,11 +176,8 @@ impl Read {
             let name = topic.metadata.name.clone().unwrap_or_default();
             let key = (namespace, name);
             if let Some(first) = self.topics.get(&key) {
-                let message = format!(
-                    "{file}: line {line}: {}/{} is declared in {} too",
-                    key.0, key.1, first.file
-                );
-                self.errors.push(message);
+                let message = format!("{}/{} is declared in {} too", key.0, key.1, first.file);
+                self.error(file, line, message);
                 continue;
             }
             match desired::desired(&topic, preview::owner(&topic)) {
@@ -153,9 +195,9 @@ impl Read {
                     self.topics.insert(key, declared);
                 }
                 Err(violations) => {
-                    let violations = violations.iter();
-                    self.errors
-                        .extend(violations.map(|violation| format!("{file}: line {line}: {violation}")));
+                    for violation in violations {
+                        self.error(file, line, violation.to_string());
+                    }
                 }
             }
         }

@@ -27,11 +27,13 @@ mod planned;
 mod planner;
 pub mod render;
 mod sarif;
+mod selector;
 
 use engine::RunningEngine;
-use manifests::{Declared, Kinds, Read};
+use manifests::{Declared, Kinds, ManifestError, Read};
 use planned::Planned;
 use planner::{Planner as _, Question};
+use selector::TopicSelector;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -103,6 +105,9 @@ pub struct PlanView {
     /// The manifests before the change: Topics that did not change are left out, and those that are gone are planned as deletions
     #[arg(long, value_name = "PATH")]
     base: Vec<PathBuf>,
+    /// Plan only Topics with these labels, as in `kubectl get -l`: those of one engine, where there are several
+    #[arg(short = 'l', long, env = "TIDEMARK_SELECTOR", value_name = "LABELS")]
+    pub selector: Option<TopicSelector>,
     /// Only note files that do not exist or hold no Topic
     #[arg(long)]
     ignore_missing: bool,
@@ -120,7 +125,7 @@ pub struct PlanCommand {
     #[command(flatten)]
     engine: EngineAddress,
     /// Read this data directory, on which no engine runs, instead of asking one; nothing in it is changed. What only a running engine knows
-    /// is not in the verdict: a clock in doubt, and that a reader waits for an open transaction
+    /// is not in the verdict: an unconfirmed clock jump, and that a reader waits for an open transaction
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// With --data: the check interval, which is the headroom where `readers.headroom` is not set
@@ -143,7 +148,7 @@ pub struct PlanCommand {
 #[derive(Debug, Default)]
 struct Subject {
     questions: Vec<Question>,
-    errors: Vec<String>,
+    errors: Vec<ManifestError>,
 }
 
 impl PlanCommand {
@@ -167,6 +172,7 @@ impl PlanCommand {
             }
         };
         let planned = match (&self.cluster.kafka, &self.data) {
+            _ if questions.is_empty() && !errors.is_empty() => Vec::new(),
             (Some(bootstrap), _) => {
                 let client = self.cluster.connection.client(bootstrap)?;
                 runtime()?.block_on(with_progress(bootstrap, kafka::ask(&client, &questions)))?
@@ -217,28 +223,30 @@ impl PlanView {
         }
         let mut read = manifests::read(&self.files, kinds, namespace)?;
         self.check_missing(&read)?;
-        if read.topics.is_empty() && self.base.is_empty() && !read.errors.is_empty() {
-            return Err(invalid(&read.errors));
-        }
+
         let base = manifests::read(&self.base, kinds, namespace)?;
         // A misspelt base would hide every deletion.
         self.check_missing(&base)?;
+        read.check_removed(&base);
         let mut before: BTreeMap<Key, Declared> = base.topics;
         read.compare_with(&before);
         let mut questions = Vec::new();
         for (key, declared) in read.topics {
             let is_same = |before: Declared| {
                 before.topic.spec == declared.topic.spec
+                    && before.topic.metadata.labels == declared.topic.metadata.labels
                     && before.topic.is_paused() == declared.topic.is_paused()
             };
             if !before.remove(&key).is_some_and(is_same) {
                 questions.push(Question::Declared(declared));
             }
         }
-        let gone = before.into_iter().filter(|(key, _)| !read.named.contains(key));
+        let gone = before
+            .into_iter()
+            .filter(|(key, _)| !read.hidden && !read.named.contains(key));
         questions.extend(gone.map(|(_, before)| Question::Deleted(before)));
         Ok(Subject {
-            questions,
+            questions: selector::select(self.selector.as_ref(), questions)?,
             errors: read.errors,
         })
     }
@@ -254,7 +262,7 @@ impl PlanView {
     }
 
     /// Prints the verdicts, also where other manifests are invalid.
-    fn print(&self, planned: &[Planned], errors: &[String]) -> anyhow::Result<ExitStatus> {
+    fn print(&self, planned: &[Planned], errors: &[ManifestError]) -> anyhow::Result<ExitStatus> {
         for output in &self.output {
             output.write(planned, errors)?;
         }
@@ -268,19 +276,22 @@ impl PlanView {
     }
 }
 
-fn invalid(errors: &[String]) -> anyhow::Error {
+fn invalid(errors: &[ManifestError]) -> anyhow::Error {
+    let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
     anyhow::anyhow!("invalid manifests:\n  {}", errors.join("\n  "))
 }
 
 impl Output {
-    fn write(&self, planned: &[Planned], errors: &[String]) -> anyhow::Result<()> {
+    fn write(&self, planned: &[Planned], errors: &[ManifestError]) -> anyhow::Result<()> {
+        let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
         let text = match self.format {
             PlanFormat::Json => text::escaped_json(&serde_json::to_string_pretty(planned)?) + "\n",
+            PlanFormat::Table if planned.is_empty() && !errors.is_empty() => String::new(),
             PlanFormat::Table => table(planned, self.file.is_none().then(output::columns).flatten()),
-            PlanFormat::Markdown => markdown::document(planned, errors),
-            PlanFormat::Github => github::commands(planned),
-            PlanFormat::Sarif => serde_json::to_string_pretty(&sarif::log(planned))? + "\n",
-            PlanFormat::Junit => junit::report(planned, errors)?,
+            PlanFormat::Markdown => markdown::document(planned, &lines),
+            PlanFormat::Github => github::commands(planned, errors),
+            PlanFormat::Sarif => serde_json::to_string_pretty(&sarif::log(planned, errors))? + "\n",
+            PlanFormat::Junit => junit::report(planned, &lines)?,
         };
         match &self.file {
             None => {

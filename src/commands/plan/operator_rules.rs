@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::manifests::Declared;
 use crate::operator::plan::PAUSED_MESSAGE;
 use crate::operator::source::scan::Key;
-use crate::resource::contract::{Health, Outcome, Verdict};
+use crate::resource::contract::{Health, Outcome, SettingChange, Verdict};
+use crate::resource::keys;
 use crate::resource::reason::Reason;
 
 /// The verdict on a paused Topic, which is ready only if what it declares is in force already.
@@ -26,8 +27,8 @@ pub fn if_paused(declared: &Declared, verdict: Verdict) -> Verdict {
     if !declared.topic.is_paused() {
         return verdict;
     }
-    let partitions = declared.desired.partitions.unwrap_or(verdict.partition_count);
-    let is_in_force = verdict.verdict == Outcome::Unchanged && partitions == verdict.partition_count;
+    let differs = |change: &SettingChange| change.key == "partitions" || keys::find(&change.key).is_ok();
+    let is_in_force = !verdict.topic_id.is_empty() && !verdict.changes.iter().any(differs);
     paused(verdict, is_in_force)
 }
 

@@ -1,21 +1,31 @@
 //! A plan for code scanning: SARIF 2.1.0, a rule for each reason with its page as help.
 use std::collections::BTreeSet;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
+use super::manifests::ManifestError;
 use super::planned::Planned;
 use crate::resource::contract::Outcome;
 use crate::resource::reason::Reason;
 
 /// The log file of one run.
-pub fn log(planned: &[Planned]) -> Value {
+pub fn log(planned: &[Planned], errors: &[ManifestError]) -> Value {
     let found: Vec<&Planned> = planned
         .iter()
         .filter(|one| matches!(one.verdict.verdict, Outcome::Refused | Outcome::Clamped))
         .collect();
-    let reasons: BTreeSet<Reason> = found.iter().map(|one| one.verdict.reason).collect();
+    let reasons: BTreeSet<Reason> = found
+        .iter()
+        .map(|one| one.verdict.reason)
+        .chain(errors.first().map(|_| Reason::Invalid))
+        .collect();
     let rules: Vec<Value> = reasons.into_iter().map(rule).collect();
-    let results: Vec<Value> = found.into_iter().map(result).collect();
+    let results: Vec<Value> = found
+        .into_iter()
+        .map(result)
+        .chain(errors.iter().map(invalid))
+        .collect();
     json!({
         "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
         "version": "2.1.0",
@@ -48,25 +58,32 @@ fn result(one: &Planned) -> Value {
         "ruleId": one.verdict.reason.as_str(),
         "level": level,
         "message": {"text": format!("{}: {}", one.title(), one.verdict.message)},
-        "locations": [{"physicalLocation": {
-            "artifactLocation": {"uri": uri(&one.file)},
-            "region": {"startLine": one.line_of_change()},
-        }}],
+        "locations": locations(&one.file, one.line_of_change()),
         "partialFingerprints": {"topic/v1": one.topic},
     })
 }
 
+fn invalid(ManifestError { file, error }: &ManifestError) -> Value {
+    json!({
+        "ruleId": Reason::Invalid.as_str(),
+        "level": "error",
+        "message": {"text": error.to_string()},
+        "locations": locations(file, error.line.max(1)),
+    })
+}
+
+fn locations(file: &str, line: usize) -> Value {
+    json!([{"physicalLocation": {"artifactLocation": {"uri": uri(file)}, "region": {"startLine": line}}}])
+}
+
 /// A path as a relative reference (RFC 3986).
 fn uri(path: &str) -> String {
-    let mut uri = String::new();
-    for byte in path.trim_start_matches("./").bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte) {
-            uri.push(char::from(byte));
-        } else {
-            uri.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    uri
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'/');
+    utf8_percent_encode(path.trim_start_matches("./"), ENCODED).to_string()
 }
 
 #[cfg(test)]
@@ -76,7 +93,7 @@ mod tests {
 
     #[test]
     fn a_refusal_is_a_result_with_its_rule_and_line() {
-        let log = log(&examples::three());
+        let log = log(&examples::three(), &[]);
         let run = &log["runs"][0];
         assert_eq!(run["results"].as_array().map(Vec::len), Some(1));
         assert_eq!(

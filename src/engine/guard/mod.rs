@@ -20,6 +20,7 @@ mod movers;
 pub mod pending;
 pub(crate) mod pending_runner;
 pub(crate) mod planned;
+pub(crate) mod spec_changes;
 
 use std::sync::Arc;
 
@@ -30,7 +31,7 @@ use decide::{
     decide,
 };
 use evaluation::Evaluation;
-use pending::{Pending, PendingChanges};
+use pending::{BeforeCheck, Pending, PendingChanges};
 
 use crate::engine::config::EngineConfig;
 use crate::engine::events::Events;
@@ -118,6 +119,7 @@ impl Guard {
             _ => (&topic.record.readers, topic.record.paused),
         };
         let commit_lock = self.commit_lock.exclusive();
+        let before = BeforeCheck::of(topic, self.checker.clock_guard.now_for_verdict());
         let evaluation = self.checker.check_from(at_ms, topic, change.proposal(), policy);
         fail_point("guard::checked");
         let part_in_force = topic.record.before.as_ref().filter(|_| is_paused).map(|_| {
@@ -145,7 +147,7 @@ impl Guard {
         if plan.is_some() {
             return Ok(transition.verdict);
         }
-        let committed = self.commit(lock, topic, transition, Some(&evaluation))?;
+        let committed = self.commit(lock, topic, transition, Some((&evaluation, before)))?;
         drop(commit_lock);
         Ok(self.report(topic, committed))
     }
@@ -169,11 +171,12 @@ impl Guard {
             return Ok(verdict);
         }
         let record = topics.by_name(name).map(|topic| &topic.record);
+        let others = spec_changes::of(record, desired);
         let desired = planned::as_requested(record, desired);
         let mut verdict = planned::verdict(self.declare(name, &desired, Some(query)))?;
         if let Some(topic) = topics.by_name(name) {
             let layers = declare::target(&desired)?.layers(&self.config.defaults);
-            verdict.changes = topic.record.changes_to(&layers, &desired.access);
+            verdict.changes = topic.record.layers.changes_to(&layers);
             if !verdict.readers_at_risk.is_empty() {
                 let policy = ReadersPolicy {
                     on_loss: OnLoss::Clamp,
@@ -185,7 +188,7 @@ impl Guard {
                 verdict.lowest_safe = planned::lowest_safe(&layers, &clamp);
             }
         }
-        Ok(verdict)
+        Ok(spec_changes::add(verdict, others))
     }
 
     fn declare(
@@ -289,7 +292,7 @@ impl Guard {
         lock: &TopicLock<'_>,
         topic: &Arc<TopicState>,
         transition: Transition,
-        evaluation: Option<&Evaluation>,
+        check: Option<(&Evaluation, BeforeCheck)>,
     ) -> Result<Committed, Refusal> {
         let name = topic.record.name.as_str();
         let mut batch = Batch::new();
@@ -323,7 +326,7 @@ impl Guard {
             }
         };
         self.losses.add(&transition.accepted);
-        self.update_pending(&state, transition.pending, &transition.verdict, evaluation);
+        self.update_pending(&state, transition.pending, &transition.verdict, check);
         fail_point("guard::applied");
         if transition.is_counted {
             self.metrics.verdicts(transition.verdict.verdict.as_str(), 1);
@@ -340,7 +343,7 @@ impl Guard {
         topic: &TopicState,
         change: PendingUpdate,
         verdict: &Verdict,
-        evaluation: Option<&Evaluation>,
+        check: Option<(&Evaluation, BeforeCheck)>,
     ) {
         let name = &topic.record.name;
         let record = match (change, self.pending.get(name)) {
@@ -352,9 +355,8 @@ impl Guard {
             (PendingUpdate::Keep, Some(before)) if verdict.pending => before.record,
             (PendingUpdate::Keep, _) => return,
         };
-        let Some(evaluation) = evaluation else { return };
-        let now_ms = self.checker.clock_guard.now_for_verdict();
-        let pending = Pending::checked(record, verdict, evaluation, topic, now_ms);
+        let Some((evaluation, before)) = check else { return };
+        let pending = Pending::checked(record, verdict, evaluation, before);
         self.pending.put(name, pending);
     }
 

@@ -142,23 +142,36 @@ impl PartitionState {
     }
 }
 
+/// Time and partitions before a check. Taken after it, they would hide what changed while it ran.
+#[derive(Debug)]
+pub(crate) struct BeforeCheck {
+    now_ms: i64,
+    partitions: Vec<PartitionState>,
+}
+
+impl BeforeCheck {
+    pub fn of(topic: &TopicState, now_ms: i64) -> Self {
+        let partitions = PartitionState::of(topic);
+        Self { now_ms, partitions }
+    }
+}
+
 impl Pending {
-    /// A change that was checked just now, at `now_ms`.
+    /// A change that was checked just now.
     pub(crate) fn checked(
         record: PendingRecord,
         verdict: &Verdict,
         evaluation: &Evaluation,
-        topic: &TopicState,
-        now_ms: i64,
+        before: BeforeCheck,
     ) -> Self {
         Self {
             record,
             verdict: verdict.clone(),
             watch: evaluation.watch.clone(),
             any_reader: evaluation.guard_verdict.reason == Reason::NoReadersKnown,
-            partitions: PartitionState::of(topic),
+            partitions: before.partitions,
             checked: Instant::now(),
-            checked_ms: now_ms,
+            checked_ms: before.now_ms,
             outdated: Outdated::Nothing,
             movers: Movers::default(),
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::engine::guard::Guard;
 use crate::engine::guard::checker::Proposal;
 use crate::engine::guard::decide::{self, Change, DeletedBy, PendingUpdate, Transition};
-use crate::engine::guard::pending::{PartitionState, Pending, PendingRecord, Target};
+use crate::engine::guard::pending::{BeforeCheck, PartitionState, Pending, PendingRecord, Target};
 use crate::engine::refusal::Refusal;
 use crate::engine::topics::catalog::TopicState;
 use crate::engine::topics::registry::TopicLock;
@@ -171,11 +171,11 @@ impl PendingRunner {
             Target::Deletion => Proposal::DeleteTopic,
             Target::Settings { .. } => Proposal::Settings(&layers),
         };
+        let before = BeforeCheck::of(&topic, self.guard.checker.clock_guard.now_for_verdict());
         let evaluation = self.guard.checker.check(&topic, proposal, &topic.record.readers);
         let mut verdict = evaluation.verdict(&topic.record);
         verdict.pending = true;
-        let now_ms = self.guard.checker.clock_guard.now_for_verdict();
-        let pending = Pending::checked(record, &verdict, &evaluation, &topic, now_ms);
+        let pending = Pending::checked(record, &verdict, &evaluation, before);
         self.guard.pending.put(name, pending);
     }
 

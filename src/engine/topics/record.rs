@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use crate::engine::topics::promises::{self, PromiseRecord};
 use crate::log::checkpoints::format_id;
-use crate::resource::access::{self, AccessRule};
+use crate::resource::access::AccessRule;
 use crate::resource::contract::{
     DeletionPolicy, InForce, Owner, PartitionConfig, PartitionInForce, ReadersPolicy, SettingChange,
     ValueSource, Verdict,
@@ -219,18 +219,6 @@ impl TopicRecord {
     /// with a limit that is as low as is safe now, each reconciliation would delete a little more.
     pub fn baseline(&self) -> &Layers {
         self.before.as_ref().unwrap_or(&self.layers)
-    }
-
-    /// What differs in a desired state with these settings and access rules.
-    pub fn changes_to(&self, layers: &Layers, rules: &[AccessRule]) -> Vec<SettingChange> {
-        let mut changes = self.layers.changes_to(layers);
-        changes.extend((self.access != rules).then(|| SettingChange {
-            key: "access".to_owned(),
-            partition: None,
-            from: access::summary(&self.access),
-            to: access::summary(rules),
-        }));
-        changes
     }
 
     /// The promises on a partition at `now_ms`. While part of a change is in force, the records that the settings before it keep are promised
