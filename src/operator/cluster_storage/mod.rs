@@ -207,6 +207,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
         };
         let managed = self.topics.get(topic);
         let mut observed = observed(&self.client, &state, (topic, metadata), &managed).await?;
+        self.note_observed(topic, &observed.readers);
         if let (None, Some(rival)) = (&observed.pending, self.rival(topic)) {
             // Also while the settings happen to be as declared. The reconciler answers it with an apply.
             observed.pending = Some(PendingChange {

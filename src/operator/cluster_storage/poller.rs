@@ -142,6 +142,19 @@ impl<C: ClusterClient> ClusterStorage<C> {
         Ok(())
     }
 
+    /// Readers may change back before the next poll, which must report a difference all the same.
+    pub(super) fn note_observed(&self, topic: &str, readers: &ReadersSummary) {
+        let observed = PolledReaders::Reported(
+            readers.checked,
+            readers.slowest.clone().map(|slowest| slowest.name),
+        );
+        let mut last_poll = self.last_poll.lock();
+        let polled = last_poll.get(topic).map(|polled| &polled.readers);
+        if polled.is_some_and(|polled| matches!(polled, PolledReaders::Reported(..)) && *polled != observed) {
+            last_poll.remove(topic);
+        }
+    }
+
     fn polled_topic(
         &self,
         topic: &str,
