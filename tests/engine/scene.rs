@@ -213,7 +213,9 @@ async fn start(config: &EngineConfig, platform: Option<Platform>) -> (Arc<Engine
         None => Engine::start(config.clone()).await,
     };
     let engine = started.unwrap();
-    let control = ControlClient::new(&engine.control_address().unwrap().to_string(), None).unwrap();
+    let control = ControlClient::new(&engine.control_address().unwrap().to_string(), None)
+        .unwrap()
+        .with_deadline(PATIENCE);
     let kafka = Client::connect(engine.listening().unwrap(), "scene")
         .await
         .unwrap();

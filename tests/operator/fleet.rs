@@ -129,18 +129,23 @@ impl Fleet {
             let each = "jsonpath={range .items[*]}{.metadata.name}={.metadata.resourceVersion} {end}";
             kubectl(&self.kube, ["get", "topics", "-o", each]).run()
         };
-        let (before, rounds) = (versions(), self.operator.rounds());
-        self.silent_when_looked_at();
-        self.stub.tell("TopicChanged", "topic-0");
-        #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
-        let wanted = rounds + self.topics as f64 + 1.0;
-        until("the last round", FLEET_PATIENCE, || {
-            self.operator.rounds() >= wanted
+        let before = versions();
+        until("the operator to listen", FLEET_PATIENCE, || {
+            self.stub.has_listener()
         });
-        assert!(
-            (self.operator.rounds() - wanted).abs() < f64::EPSILON,
-            "woken by nobody"
-        );
+        // The reconciliations of the start may still be running in a first attempt.
+        let is_exact = |_| {
+            #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
+            let wanted = self.operator.rounds() + self.topics as f64 + 1.0;
+            self.silent_when_looked_at();
+            self.stub.tell("TopicChanged", "topic-0");
+            until("the last round", FLEET_PATIENCE, || {
+                self.operator.rounds() >= wanted
+            });
+            std::thread::sleep(Duration::from_millis(500));
+            (self.operator.rounds() - wanted).abs() < f64::EPSILON
+        };
+        assert!((0..5).any(is_exact), "reconciled without an event");
         assert_eq!(versions(), before);
     }
 

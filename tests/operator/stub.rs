@@ -107,6 +107,10 @@ impl Stub {
         }
     }
 
+    pub fn has_listener(&self) -> bool {
+        self.events.receiver_count() > 0
+    }
+
     pub fn tell(&self, kind: &str, topic: &str) {
         let event = json!({"sequence": 1, "atMs": 1, "kind": kind, "topic": topic, "message": format!("{kind} {topic}")});
         // There may be no subscriber.

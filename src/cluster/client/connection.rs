@@ -104,9 +104,10 @@ impl Connection {
 
     async fn authenticate(&mut self, options: &ConnectOptions) -> Result<(), ClusterError> {
         if let Some(credentials) = &options.credentials {
+            let began = Instant::now();
             let lifetime = credentials.show(self).await?;
             // As Kafka's own clients do, well before the end, when the broker would hang up.
-            self.authenticate_at = lifetime.map(|lifetime| Instant::now() + lifetime.mul_f64(0.85));
+            self.authenticate_at = lifetime.map(|lifetime| began + lifetime.mul_f64(0.85));
         }
         Ok(())
     }
