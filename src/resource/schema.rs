@@ -412,7 +412,8 @@ fn form_rule(units: &[(&str, i64)], min: i64) -> String {
     )
 }
 
-fn units_of(unit: Unit) -> &'static [(&'static str, i64)] {
+/// The suffixes that a number may have, each with its factor.
+pub fn units_of(unit: Unit) -> &'static [(&'static str, i64)] {
     match unit {
         Unit::Ms => DURATION_UNITS,
         Unit::Bytes => SIZE_UNITS,

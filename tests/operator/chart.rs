@@ -134,6 +134,11 @@ fn wrong_values_are_refused_with_their_place() {
         ("image.pullPolicy=Sometimes", "'/image/pullPolicy'"),
         ("service.nodePort=70000", "'/service/nodePort'"),
         ("console.trustedHeader=X-User", "'/console/trustedFrom'"),
+        (r"engine.defaults.retention\.sm=7d", "'retention.sm' not allowed"),
+        (
+            r"engine.defaults.retention\.ms=1.5d",
+            "'/engine/defaults/retention.ms'",
+        ),
         ("storage.size=lots", "'/storage/size'"),
         ("engine.advertise=kafka.example.org", "'/engine/advertise'"),
         (
@@ -149,6 +154,16 @@ fn wrong_values_are_refused_with_their_place() {
         );
     }
     helm_lints();
+}
+
+#[test]
+fn numbers_of_a_values_file_reach_the_engine_as_written() {
+    let values = b"engine: {defaults: {retention.ms: 604800000, segment.bytes: 1Gi}}";
+    let objects = template("tidemark", &["-f", "-"]).run_with(values);
+    assert!(
+        objects.contains("retention.ms=604800000;segment.bytes=1Gi"),
+        "{objects}"
+    );
 }
 
 fn helm_lints() {

@@ -13,7 +13,7 @@ image:
 engine:
   # Broker defaults of topic settings, as a Topic writes them: {retention.ms: 14d}
   defaults: {}
-  # HOST:PORT advertised to clients. The name of the Service in the cluster when empty; set it for clients outside.
+  # HOST:PORT advertised to clients. The name of the Service in the cluster when empty.
   advertise: ""
   # When a record is on disk: page-cache, or interval=TIME. There is one copy: what a machine that stops has not flushed is gone.
   durability: interval=1s
@@ -46,11 +46,19 @@ operator:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {memory: 256Mi}
 
-# Where Kafka clients connect. Clients outside the cluster need type NodePort or LoadBalancer, and engine.advertise.
+# Where Kafka clients connect. With type NodePort or LoadBalancer and engine.advertise, all clients use the outside address.
 service:
   type: ClusterIP
   annotations: {}
   # A fixed port on the nodes, with type NodePort or LoadBalancer; Kubernetes chooses one when it is null.
+  nodePort: null
+
+# A listener and a Service of their own for clients outside the cluster, on port 9094; instead of engine.advertise.
+external:
+  # HOST:PORT at which they reach it; there is no such listener when empty.
+  advertise: ""
+  type: LoadBalancer
+  annotations: {}
   nodePort: null
 
 secure:

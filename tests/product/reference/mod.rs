@@ -2,10 +2,13 @@
 use std::fmt::Write as _;
 
 use clap::CommandFactory as _;
+use kube::CustomResourceExt as _;
 use serde_json::Value;
 use tidemark::resource::crd;
 use tidemark::resource::keys::TOPIC_KEYS;
 use tidemark::resource::reason::{Progress, Reason};
+use tidemark::resource::schema::units_of;
+use tidemark::resource::topic::Topic;
 
 use crate::support::peers;
 
@@ -206,4 +209,47 @@ fn reasons() {
         text += &row(&[&format!("[{reason}](../reasons/{reason}.md)"), conditions, needs]);
     }
     page_is_current("reasons", &text);
+}
+
+/// A default that the engine refuses would stop it at an upgrade, so the chart refuses it first.
+#[test]
+fn defaults_of_the_chart() {
+    const PATH: &str = "deploy/helm/tidemark/values.schema.json";
+    const BEGIN: &str = "up to num.partitions.\",\n          \"properties\": {\n";
+    let written = std::fs::read_to_string(peers::source(PATH)).unwrap();
+    let mut text = written[..written.find(BEGIN).unwrap() + BEGIN.len()].to_owned();
+    let topic = serde_json::to_value(&Topic::crd().spec.versions[0].schema).unwrap();
+    let declared = &topic["openAPIV3Schema"]["properties"]["spec"]["properties"]["config"]["properties"];
+    for key in TOPIC_KEYS {
+        let mut schema = declared[key.name].as_object().unwrap().clone();
+        let is_number = schema.contains_key("x-kubernetes-validations");
+        schema.retain(|name, _| ["type", "enum", "minimum", "maximum"].contains(&name.as_str()));
+        if is_number {
+            let units = units_of(key.unit).iter().map(|(unit, _)| format!("|{unit}"));
+            schema.insert("type".into(), ["integer", "string"].into());
+            schema.insert(
+                "pattern".into(),
+                format!("^(-[12]|(0|[1-9][0-9]*)({}))$", units.collect::<String>()).into(),
+            );
+        }
+        writeln!(text, "            \"{}\": {},", key.name, Value::Object(schema)).unwrap();
+    }
+    text += &written[written.find("            \"num.partitions\"").unwrap()..];
+    is_current(PATH, &text);
+}
+
+#[test]
+fn kube_state_metrics_reads_fields_that_a_status_has() {
+    let topic = serde_json::to_value(&Topic::crd().spec.versions[0].schema).unwrap();
+    let fields = &topic["openAPIV3Schema"]["properties"]["status"]["properties"];
+    let config = std::fs::read_to_string(peers::source("deploy/monitoring/kube-state-metrics.yaml")).unwrap();
+    let read: Vec<&str> = config
+        .split("[status, ")
+        .skip(1)
+        .flat_map(|rest| rest.split(']').next())
+        .collect();
+    assert!(
+        !read.is_empty() && read.iter().all(|field| fields[field].is_object()),
+        "{read:?}"
+    );
 }

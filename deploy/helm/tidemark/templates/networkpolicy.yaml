@@ -16,6 +16,10 @@ spec:
       ports:
         - {protocol: TCP, port: {{ include "tidemark.port" . }}}
         - {protocol: TCP, port: 9098}
+    {{- if .Values.external.advertise }}
+    - ports:
+        - {protocol: TCP, port: 9094}
+    {{- end }}
     {{- if .Values.admission.enabled }}
     # From anywhere: API servers have no namespace, and no address that is known here.
     - ports:

@@ -19,7 +19,7 @@ metadata:
     kubernetes.io/service-account.name: {{ $name }}-engine
 type: kubernetes.io/service-account-token
 {{- if .Values.secure.issuerRef }}
-{{- $host := regexReplaceAll ":[0-9]+$" .Values.engine.advertise "" }}
+{{- $host := regexReplaceAll ":[0-9]+$" (.Values.external.advertise | default .Values.engine.advertise) "" }}
 {{- $isAddress := regexMatch "^([0-9.]+|\\[.*\\])$" $host }}
 ---
 apiVersion: cert-manager.io/v1

@@ -49,3 +49,25 @@ spec:
   selector: {{- include "tidemark.selector" . | nindent 4 }}
   ports:
     - {name: metrics, port: 9098, targetPort: metrics}
+{{- with .Values.external }}
+{{- if .advertise }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-external
+  namespace: {{ $.Release.Namespace }}
+  labels: {{- include "tidemark.labels" $ | nindent 4 }}
+  annotations: {{ toJson .annotations }}
+spec:
+  type: {{ .type }}
+  publishNotReadyAddresses: true
+  selector: {{- include "tidemark.selector" $ | nindent 4 }}
+  ports:
+    - name: kafka
+      port: 9094
+      {{- with .nodePort }}
+      nodePort: {{ . }}
+      {{- end }}
+{{- end }}
+{{- end }}

@@ -61,7 +61,7 @@ spec:
             - {name: SERVICE, value: {{ $name }}}
             {{- if .Values.secure.enabled }}
             - name: TIDEMARK_LISTENER
-              value: "clients=SASL_SSL://0.0.0.0:9093,advertise={{ .Values.engine.advertise | default "$(SERVICE).$(NAMESPACE).svc:9093" }}"
+              value: "clients=SASL_SSL://0.0.0.0:9093,advertise={{ .Values.engine.advertise | default "$(SERVICE).$(NAMESPACE).svc:9093" }}{{ with .Values.external.advertise }};external=SASL_SSL://0.0.0.0:9094,advertise={{ . }}{{ end }}"
             - {name: TIDEMARK_TLS_CERT, value: /tls/tls.crt}
             - {name: TIDEMARK_TLS_KEY, value: /tls/tls.key}
             - {name: TIDEMARK_OAUTH_JWKS, value: "https://kubernetes.default.svc/openid/v1/jwks"}
@@ -77,11 +77,15 @@ spec:
             {{- else }}
             - {name: TIDEMARK_LISTEN, value: "0.0.0.0:9092"}
             - {name: TIDEMARK_ADVERTISE, value: {{ .Values.engine.advertise | default "$(SERVICE).$(NAMESPACE).svc:9092" | quote }}}
+            {{- with .Values.external.advertise }}
+            - {name: TIDEMARK_LISTENER, value: "external=PLAINTEXT://0.0.0.0:9094,advertise={{ . }}"}
+            {{- end }}
             {{- end }}
             - {name: TIDEMARK_DURABILITY, value: {{ .Values.engine.durability | quote }}}
             {{- with .Values.engine.defaults }}
             {{- $pairs := list }}
-            {{- range $key, $value := . }}{{ $pairs = append $pairs (printf "%s=%v" $key $value) }}{{ end }}
+            {{- /* Numbers of a values file are floats, which %v would print with an exponent. */}}
+            {{- range $key, $value := . }}{{ $pairs = append $pairs (printf "%s=%s" $key (toJson $value | trimAll "\"")) }}{{ end }}
             - {name: TIDEMARK_DEFAULT, value: {{ join ";" $pairs | quote }}}
             {{- end }}
             {{- with .Values.engine.env }}{{ toYaml . | nindent 12 }}{{ end }}
