@@ -10,7 +10,7 @@ use super::shared::{EngineAddress, runtime};
 use crate::operator::control_client::ControlClient;
 use crate::operator::storage::Storage as _;
 use crate::resource::contract::{EngineEvent, EventKind, EventList};
-use crate::resource::keys;
+use crate::telemetry::text;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -120,7 +120,7 @@ fn line(event: &EngineEvent) -> String {
     let kind = painted(if event.kind.is_warning() { BAD } else { GOOD }, &kind);
     let topic = if event.topic.is_empty() { "-" } else { &event.topic };
     let lead = format!("{time}  {kind}  {topic}  ");
-    let message = keys::escaped(&event.message);
+    let message = text::escaped(&event.message);
     match output::columns() {
         Some(columns) => output::wrapped(&lead, &message, columns) + "\n",
         None => format!("{lead}{message}\n"),

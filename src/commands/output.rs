@@ -48,34 +48,20 @@ pub fn columns_of(stream: impl AsFd) -> Option<usize> {
 
 /// The columns that `text` takes on a terminal; its colours take none.
 pub fn width(text: &str) -> usize {
-    anstream::adapter::strip_str(text)
-        .map(|part| part.chars().count())
-        .sum()
+    textwrap::core::display_width(text)
 }
 
 /// `lead` and behind it `text`, broken at its spaces into lines of at most `columns` that begin below each other.
 /// A word that is longer stays whole.
 pub fn wrapped(lead: &str, text: &str, columns: usize) -> String {
     // A long lead would leave a thin column only.
-    let indent = width(lead).min(columns / 3);
-    let mut lines = lead.to_owned();
-    let mut used = width(lead);
-    let mut begins = true;
-    for word in text.split(' ') {
-        let length = width(word);
-        if !begins && used + 1 + length > columns {
-            lines.push('\n');
-            lines.extend(std::iter::repeat_n(' ', indent));
-            used = indent;
-        } else if !begins {
-            lines.push(' ');
-            used += 1;
-        }
-        lines.push_str(word);
-        used += length;
-        begins = false;
-    }
-    lines
+    let indent = " ".repeat(width(lead).min(columns / 3));
+    let options = textwrap::Options::new(columns)
+        .initial_indent(lead)
+        .subsequent_indent(&indent)
+        .break_words(false)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::fill(text, options)
 }
 
 /// Prints a note on standard error.

@@ -1,43 +1,15 @@
 //! Rows for people, aligned as `kubectl` aligns them.
-use super::output::width;
-
-/// How wide the columns of a table are.
-#[derive(Debug)]
-pub struct Layout(Vec<usize>);
-
-impl Layout {
-    /// Columns that hold every cell of `rows` and the headers.
-    pub fn of<R: AsRef<[String]>>(headers: &[String], rows: &[R]) -> Self {
-        let mut widths: Vec<usize> = headers.iter().map(|header| width(header)).collect();
-        for row in rows {
-            for (widest, cell) in widths.iter_mut().zip(row.as_ref()) {
-                *widest = (*widest).max(width(cell));
-            }
-        }
-        Self(widths)
-    }
-
-    /// Lays `rows` out, three spaces between columns, no space at the end of a line.
-    pub fn lines<R: AsRef<[String]>>(&self, rows: &[R]) -> String {
-        let mut text = String::new();
-        for row in rows {
-            let mut line = String::new();
-            for (cell, widest) in row.as_ref().iter().zip(&self.0) {
-                line.push_str(cell);
-                line.extend(std::iter::repeat_n(' ', widest.saturating_sub(width(cell)) + 3));
-            }
-            text.push_str(line.trim_end());
-            text.push('\n');
-        }
-        text
-    }
-}
+use crate::telemetry::text;
 
 /// Lays `rows` out under `headers`.
 pub fn table<const COLUMNS: usize>(headers: [&str; COLUMNS], rows: &[[String; COLUMNS]]) -> String {
-    let headers = headers.map(str::to_owned);
-    let layout = Layout::of(&headers, rows);
-    layout.lines(&[headers]) + &layout.lines(rows)
+    continued(&[], &[&[headers.map(str::to_owned)], rows].concat())
+}
+
+/// Lays `rows` out in columns that are at least as wide as those of the rows that were `printed` before.
+pub fn continued<R: AsRef<[String]>>(printed: &[R], rows: &[R]) -> String {
+    let lines = text::aligned(printed.iter().chain(rows), 3).into_iter();
+    lines.skip(printed.len()).map(|line| line + "\n").collect()
 }
 
 #[cfg(test)]
@@ -68,11 +40,11 @@ mod tests {
     }
 
     #[test]
-    fn a_later_row_that_is_too_wide_moves_only_its_own_columns() {
-        let layout = Layout::of(
-            &["A", "B"].map(str::to_owned),
-            &[["x".to_owned(), "y".to_owned()]],
+    fn later_rows_keep_the_columns_and_wide_characters_take_two() {
+        let printed = [["READER", "LAG"].map(str::to_owned)];
+        assert_eq!(
+            continued(&printed, &[["請求", "7"].map(str::to_owned)]),
+            "請求     7\n"
         );
-        assert_eq!(layout.lines(&[["long".to_owned(), "y".to_owned()]]), "long   y\n");
     }
 }

@@ -3,9 +3,9 @@ use super::plan::ReconcilePlan;
 use super::storage::StorageError;
 use crate::resource::conditions::{CAPACITY_OK, READY, RETENTION_APPLIED};
 use crate::resource::contract::{EngineEvent, EventKind, Outcome, Verdict};
-use crate::resource::keys::truncated;
 use crate::resource::reason::Reason;
 use crate::resource::status::{Condition, TopicStatus};
+use crate::telemetry::text::truncated;
 
 /// An event about a Topic.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,9 +3,9 @@
 //!
 //! `Reconciling` and `Stalled` follow kstatus: present only while true, and never both, because kstatus takes the
 //! first of the two that it meets.
-use super::keys::truncated;
 use super::reason::Reason;
 use super::status::Condition;
+use crate::telemetry::text::truncated;
 
 /// All declared settings are in force.
 pub const READY: &str = "Ready";

@@ -7,6 +7,8 @@ use std::collections::HashMap;
 use serde_json::{Map, Number};
 use serde_yaml::granit_parser::{self, Event, Parser, ScalarStyle, ScanError, Span, StrInput};
 
+use crate::telemetry::text;
+
 /// The most values that one file may hold, aliases expanded. An ordinary Topic has about ten.
 pub const MOST_NODES: usize = 250_000;
 /// The deepest nesting.
@@ -257,7 +259,7 @@ impl<'a> DocumentReader<'a> {
 fn malformed(error: &ScanError) -> InvalidDocument {
     InvalidDocument {
         line: error.marker().line(),
-        message: format!("is not valid YAML: {}", super::keys::escaped(&error.info())),
+        message: format!("is not valid YAML: {}", text::escaped(&error.info())),
     }
 }
 

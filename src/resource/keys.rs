@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use thiserror::Error;
 
 use super::{schema, suggestions, units};
-pub use crate::telemetry::text::{escaped, truncated};
+use crate::telemetry::text::{escaped, truncated};
 
 #[path = "key_table.rs"]
 mod table;

@@ -1,8 +1,11 @@
-//! Text that clients chose, made safe to print.
+//! Text for people: names that clients chose, made safe to print, and aligned columns.
 //!
 //! A group id can hold 32 KiB of anything: line breaks that forge a log line, escape sequences that a
 //! terminal obeys, bidirectional controls that reorder what a user reads.
 use std::fmt::Write as _;
+use std::io::Write as _;
+
+use tabwriter::TabWriter;
 
 /// The longest name that is printed, characters.
 const LONGEST_NAME: usize = 256;
@@ -56,4 +59,24 @@ pub fn escaped_json(json: &str) -> String {
 /// Whether the character shows as itself.
 pub fn is_printable(character: char) -> bool {
     matches!(character, ' '..='~') || character.escape_debug().len() == 1
+}
+
+/// Rows as lines whose cells are aligned, `gap` spaces apart. Colours have no width.
+pub fn aligned<R: AsRef<[String]>>(rows: impl IntoIterator<Item = R>, gap: usize) -> Vec<String> {
+    let mut bytes = Vec::new();
+    let mut writer = TabWriter::new(&mut bytes).minwidth(0).padding(gap).ansi(true);
+    for row in rows {
+        let cells: Vec<String> = row
+            .as_ref()
+            .iter()
+            .map(|cell| cell.replace(['\t', '\n'], " "))
+            .collect();
+        _ = writeln!(writer, "{}", cells.join("\t"));
+    }
+    // Writing to memory does not fail.
+    _ = writer.flush();
+    String::from_utf8_lossy(&bytes)
+        .lines()
+        .map(|line| line.trim_end().to_owned())
+        .collect()
 }

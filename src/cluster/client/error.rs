@@ -3,7 +3,7 @@ use kafka_protocol::protocol::StrBytes;
 use thiserror::Error;
 
 use super::acl::NeededAcl;
-use crate::resource::keys::escaped;
+use crate::telemetry::text::escaped;
 use crate::wire::error_code::{self, ErrorCode};
 
 /// Why a call, or one partition, group or resource of it, has no answer. `broker` is `host:port`.

@@ -11,7 +11,7 @@ use kafka_protocol::messages::share_group_describe_response as share;
 
 use super::{ClusterError, TopicPartition};
 use crate::groups::member_protocol::assigned_partitions;
-use crate::resource::keys::escaped;
+use crate::telemetry::text::escaped;
 use crate::wire::error_code::ErrorCode;
 
 /// The protocol that a group's members speak.

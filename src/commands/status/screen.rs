@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::StatusFormat;
 use crate::commands::output::{self, BAD, GOOD, PARTLY, painted};
-use crate::commands::table::Layout;
+use crate::commands::table::continued;
 use crate::resource::columns::{self, Column};
 use crate::resource::topic::Topic;
 
@@ -53,7 +53,8 @@ pub enum Screen {
 #[derive(Debug)]
 pub struct Table {
     columns: Vec<Column>,
-    layout: Option<Layout>,
+    /// The headers and the first rows; empty until they are shown.
+    first: Vec<Vec<String>>,
 }
 
 impl Screen {
@@ -113,7 +114,7 @@ impl Table {
         let columns = columns::printed().into_iter().filter(shown).collect();
         Self {
             columns,
-            layout: None,
+            first: Vec::new(),
         }
     }
 
@@ -127,7 +128,7 @@ impl Table {
                 }
                 self.columns
                     .retain(|column| !column.name.eq_ignore_ascii_case(optional));
-                self.layout = None;
+                self.first.clear();
             }
         }
         self.rows(topics)
@@ -139,13 +140,13 @@ impl Table {
             .values()
             .map(|topic| self.row(topic))
             .collect::<anyhow::Result<Vec<_>>>()?;
-        if let Some(layout) = &self.layout {
-            return Ok(layout.lines(&rows));
+        if !self.first.is_empty() {
+            return Ok(continued(&self.first, &rows));
         }
         let names = self.columns.iter().map(|column| column.name.to_uppercase());
         let headers: Vec<String> = std::iter::once("NAME".to_owned()).chain(names).collect();
-        let layout = self.layout.insert(Layout::of(&headers, &rows));
-        Ok(layout.lines(&[headers]) + &layout.lines(&rows))
+        self.first = std::iter::once(headers).chain(rows).collect();
+        Ok(continued(&[], &self.first))
     }
 
     fn row(&self, topic: &Topic) -> anyhow::Result<Vec<String>> {

@@ -242,18 +242,7 @@ fn timestamp(ms: i64) -> String {
 
 /// Columns padded to their widest cell.
 fn table<const N: usize>(text: &mut String, rows: &[[String; N]]) {
-    let mut widths = [0; N];
-    for row in rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
-        }
-    }
-    for row in rows {
-        let cells = row
-            .iter()
-            .zip(widths)
-            .map(|(cell, width)| format!("{cell:width$}"));
-        let cells: Vec<String> = cells.collect();
-        line!(text, "    {}", cells.join("  ").trim_end());
+    for row in crate::telemetry::text::aligned(rows, 2) {
+        line!(text, "    {row}");
     }
 }

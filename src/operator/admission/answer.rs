@@ -4,9 +4,9 @@
 use crate::operator::storage::StorageError;
 use crate::resource::contract::{Outcome, ProblemCode, ReaderAtRisk, Verdict};
 use crate::resource::desired::Violation;
-use crate::resource::keys;
 use crate::resource::reason::Reason;
 use crate::resource::units::about_duration_ms;
+use crate::telemetry::text;
 
 /// The most characters of the first warning.
 const FIRST: usize = 120;
@@ -143,7 +143,7 @@ fn first(lead: &str, message: &str, reason: Reason) -> Vec<String> {
     let rest = format!("; tidemark explain {reason}");
     let room = room(lead, &rest);
     let mut lines = vec![format!("{lead}: {}{rest}", fit(message, room))];
-    if keys::escaped(message).chars().count() > room {
+    if text::escaped(message).chars().count() > room {
         lines.push(fit(message, LONGEST));
     }
     lines
@@ -185,9 +185,9 @@ fn records(count: i64) -> String {
 
 /// The text without characters that do nothing good to a terminal or a header, in at most `most` characters.
 fn fit(text: &str, most: usize) -> String {
-    let text = keys::escaped(text);
+    let text = text::escaped(text);
     match text.chars().count() > most {
-        true => keys::truncated(&text, most.saturating_sub(1)),
+        true => text::truncated(&text, most.saturating_sub(1)),
         false => text,
     }
 }

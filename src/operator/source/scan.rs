@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::OFlags;
 
-use crate::resource::keys;
 pub use crate::resource::manifest::Key;
 use crate::resource::manifest::{self, Manifests, ValidationError};
 use crate::resource::topic::Topic;
+use crate::telemetry::text;
 
 /// Device and inode of a directory: another one is another place, whatever its path.
 pub type DirectoryId = (u64, u64);
@@ -144,7 +144,7 @@ impl Listing {
 
 /// A name of a file as text that does nothing to a terminal.
 fn shown(name: &std::ffi::OsStr) -> String {
-    keys::escaped(&name.to_string_lossy())
+    text::escaped(&name.to_string_lossy())
 }
 
 /// The text of a manifest in a directory; `None` if it is gone meanwhile. Only regular files are read: a pipe would block until a
