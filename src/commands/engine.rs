@@ -5,7 +5,7 @@ use clap::Args;
 use super::ExitStatus;
 use super::engine_flags::EngineFlags;
 use super::shared;
-use crate::engine::Engine;
+use crate::engine::{Engine, serve_error};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -51,7 +51,7 @@ impl EngineCommand {
                             "cannot start: {error}; the control API reports this, and the engine tries again"
                         );
                         tokio::select! {
-                            explained = Engine::explain(&config, &error) => explained.context("serve the control API")?,
+                            explained = serve_error(&config, &error) => explained.context("serve the control API")?,
                             stopped = &mut stop => {
                                 stopped?;
                                 return Err(self.flags.helped(error));

@@ -54,7 +54,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 pub use error::EngineError;
-pub use start::{Platform, Starting};
+pub use start::{Platform, Starting, serve_error};
 
 use clock_guard::ClockGuard;
 use config::EngineConfig;
@@ -108,6 +108,28 @@ pub struct Engine {
 }
 
 impl Engine {
+    /// Starts an engine on the real file system. Must be called within a runtime.
+    ///
+    /// # Errors
+    /// [`EngineError`]; nothing is served then.
+    pub async fn start(config: EngineConfig) -> Result<Arc<Self>, EngineError> {
+        let platform = Platform::of(&config);
+        Self::start_on(config, platform).await
+    }
+
+    /// [`Self::start`] with the file system given.
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub async fn start_on(config: EngineConfig, platform: Platform) -> Result<Arc<Self>, EngineError> {
+        Starting::begin(config, platform).await?.finish().await
+    }
+
+    /// Stops: drains, flushes, writes the marker of a clean stop. A second call does nothing and waits for nothing.
+    pub async fn shutdown(self: &Arc<Self>) {
+        stop::in_order(self).await;
+    }
+
     /// The address of the first listener for Kafka clients, once it serves.
     pub fn listening(&self) -> Option<SocketAddr> {
         self.listeners().first().map(|listener| listener.address)

@@ -87,6 +87,32 @@ pub struct Starting {
 }
 
 impl Starting {
+    /// The first half of a start: from here on the control API reports how far the second one is, which after an unclean stop takes as
+    /// long as reading the logs again.
+    ///
+    /// # Errors
+    /// The data directory cannot be had, or the control address not be listened on.
+    pub async fn begin(config: EngineConfig, platform: Platform) -> Result<Self, EngineError> {
+        let credentials = CredentialStore::load(&config)?;
+        // Whose the directory is comes first: nothing is listened on for a directory that is not ours.
+        let directory = DataDirectory::open(&config.data, &claim(&config))?;
+        let stop = CancellationToken::new();
+        let control = Control::new(&config, credentials.clone(), stop.clone());
+        let serving = match config.control {
+            Some(address) => Some(control.clone().serve(address).await?),
+            None => None,
+        };
+        credentials.watch(&stop);
+        Ok(Self {
+            config,
+            directory,
+            platform,
+            control,
+            serving,
+            stop,
+        })
+    }
+
     pub fn control_address(&self) -> Option<std::net::SocketAddr> {
         self.serving.as_ref().map(|(address, _)| *address)
     }
@@ -109,8 +135,8 @@ impl Starting {
         let (control, serving, stop) = (self.control, self.serving, self.stop);
         let (config, directory, platform) = (self.config, self.directory, self.platform);
         let begun = control.clone();
-        let loading = move |stop: CancellationToken| Engine::load(config, directory, platform, stop, &begun);
-        let engine = match Engine::assemble(loading, stop.clone()).await {
+        let loading = move |stop: CancellationToken| load(config, directory, platform, stop, &begun);
+        let engine = match assemble(loading, stop.clone()).await {
             Ok(engine) => engine,
             Err(error) => {
                 stop.cancel();
@@ -148,349 +174,297 @@ fn claim(config: &EngineConfig) -> Claim {
     }
 }
 
-impl Engine {
-    /// Starts an engine on the real file system. Must be called within a runtime.
-    ///
-    /// # Errors
-    /// [`EngineError`]; nothing is served then.
-    pub async fn start(config: EngineConfig) -> Result<Arc<Self>, EngineError> {
-        let platform = Platform::of(&config);
-        Self::start_on(config, platform).await
-    }
-
-    /// [`Self::start`] with the file system given.
-    ///
-    /// # Errors
-    /// As [`Self::start`].
-    pub async fn start_on(config: EngineConfig, platform: Platform) -> Result<Arc<Self>, EngineError> {
-        Self::begin(config, platform).await?.finish().await
-    }
-
-    /// The first half of a start: from here on the control API reports how far the second one is, which after an unclean stop takes as
-    /// long as reading the logs again.
-    ///
-    /// # Errors
-    /// The data directory cannot be had, or the control address not be listened on.
-    pub async fn begin(config: EngineConfig, platform: Platform) -> Result<Starting, EngineError> {
-        let credentials = CredentialStore::load(&config)?;
-        // Whose the directory is comes first: nothing is listened on for a directory that is not ours.
-        let directory = DataDirectory::open(&config.data, &claim(&config))?;
-        let stop = CancellationToken::new();
-        let control = Control::new(&config, credentials.clone(), stop.clone());
-        let serving = match config.control {
-            Some(address) => Some(control.clone().serve(address).await?),
-            None => None,
-        };
-        credentials.watch(&stop);
-        Ok(Starting {
-            config,
-            directory,
-            platform,
-            control,
-            serving,
-            stop,
-        })
-    }
-
-    /// Serves the control API only, which reports why there is no engine, until the data directory can be opened or its content has
-    /// changed. A process that exits would be restarted again and again; one that never checks again would not detect that the volume
-    /// has recovered.
-    ///
-    /// # Errors
-    /// The control address cannot be listened on.
-    pub async fn explain(config: &EngineConfig, error: &EngineError) -> Result<(), EngineError> {
-        let stop = CancellationToken::new();
-        let credentials = CredentialStore::load(config)?;
-        credentials.watch(&stop);
-        let control = Control::new(config, credentials, stop.clone());
-        let reason = error.reason().unwrap_or(Reason::Corrupt);
-        control.blocked(reason, error.advice(&config.data));
-        let serving = match config.control {
-            Some(address) => Some(control.clone().serve(address).await?),
-            None => None,
-        };
-        if let EngineError::DataDirectory(_) = error {
-            loop {
-                tokio::time::sleep(CHECK_INTERVAL).await;
-                let (data, claim) = (config.data.clone(), claim(config));
-                let found =
-                    tokio::task::spawn_blocking(move || DataDirectory::open(&data, &claim).map(drop)).await;
-                match found {
-                    Ok(Err(error)) => control.blocked(error.reason(), error.to_string()),
-                    Ok(Ok(())) | Err(_) => break,
-                }
-            }
-        } else {
-            let left = looks_like(&config.data);
-            let tried = Instant::now();
-            while looks_like(&config.data) == left && tried.elapsed() < START_AGAIN {
-                tokio::time::sleep(CHECK_INTERVAL).await;
+/// Serves the control API only, which reports why there is no engine, until the data directory can be opened or its content has
+/// changed. A process that exits would be restarted again and again; one that never checks again would not detect that the volume
+/// has recovered.
+///
+/// # Errors
+/// The control address cannot be listened on.
+pub async fn serve_error(config: &EngineConfig, error: &EngineError) -> Result<(), EngineError> {
+    let stop = CancellationToken::new();
+    let credentials = CredentialStore::load(config)?;
+    credentials.watch(&stop);
+    let control = Control::new(config, credentials, stop.clone());
+    let reason = error.reason().unwrap_or(Reason::Corrupt);
+    control.blocked(reason, error.advice(&config.data));
+    let serving = match config.control {
+        Some(address) => Some(control.clone().serve(address).await?),
+        None => None,
+    };
+    if let EngineError::DataDirectory(_) = error {
+        loop {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            let (data, claim) = (config.data.clone(), claim(config));
+            let found =
+                tokio::task::spawn_blocking(move || DataDirectory::open(&data, &claim).map(drop)).await;
+            match found {
+                Ok(Err(error)) => control.blocked(error.reason(), error.to_string()),
+                Ok(Ok(())) | Err(_) => break,
             }
         }
-        stop.cancel();
-        if let Some((_, task)) = serving {
-            let _ = task.await;
-        }
-        Ok(())
-    }
-
-    async fn assemble(
-        load: impl FnOnce(CancellationToken) -> Result<Arc<Self>, EngineError> + Send + 'static,
-        stop: CancellationToken,
-    ) -> Result<Arc<Self>, EngineError> {
-        let stopped = stop.clone();
-        let engine = tokio::task::spawn_blocking(move || load(stopped))
-            .await
-            .map_err(|error| EngineError::Thread {
-                what: "the loader",
-                cause: std::io::Error::other(error.to_string()),
-            })??;
-        match engine.serve().await {
-            Ok(()) => Ok(engine),
-            Err(error) => {
-                // Another start in this process finds the store closed.
-                engine.groups.shutdown().await;
-                let _ = tokio::task::spawn_blocking(move || engine.topics.store.close()).await;
-                Err(error)
-            }
+    } else {
+        let left = looks_like(&config.data);
+        let tried = Instant::now();
+        while looks_like(&config.data) == left && tried.elapsed() < START_AGAIN {
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
+    stop.cancel();
+    if let Some((_, task)) = serving {
+        let _ = task.await;
+    }
+    Ok(())
+}
 
-    /// Restores pending changes, and serves.
-    async fn serve(self: &Arc<Self>) -> Result<(), EngineError> {
-        // Before a record is appended to any log. Where it cannot be stored, because the disk is full, it holds for this run.
-        let log_ends = Arc::clone(&self.topics.catalog) as Arc<dyn LogEnds>;
-        if !self.groups.compare_with(log_ends).wait().await {
-            tracing::warn!(
-                "committed offsets beyond the log end could not be marked in the state store; the next start may trust them again"
-            );
+async fn assemble(
+    load: impl FnOnce(CancellationToken) -> Result<Arc<Engine>, EngineError> + Send + 'static,
+    stop: CancellationToken,
+) -> Result<Arc<Engine>, EngineError> {
+    let stopped = stop.clone();
+    let engine = tokio::task::spawn_blocking(move || load(stopped))
+        .await
+        .map_err(|error| EngineError::Thread {
+            what: "the loader",
+            cause: std::io::Error::other(error.to_string()),
+        })??;
+    match serve(&engine).await {
+        Ok(()) => Ok(engine),
+        Err(error) => {
+            // Another start in this process finds the store closed.
+            engine.groups.shutdown().await;
+            let _ = tokio::task::spawn_blocking(move || engine.topics.store.close()).await;
+            Err(error)
         }
-        self.runner.restore().map_err(|refusal| EngineError::State {
-            what: refusal.to_string(),
-        })?;
-        self.housekeeping.reports.refresh();
-        let bound = BoundListeners::bind(&self.config).await?;
-        let broker = Arc::new(KafkaBroker {
-            config: Arc::clone(&self.config),
-            identity: Arc::new(self.directory.identity().clone()),
-            logs: self.directory.logs(),
-            listeners: Arc::clone(&bound.configs),
-            advertised: bound.configs[0].advertised(),
-            topics: Arc::clone(&self.topics),
-            guard: Arc::clone(&self.guard),
-            groups: Arc::clone(&self.groups),
-            health: Arc::clone(&self.health),
-            producer_ids: Arc::clone(&self.producer_ids),
-            metrics: self.metrics.clone(),
-        });
-        let _ = self.broker.set(Arc::clone(&broker));
-        let housekeeping = Arc::clone(&self.housekeeping);
-        self.spawn("housekeeping", move || housekeeping.run())?;
-        let runner = Arc::clone(&self.runner);
-        self.spawn("pending-changes", move || runner.run())?;
-        let stop = self.running.stop.clone();
-        let listeners = bound.attach(&broker, &self.credentials);
-        let served = listener::serve(listeners, self.client_limits.clone(), stop);
-        self.running.servers.lock().push(tokio::spawn(served));
-        Ok(())
     }
+}
 
-    fn spawn(&self, what: &'static str, work: impl FnOnce() + Send + 'static) -> Result<(), EngineError> {
-        let thread = std::thread::Builder::new().name(what.to_owned()).spawn(work);
-        let thread = thread.map_err(|cause| EngineError::Thread { what, cause })?;
-        self.running.threads.lock().push(thread);
-        Ok(())
+/// Restores pending changes, and serves.
+async fn serve(engine: &Engine) -> Result<(), EngineError> {
+    // Before a record is appended to any log. Where it cannot be stored, because the disk is full, it holds for this run.
+    let log_ends = Arc::clone(&engine.topics.catalog) as Arc<dyn LogEnds>;
+    if !engine.groups.compare_with(log_ends).wait().await {
+        tracing::warn!(
+            "committed offsets beyond the log end could not be marked in the state store; the next start may trust them again"
+        );
     }
+    engine.runner.restore().map_err(|refusal| EngineError::State {
+        what: refusal.to_string(),
+    })?;
+    engine.housekeeping.reports.refresh();
+    let bound = BoundListeners::bind(&engine.config).await?;
+    let broker = Arc::new(KafkaBroker {
+        config: Arc::clone(&engine.config),
+        identity: Arc::new(engine.directory.identity().clone()),
+        logs: engine.directory.logs(),
+        listeners: Arc::clone(&bound.configs),
+        advertised: bound.configs[0].advertised(),
+        topics: Arc::clone(&engine.topics),
+        guard: Arc::clone(&engine.guard),
+        groups: Arc::clone(&engine.groups),
+        health: Arc::clone(&engine.health),
+        producer_ids: Arc::clone(&engine.producer_ids),
+        metrics: engine.metrics.clone(),
+    });
+    let _ = engine.broker.set(Arc::clone(&broker));
+    let housekeeping = Arc::clone(&engine.housekeeping);
+    engine.running.spawn("housekeeping", move || housekeeping.run())?;
+    let runner = Arc::clone(&engine.runner);
+    engine.running.spawn("pending-changes", move || runner.run())?;
+    let stop = engine.running.stop.clone();
+    let listeners = bound.attach(&broker, &engine.credentials);
+    let served = listener::serve(listeners, engine.client_limits.clone(), stop);
+    engine.running.servers.lock().push(tokio::spawn(served));
+    Ok(())
+}
 
-    /// Opens everything and serves nothing.
-    fn load(
-        mut config: EngineConfig,
-        directory: DataDirectory,
-        platform: Platform,
-        stop: CancellationToken,
-        control: &Control,
-    ) -> Result<Arc<Self>, EngineError> {
-        let Platform { files, ask } = platform;
-        let resources = Resources::share_out(&config);
-        config.defaults = alter::check(&config.defaults, "KEY").map_err(EngineError::Defaults)?;
-        let config = Arc::new(config);
-        let store = Store::open(&directory.state())?;
-        let logs = directory.logs();
-        let log_starts = Arc::new(DurableLogStarts::load(store.clone(), Arc::clone(&files), &logs)?);
-        let is_new_store = store.scan(Table::Topics)?.is_empty();
-        let producer_ids = Arc::new(producer_ids(
-            &config,
-            &store,
-            is_new_store,
-            files.as_ref(),
-            &logs,
-        )?);
-        let mut scan = TopicScan::take(&config, files.as_ref(), &store, &logs)?;
-        let commit_lock = Arc::new(CommitLock::default());
-        let pending = Arc::new(PendingChanges::default());
-        let authorizer = authorizer(&config, control.metrics(), &scan);
-        let group_config = GroupConfig {
-            max_bytes: resources.group_bytes,
-            offsets_retention_ms: millis(config.offsets_retention),
-            authorizer: authorizer.clone(),
-            ..GroupConfig::default()
-        };
-        let groups = Arc::new(groups(&config, group_config, &store, &commit_lock, &scan)?);
-        let summaries = Arc::new(ReaderSummaries::default());
-        groups.listen(Arc::new(Listeners {
-            pending: Arc::clone(&pending),
-            summaries: Arc::clone(&summaries),
-        }));
-        // Nothing is changed before everything stored could be read.
-        scan.take_marker(files.as_ref(), &logs)?;
-        let found = scan.records().map(|record| record.id).collect();
-        let state_check = Arc::new(StateCheck::new(&directory, &store, found, is_new_store)?);
-        let earlier = Earlier::load(&store, is_new_store)?;
-        groups.postpone_expiration(earlier.away_ms(config.clock.wall_ms()));
-        let hold = (!config.kafka_exact).then_some(config.clock_jump_hold);
-        let clock_guard = Arc::new(ClockGuard::new(Arc::clone(&config.clock), hold, &earlier));
-        let events = Arc::new(Events::load(Arc::clone(&config.clock), &config.data));
-        let metrics = control.metrics().clone();
-        begin_counting(&metrics);
-        let health = Arc::new(StorageHealth::new(&logs, config.reserved_bytes, ask));
-        let readers = TopicReaders(Arc::clone(&groups));
-        let catalog = Arc::new(Catalog::default());
-        let topics = Arc::new(TopicRegistry {
-            config: Arc::clone(&config),
-            catalog: Arc::clone(&catalog),
-            store: store.clone(),
-            checkpoints: Checkpoints::new(
-                logs.clone(),
-                Arc::clone(&files),
-                Arc::clone(&log_starts),
-                scan.recovery_points().clone(),
-            ),
-            opener: PartitionOpener {
-                logs,
-                files,
-                clock: Arc::clone(&config.clock),
-                handles: HandleCache::new(resources.open_files),
-                log_starts,
-                recovery: control.recovery(),
-                durability: config.durability,
-                producer_expiration_ms: millis(config.producer_id_expiration),
-            },
-            removals: Removals::default(),
-            authorizer,
-            groups: Arc::clone(&groups),
-            events: Arc::clone(&events),
-            lock: Mutex::new(()),
-            is_closed: false.into(),
-        });
-        let guard = Arc::new(Guard {
-            config: Arc::clone(&config),
-            topics: Arc::clone(&topics),
-            groups: Arc::clone(&groups),
-            checker: Checker {
-                readers: readers.clone(),
-                clock_guard: Arc::clone(&clock_guard),
-                state_check: Arc::clone(&state_check),
-                check_interval: config.check_interval,
-            },
-            pending: Arc::clone(&pending),
-            commit_lock: Arc::clone(&commit_lock),
-            losses: LossLedger::load(&store)?,
-            events: Arc::clone(&events),
-            metrics: metrics.clone(),
-        });
-        let runner = Arc::new(PendingRunner {
-            guard: Arc::clone(&guard),
-        });
-        let watch = Arc::new(ReaderWatch {
-            catalog: Arc::clone(&catalog),
+/// Opens everything and serves nothing.
+fn load(
+    mut config: EngineConfig,
+    directory: DataDirectory,
+    platform: Platform,
+    stop: CancellationToken,
+    control: &Control,
+) -> Result<Arc<Engine>, EngineError> {
+    let Platform { files, ask } = platform;
+    let resources = Resources::share_out(&config);
+    config.defaults = alter::check(&config.defaults, "KEY").map_err(EngineError::Defaults)?;
+    let config = Arc::new(config);
+    let store = Store::open(&directory.state())?;
+    let logs = directory.logs();
+    let log_starts = Arc::new(DurableLogStarts::load(store.clone(), Arc::clone(&files), &logs)?);
+    let is_new_store = store.scan(Table::Topics)?.is_empty();
+    let producer_ids = Arc::new(producer_ids(
+        &config,
+        &store,
+        is_new_store,
+        files.as_ref(),
+        &logs,
+    )?);
+    let mut scan = TopicScan::take(&config, files.as_ref(), &store, &logs)?;
+    let commit_lock = Arc::new(CommitLock::default());
+    let pending = Arc::new(PendingChanges::default());
+    let authorizer = authorizer(&config, control.metrics(), &scan);
+    let group_config = GroupConfig {
+        max_bytes: resources.group_bytes,
+        offsets_retention_ms: millis(config.offsets_retention),
+        authorizer: authorizer.clone(),
+        ..GroupConfig::default()
+    };
+    let groups = Arc::new(groups(&config, group_config, &store, &commit_lock, &scan)?);
+    let summaries = Arc::new(ReaderSummaries::default());
+    groups.listen(Arc::new(Listeners {
+        pending: Arc::clone(&pending),
+        summaries: Arc::clone(&summaries),
+    }));
+    // Nothing is changed before everything stored could be read.
+    scan.take_marker(files.as_ref(), &logs)?;
+    let found = scan.records().map(|record| record.id).collect();
+    let state_check = Arc::new(StateCheck::new(&directory, &store, found, is_new_store)?);
+    let earlier = Earlier::load(&store, is_new_store)?;
+    groups.postpone_expiration(earlier.away_ms(config.clock.wall_ms()));
+    let hold = (!config.kafka_exact).then_some(config.clock_jump_hold);
+    let clock_guard = Arc::new(ClockGuard::new(Arc::clone(&config.clock), hold, &earlier));
+    let events = Arc::new(Events::load(Arc::clone(&config.clock), &config.data));
+    let metrics = control.metrics().clone();
+    begin_counting(&metrics);
+    let health = Arc::new(StorageHealth::new(&logs, config.reserved_bytes, ask));
+    let readers = TopicReaders(Arc::clone(&groups));
+    let catalog = Arc::new(Catalog::default());
+    let topics = Arc::new(TopicRegistry {
+        config: Arc::clone(&config),
+        catalog: Arc::clone(&catalog),
+        store: store.clone(),
+        checkpoints: Checkpoints::new(
+            logs.clone(),
+            Arc::clone(&files),
+            Arc::clone(&log_starts),
+            scan.recovery_points().clone(),
+        ),
+        opener: PartitionOpener {
+            logs,
+            files,
+            clock: Arc::clone(&config.clock),
+            handles: HandleCache::new(resources.open_files),
+            log_starts,
+            recovery: control.recovery(),
+            durability: config.durability,
+            producer_expiration_ms: millis(config.producer_id_expiration),
+        },
+        removals: Removals::default(),
+        authorizer,
+        groups: Arc::clone(&groups),
+        events: Arc::clone(&events),
+        lock: Mutex::new(()),
+        is_closed: false.into(),
+    });
+    let guard = Arc::new(Guard {
+        config: Arc::clone(&config),
+        topics: Arc::clone(&topics),
+        groups: Arc::clone(&groups),
+        checker: Checker {
             readers: readers.clone(),
             clock_guard: Arc::clone(&clock_guard),
-            events: Arc::clone(&events),
-            metrics: metrics.clone(),
-            alert_below: config.headroom_alert,
-            low: Mutex::default(),
-        });
-        let passes = Arc::new(RetentionPasses {
+            state_check: Arc::clone(&state_check),
+            check_interval: config.check_interval,
+        },
+        pending: Arc::clone(&pending),
+        commit_lock: Arc::clone(&commit_lock),
+        losses: LossLedger::load(&store)?,
+        events: Arc::clone(&events),
+        metrics: metrics.clone(),
+    });
+    let runner = Arc::new(PendingRunner {
+        guard: Arc::clone(&guard),
+    });
+    let watch = Arc::new(ReaderWatch {
+        catalog: Arc::clone(&catalog),
+        readers: readers.clone(),
+        clock_guard: Arc::clone(&clock_guard),
+        events: Arc::clone(&events),
+        metrics: metrics.clone(),
+        alert_below: config.headroom_alert,
+        low: Mutex::default(),
+    });
+    let passes = Arc::new(RetentionPasses {
+        config: Arc::clone(&config),
+        catalog: Arc::clone(&catalog),
+        readers: readers.clone(),
+        watch: Arc::clone(&watch),
+        pending: Arc::clone(&pending),
+        runner: Arc::clone(&runner),
+        commit_lock,
+        clock_guard: Arc::clone(&clock_guard),
+        state_check: Arc::clone(&state_check),
+        health: Arc::clone(&health),
+        events: Arc::clone(&events),
+        metrics: metrics.clone(),
+        state: PassState::default(),
+    });
+    let reports = Arc::new(ReaderReports {
+        catalog: Arc::clone(&catalog),
+        readers: readers.clone(),
+        pending: Arc::clone(&pending),
+        summaries,
+        events: Arc::clone(&events),
+        clock: Arc::clone(&config.clock),
+    });
+    let engine = Arc::new(Engine {
+        observer: Observer {
+            credentials: control.credentials().clone(),
             config: Arc::clone(&config),
-            catalog: Arc::clone(&catalog),
-            readers: readers.clone(),
-            watch: Arc::clone(&watch),
-            pending: Arc::clone(&pending),
-            runner: Arc::clone(&runner),
-            commit_lock,
+            catalog,
+            pending,
+            readers,
+            reports: Arc::clone(&reports),
+            passes: Arc::clone(&passes),
             clock_guard: Arc::clone(&clock_guard),
             state_check: Arc::clone(&state_check),
             health: Arc::clone(&health),
+        },
+        housekeeping: Arc::new(Housekeeping {
+            config: Arc::clone(&config),
+            topics: Arc::clone(&topics),
+            groups: Arc::clone(&groups),
+            passes: Arc::clone(&passes),
+            runner: Arc::clone(&runner),
+            reports,
+            clock_guard: Arc::clone(&clock_guard),
+            health: Arc::clone(&health),
             events: Arc::clone(&events),
-            metrics: metrics.clone(),
-            state: PassState::default(),
-        });
-        let reports = Arc::new(ReaderReports {
-            catalog: Arc::clone(&catalog),
-            readers: readers.clone(),
-            pending: Arc::clone(&pending),
-            summaries,
-            events: Arc::clone(&events),
-            clock: Arc::clone(&config.clock),
-        });
-        let engine = Arc::new(Self {
-            observer: Observer {
-                credentials: control.credentials().clone(),
-                config: Arc::clone(&config),
-                catalog,
-                pending,
-                readers,
-                reports: Arc::clone(&reports),
-                passes: Arc::clone(&passes),
-                clock_guard: Arc::clone(&clock_guard),
-                state_check: Arc::clone(&state_check),
-                health: Arc::clone(&health),
-            },
-            housekeeping: Arc::new(Housekeeping {
-                config: Arc::clone(&config),
-                topics: Arc::clone(&topics),
-                groups: Arc::clone(&groups),
-                passes: Arc::clone(&passes),
-                runner: Arc::clone(&runner),
-                reports,
-                clock_guard: Arc::clone(&clock_guard),
-                health: Arc::clone(&health),
-                events: Arc::clone(&events),
-                stop: StopSignal::default(),
-                damaged: Mutex::default(),
-            }),
-            config,
-            directory,
-            events,
-            metrics,
-            health,
-            clock_guard,
-            state_check,
-            producer_ids,
-            groups,
-            topics,
-            guard,
-            runner,
-            watch,
-            passes,
-            client_limits: resources.clients,
-            credentials: control.credentials().clone(),
-            broker: OnceLock::new(),
-            control: OnceLock::new(),
-            running: Running {
-                stop,
-                threads: Mutex::default(),
-                servers: Mutex::default(),
-            },
-        });
-        engine.state_check.report(&engine.events);
-        scan.open(&engine.topics);
-        // A later start that does not find it knows that it is lost.
-        engine.clock_guard.store(&engine.topics.store);
-        let scrape = Scrape::new(Arc::downgrade(&engine));
-        engine.metrics.register(Box::new(scrape));
-        Ok(engine)
-    }
+            stop: StopSignal::default(),
+            damaged: Mutex::default(),
+        }),
+        config,
+        directory,
+        events,
+        metrics,
+        health,
+        clock_guard,
+        state_check,
+        producer_ids,
+        groups,
+        topics,
+        guard,
+        runner,
+        watch,
+        passes,
+        client_limits: resources.clients,
+        credentials: control.credentials().clone(),
+        broker: OnceLock::new(),
+        control: OnceLock::new(),
+        running: Running {
+            stop,
+            threads: Mutex::default(),
+            servers: Mutex::default(),
+        },
+    });
+    engine.state_check.report(&engine.events);
+    scan.open(&engine.topics);
+    // A later start that does not find it knows that it is lost.
+    engine.clock_guard.store(&engine.topics.store);
+    let scrape = Scrape::new(Arc::downgrade(&engine));
+    engine.metrics.register(Box::new(scrape));
+    Ok(engine)
 }
 
 /// Series whose labels are known from the start begin at 0, so that the first of each kind shows as an increase.

@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use crate::engine::{Engine, threads};
+use crate::engine::{Engine, EngineError, threads};
 use crate::log::checkpoints;
 use crate::log::names;
 use crate::log::partition::PartitionLog;
@@ -20,60 +20,68 @@ pub(crate) struct Running {
     pub servers: Mutex<Vec<tokio::task::JoinHandle<()>>>,
 }
 
-impl Engine {
-    /// Stops: drains, flushes, writes the marker of a clean stop. A second call does nothing and waits for nothing.
-    pub async fn shutdown(self: &Arc<Self>) {
-        if self.topics.is_closed.swap(true, Ordering::AcqRel) {
-            return;
-        }
-        self.running.stop.cancel();
-        self.groups.drain();
-        let servers = std::mem::take(&mut *self.running.servers.lock());
-        for server in servers {
-            let _ = server.await;
-        }
-        self.housekeeping.stop.set();
-        self.guard.pending.close();
-        self.groups.shutdown().await;
-        let engine = Arc::clone(self);
-        let closed = tokio::task::spawn_blocking(move || {
-            let threads = std::mem::take(&mut *engine.running.threads.lock());
-            for thread in threads {
-                let _ = thread.join();
-            }
-            engine.close();
-        });
-        let _ = closed.await;
+impl Running {
+    pub fn spawn(&self, what: &'static str, work: impl FnOnce() + Send + 'static) -> Result<(), EngineError> {
+        let thread = std::thread::Builder::new().name(what.to_owned()).spawn(work);
+        let thread = thread.map_err(|cause| EngineError::Thread { what, cause })?;
+        self.threads.lock().push(thread);
+        Ok(())
     }
+}
 
-    fn close(&self) {
-        // A change that was under way is complete before the logs close.
-        let _lock = self.topics.lock.lock();
-        let topics = self.topics.catalog.snapshot();
-        let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
-        let are_online = partitions.all(Result::is_ok);
-        let logs: Vec<&Arc<PartitionLog>> = topics
-            .iter()
-            .flat_map(|topic| topic.logs().map(|(_, log)| log))
-            .collect();
-        let are_closed = close_all(&logs);
-        self.topics.checkpoints.write(&self.topics.catalog);
-        let has_epochs = self.topics.store_leader_epochs();
-        self.clock_guard.store(&self.topics.store);
-        self.state_check.advance(&self.directory, &self.topics.store);
-        if are_online && are_closed && has_epochs {
-            let marker = self.directory.logs().join(names::CLEAN_SHUTDOWN);
-            match checkpoints::mark_clean_shutdown(self.topics.opener.files.as_ref(), &marker) {
-                Ok(()) => tracing::info!("clean stop"),
-                Err(error) => {
-                    tracing::warn!(%error, "cannot write the clean shutdown marker; the next start recovers the logs")
-                }
+pub(super) async fn in_order(engine: &Arc<Engine>) {
+    if engine.topics.is_closed.swap(true, Ordering::AcqRel) {
+        return;
+    }
+    engine.running.stop.cancel();
+    engine.groups.drain();
+    let servers = std::mem::take(&mut *engine.running.servers.lock());
+    for server in servers {
+        let _ = server.await;
+    }
+    engine.housekeeping.stop.set();
+    engine.guard.pending.close();
+    engine.groups.shutdown().await;
+    let engine = Arc::clone(engine);
+    let closed = tokio::task::spawn_blocking(move || {
+        let threads = std::mem::take(&mut *engine.running.threads.lock());
+        for thread in threads {
+            let _ = thread.join();
+        }
+        close(&engine);
+    });
+    let _ = closed.await;
+}
+
+fn close(engine: &Engine) {
+    // A change that was under way is complete before the logs close.
+    let _lock = engine.topics.lock.lock();
+    let topics = engine.topics.catalog.snapshot();
+    let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
+    let are_online = partitions.all(Result::is_ok);
+    let logs: Vec<&Arc<PartitionLog>> = topics
+        .iter()
+        .flat_map(|topic| topic.logs().map(|(_, log)| log))
+        .collect();
+    let are_closed = close_all(&logs);
+    engine.topics.checkpoints.write(&engine.topics.catalog);
+    let has_epochs = engine.topics.store_leader_epochs();
+    engine.clock_guard.store(&engine.topics.store);
+    engine
+        .state_check
+        .advance(&engine.directory, &engine.topics.store);
+    if are_online && are_closed && has_epochs {
+        let marker = engine.directory.logs().join(names::CLEAN_SHUTDOWN);
+        match checkpoints::mark_clean_shutdown(engine.topics.opener.files.as_ref(), &marker) {
+            Ok(()) => tracing::info!("clean stop"),
+            Err(error) => {
+                tracing::warn!(%error, "cannot write the clean shutdown marker; the next start recovers the logs")
             }
         }
-        self.events.store(&self.health.now(), self.health.volume());
-        self.topics.store.close();
-        self.directory.release();
     }
+    engine.events.store(&engine.health.now(), engine.health.volume());
+    engine.topics.store.close();
+    engine.directory.release();
 }
 
 /// Closes these logs; answers whether each one closed without an error.

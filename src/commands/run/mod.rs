@@ -95,7 +95,7 @@ impl Run {
         let console = self.console.bind().await?;
         let (data, clock) = (config.data.clone(), Arc::clone(&config.clock));
         let platform = Platform::of(&config);
-        let starting = Engine::begin(config, platform)
+        let starting = Starting::begin(config, platform)
             .await
             .map_err(|error| self.engine.helped(error))?;
         let control = starting
