@@ -12,7 +12,6 @@ use tokio_util::sync::CancellationToken;
 use super::engine_flags::{address, duration};
 use crate::operator::admission::registration::Scope;
 use crate::operator::admission::{self, AdmissionSettings, Surroundings};
-use crate::operator::metrics::OperatorMetrics;
 use crate::operator::source::cluster::ClusterSettings;
 use crate::operator::storage::Storage;
 use crate::telemetry::clock::SystemClock;
@@ -81,7 +80,7 @@ impl AdmissionFlags {
         self,
         client: kube::Client,
         storage: &Arc<S>,
-        operator: (&ClusterSettings, &OperatorMetrics),
+        cluster: &ClusterSettings,
         stop: &CancellationToken,
     ) -> anyhow::Result<()> {
         let Some(address) = self.admission else {
@@ -93,7 +92,7 @@ impl AdmissionFlags {
                 directory.display()
             );
         }
-        let (cluster, metrics) = operator;
+
         let settings = AdmissionSettings {
             deny: self.admission_effect == Effect::Deny,
             host: format!("{}.{}.svc", self.admission_service, cluster.lease_namespace),
@@ -112,7 +111,7 @@ impl AdmissionFlags {
             storage: Arc::clone(storage),
             clusters: cluster.clusters.clone(),
             clock: Arc::new(SystemClock::new()),
-            metrics: metrics.clone(),
+            metrics: cluster.metrics.clone(),
             leading: cluster.leading.subscribe(),
             stop: stop.clone(),
         };

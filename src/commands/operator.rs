@@ -15,8 +15,7 @@ use super::console::ConsoleFlags;
 use super::output::Tip;
 use super::shared::{EngineAddress, read_token, runtime, stop_signal};
 use crate::console::serve::ConsoleContent;
-use crate::operator::metrics::OperatorMetrics;
-use crate::operator::probes::{self, Readiness};
+use crate::operator::probes;
 use crate::operator::read_api;
 use crate::operator::source::cluster::{self, ClusterSettings};
 use crate::telemetry::clock::SystemClock;
@@ -123,8 +122,8 @@ impl Operator {
         settings.resync = self.resync;
 
         let (metrics, readiness, stop) = (
-            OperatorMetrics::new(),
-            Readiness::default(),
+            settings.metrics.clone(),
+            settings.readiness.clone(),
             CancellationToken::new(),
         );
         settings
@@ -159,12 +158,12 @@ impl Operator {
             settings.storages = content.storages.clone();
             console.spawn(content, &serving);
         }
-        let around = (&settings, &metrics);
+
         self.admission
-            .start(client.clone(), &storage, around, &serving)
+            .start(client.clone(), &storage, &settings, &serving)
             .await?;
         let clock = Arc::new(SystemClock::new());
-        let work = cluster::run(client, storage, clock, settings, metrics, readiness, stop.clone());
+        let work = cluster::run(client, storage, clock, settings, stop.clone());
         tokio::pin!(work);
         tokio::select! {
             () = &mut work => bail!("the operator stopped unexpectedly"),

@@ -54,37 +54,19 @@ pub enum LeaseRole {
 /// Takes part in the election for one lease.
 #[derive(Debug)]
 pub struct Elector {
-    api: Api<Lease>,
-    name: String,
-    identity: String,
-    times: LeaseTimes,
-    metrics: OperatorMetrics,
-    clock: Arc<dyn Clock>,
-    observed: Option<(String, Instant)>,
+    pub api: Api<Lease>,
+    pub name: String,
+    /// Unique to each process: the pod's name.
+    pub identity: String,
+    pub times: LeaseTimes,
+    pub metrics: OperatorMetrics,
+    /// For the times that people read; nothing is decided by it.
+    pub clock: Arc<dyn Clock>,
+    /// The lease as it was last read, and since when it is unchanged; `None` at first.
+    pub observed: Option<(String, Instant)>,
 }
 
 impl Elector {
-    /// `identity` must be unique to each process: the pod's name. The clock is for the times that people read; nothing
-    /// is decided by it.
-    pub fn new(
-        api: Api<Lease>,
-        name: String,
-        identity: String,
-        times: LeaseTimes,
-        metrics: OperatorMetrics,
-        clock: Arc<dyn Clock>,
-    ) -> Self {
-        Self {
-            api,
-            name,
-            identity,
-            times,
-            metrics,
-            clock,
-            observed: None,
-        }
-    }
-
     /// Runs until `stop` and keeps `role` up to date; then releases the lease, once `done` reports the end of all writes.
     pub async fn run(
         mut self,

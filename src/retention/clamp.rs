@@ -101,36 +101,38 @@ pub fn clamp(
     Some(Clamped { rules, steps_at })
 }
 
-/// What comes after `now`, settings that an earlier clamp towards the same change put in force. `found` is
-/// what a clamp finds for this moment.
+/// For how much longer than the headroom a clamp is safe once it is raised, ms.
+const MARGIN_MS: i64 = 60 * 60 * 1000;
+
+/// What comes after `now`, settings that an earlier clamp towards the same change put in force; `None` as
+/// for [`clamp()`].
 ///
 /// They stay as long as they are safe and a lower step would free nothing. Where time or appends have made
-/// them unsafe they are raised, by `longer_ms` more than the headroom at once, so that a reader that does not
+/// them unsafe they are raised, by an hour more than the headroom at once, so that a reader that does not
 /// move does not have them raised at every check.
 pub fn step(
     view: &PartitionView<'_>,
     now: &Rules,
-    found: Clamped,
     slowest: i64,
     period: CheckPeriod,
-    longer_ms: i64,
     last_data: &mut LastData<'_>,
-) -> Clamped {
+) -> Option<Clamped> {
     let Proposed::Rules(asked) = view.proposed else {
-        return found;
+        return None;
     };
+    let found = clamp(view, slowest, period, last_data)?;
     if !lies_above(now, &asked, &found.rules) || loses_now(view, now, slowest, period.now_ms, last_data) {
         let longer = CheckPeriod {
-            headroom_ms: period.headroom_ms.max(0).saturating_add(longer_ms),
+            headroom_ms: period.headroom_ms.max(0).saturating_add(MARGIN_MS),
             ..period
         };
-        return clamp(view, slowest, longer, last_data).unwrap_or(found);
+        return clamp(view, slowest, longer, last_data).or(Some(found));
     }
     let later = view.at(period.end_ms());
     if later.plan(&found.rules).new_log_start > later.plan(now).new_log_start {
-        found
+        Some(found)
     } else {
-        Clamped { rules: *now, ..found }
+        Some(Clamped { rules: *now, ..found })
     }
 }
 

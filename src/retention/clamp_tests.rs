@@ -152,8 +152,7 @@ fn stepped(now: Rules, slowest: i64, now_ms: i64) -> Rules {
         now_ms,
         headroom_ms: 0,
     };
-    let found = clamp(&view, slowest, period, last_data).unwrap();
-    step(&view, &now, found, slowest, period, DAY / 24, last_data).rules
+    step(&view, &now, slowest, period, last_data).unwrap().rules
 }
 
 #[test]

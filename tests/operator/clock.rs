@@ -5,7 +5,6 @@ use std::time::Duration;
 use tidemark::operator::control_client::ControlClient;
 use tidemark::operator::lease::LeaseTimes;
 use tidemark::operator::metrics::OperatorMetrics;
-use tidemark::operator::probes::Readiness;
 use tidemark::operator::source::cluster::{self, ClusterSettings};
 use tidemark::telemetry::exposition::Exposition;
 use tokio_util::sync::CancellationToken;
@@ -43,22 +42,14 @@ impl Operator {
             renew_within: Duration::from_secs(500),
             ..LeaseTimes::default()
         };
-        let (clock, metrics) = (Arc::clone(&operator.clock), operator.metrics.clone());
+        settings.metrics = operator.metrics.clone();
+        let clock = Arc::clone(&operator.clock);
         let stop = operator.stop.clone();
         runtime.spawn(async move {
             let kubeconfig = kube::config::Kubeconfig::read_from(kubeconfig).expect("a kubeconfig");
             let config = kube::Config::from_custom_kubeconfig(kubeconfig, &Default::default()).await;
             let client = kube::Client::try_from(config.expect("a cluster")).expect("a client");
-            cluster::run(
-                client,
-                storage,
-                clock,
-                settings,
-                metrics,
-                Readiness::default(),
-                stop,
-            )
-            .await;
+            cluster::run(client, storage, clock, settings, stop).await;
         });
         operator
     }

@@ -17,10 +17,6 @@ use crate::retention::{
 };
 use crate::telemetry::clock::millis;
 
-/// For how much longer than the headroom a clamp is safe when a reader stops, so that it has to be raised once in this time and not at every
-/// pass, ms.
-const CLAMP_MARGIN_MS: i64 = 60 * 60 * 1000;
-
 /// What is to be checked.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Proposal<'a> {
@@ -200,28 +196,14 @@ fn clamp(
             .find(|(partition, ..)| *partition == blocked.partition)?;
         let log = topic.log(partition)?;
         let mut last_data = |_: i32, range: Range<i64>| log.last_data(range);
-        let clamped = log.with_guard_view(in_force, change, |view| {
-            retention::clamp(view, blocked.slowest, period, &mut last_data)
-        })?;
         // Part of a change is in force already: its next step goes from there.
         let part_in_force = topic.record.before.as_ref();
         let now = part_in_force.and_then(|_| topic.record.layers.settings(partition).ok());
-        let Some(now) = now else {
-            return Some((partition, clamped));
-        };
-        let now = Rules::from(&now);
-        let step = log.with_guard_view(in_force, change, |view| {
-            retention::step(
-                view,
-                &now,
-                clamped,
-                blocked.slowest,
-                period,
-                CLAMP_MARGIN_MS,
-                &mut last_data,
-            )
-        });
-        Some((partition, step))
+        let clamped = log.with_guard_view(in_force, change, |view| match &now {
+            Some(now) => retention::step(view, &Rules::from(now), blocked.slowest, period, &mut last_data),
+            None => retention::clamp(view, blocked.slowest, period, &mut last_data),
+        })?;
+        Some((partition, clamped))
     };
     guard_verdict.blocked.iter().filter_map(on).collect()
 }

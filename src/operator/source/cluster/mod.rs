@@ -6,6 +6,7 @@
 mod listen;
 mod orphans;
 mod owners;
+mod settings;
 mod topic_index;
 
 use std::collections::{BTreeMap, HashMap};
@@ -26,103 +27,25 @@ use tokio::sync::{Notify, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use self::listen::{listen, listen_to_clusters, wake_blocked};
+pub use self::settings::ClusterSettings;
 use self::topic_index::TopicIndex;
-use super::kafka_clusters::{ClusterLookup, KafkaClusters, Place, Shared};
+use super::kafka_clusters::{KafkaClusters, Place, Shared};
 use super::publisher::EventPublisher;
 use super::watch_backoff::WatchBackoff;
 use super::writes;
 use crate::operator::backoff::{Backoff, spread};
 use crate::operator::events::TopicEvent;
-use crate::operator::inspect::Storages;
-use crate::operator::lease::{Elector, LeaseRole, LeaseTimes};
+use crate::operator::lease::{Elector, LeaseRole};
 use crate::operator::metrics::OperatorMetrics;
 use crate::operator::probes::Readiness;
 use crate::operator::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler};
 use crate::operator::storage::{NoStorage, Storage};
-
 use crate::resource::contract::Owner;
 use crate::resource::kafka_cluster::KafkaCluster;
-
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::Topic;
 use crate::telemetry::clock::Clock;
 use crate::telemetry::failpoints::fail_point;
-
-/// Which Topics, and how.
-#[derive(Debug, Clone)]
-pub struct ClusterSettings {
-    /// Namespaces to watch; empty is all.
-    pub namespaces: Vec<String>,
-    /// Labels that select among them; empty is all.
-    pub selector: Option<String>,
-    /// Namespace of the lease.
-    pub lease_namespace: String,
-    /// Name of the lease: one for each engine.
-    pub lease_name: String,
-    /// Name of this process in the lease and in events: the pod's name.
-    pub identity: String,
-    /// Timing of the lease.
-    pub lease_times: LeaseTimes,
-    /// Largest number of concurrent reconciliations of the engine's Topics.
-    pub concurrency: u16,
-    /// Finds the Kafka clusters that are served, for the admission webhook and for scrapes.
-    pub clusters: ClusterLookup,
-    /// How often a Topic is reconciled without an event.
-    pub resync: Duration,
-    /// Set while this process holds the lease, for whatever else only its holder may do.
-    pub leading: watch::Sender<bool>,
-    /// Where Kafka clusters are registered for the console.
-    pub storages: Storages,
-}
-
-impl ClusterSettings {
-    /// All Topics of one namespace.
-    pub fn new(namespace: &str, identity: &str) -> Self {
-        Self {
-            namespaces: vec![namespace.to_owned()],
-            selector: None,
-            lease_namespace: namespace.to_owned(),
-            lease_name: "tidemark".to_owned(),
-            identity: identity.to_owned(),
-            lease_times: LeaseTimes::default(),
-            concurrency: 8,
-            clusters: ClusterLookup::default(),
-            resync: Duration::from_secs(600),
-            leading: watch::Sender::new(false),
-            storages: Storages::default(),
-        }
-    }
-
-    /// The namespaces; `None` is all.
-    fn watched_namespaces(&self) -> Vec<Option<String>> {
-        match self.namespaces.as_slice() {
-            [] => vec![None],
-            several => several.iter().cloned().map(Some).collect(),
-        }
-    }
-
-    /// An API for each of them.
-    fn apis<K>(&self, client: &Client) -> Vec<Api<K>>
-    where
-        K: kube::Resource<DynamicType = (), Scope = kube::core::NamespaceResourceScope>,
-    {
-        let namespaces = self.watched_namespaces().into_iter();
-        let api = |namespace: Option<String>| match namespace {
-            Some(namespace) => Api::namespaced(client.clone(), &namespace),
-            None => Api::all(client.clone()),
-        };
-        namespaces.map(api).collect()
-    }
-
-    /// What a watch asks for.
-    fn watched(&self) -> watcher::Config {
-        let config = watcher::Config::default().page_size(500);
-        match &self.selector {
-            Some(selector) => config.labels(selector),
-            None => config,
-        }
-    }
-}
 
 /// What every reconciliation shares.
 struct Context<S> {
@@ -178,26 +101,28 @@ pub async fn run<S: Storage>(
     storage: Arc<S>,
     clock: Arc<dyn Clock>,
     settings: ClusterSettings,
-    metrics: OperatorMetrics,
-    readiness: Readiness,
     stop: CancellationToken,
 ) {
+    let ClusterSettings {
+        metrics, readiness, ..
+    } = &settings;
     let leases: Api<Lease> = Api::namespaced(client.clone(), &settings.lease_namespace);
     let (lease, mut role) = watch::channel(LeaseRole::Unknown);
     let stopped = CancellationToken::new();
-    let elector = Elector::new(
-        leases,
-        settings.lease_name.clone(),
-        settings.identity.clone(),
-        settings.lease_times,
-        metrics.clone(),
-        Arc::clone(&clock),
-    );
+    let elector = Elector {
+        api: leases,
+        name: settings.lease_name.clone(),
+        identity: settings.identity.clone(),
+        times: settings.lease_times,
+        metrics: metrics.clone(),
+        clock: Arc::clone(&clock),
+        observed: None,
+    };
     let election = tokio::spawn(elector.run(lease, stop.clone(), stopped.clone()));
     while !stop.is_cancelled() {
         tokio::select! {
             () = stop.cancelled() => break,
-            leads = wait_for_lease(&mut role, &readiness) => if !leads { break },
+            leads = wait_for_lease(&mut role, readiness) => if !leads { break },
         }
         readiness.set_ready(false);
         settings.leading.send_replace(true);
@@ -215,8 +140,6 @@ pub async fn run<S: Storage>(
             Arc::clone(&storage),
             Arc::clone(&clock),
             settings.clone(),
-            &metrics,
-            &readiness,
             lost.clone(),
         );
         tokio::pin!(until);
@@ -256,10 +179,11 @@ async fn lead<S: Storage>(
     storage: Arc<S>,
     clock: Arc<dyn Clock>,
     settings: ClusterSettings,
-    metrics: &OperatorMetrics,
-    readiness: &Readiness,
     stop: CancellationToken,
 ) {
+    let ClusterSettings {
+        metrics, readiness, ..
+    } = &settings;
     let reporter = Reporter {
         controller: writes::MANAGER.to_owned(),
         instance: Some(settings.identity.clone()),
