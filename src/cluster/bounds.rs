@@ -5,6 +5,7 @@
 //! pass leaves a certain record where it is, on every replica and however that replica has divided the log
 //! into segments. Both rules must leave it, so a [`Proof`] has a part for each.
 use super::lowering::Lowering;
+use crate::resource::newtypes::Millis;
 
 const MINUTE_MS: i64 = 60_000;
 /// How much later a surviving record of a compacted topic may be stamped than the one that a proof leans on,
@@ -38,7 +39,7 @@ pub struct ClusterLog {
 ///
 /// That covers what followers have yet to copy, as long as enough replicas are in sync: it came within
 /// `replica.lag.time.max.ms` (30 s), and the headroom is longer.
-pub fn arrivals_bytes(bytes_per_second: i64, headroom_ms: i64) -> i64 {
+pub fn arrivals_bytes(bytes_per_second: i64, Millis(headroom_ms): Millis) -> i64 {
     let seconds = headroom_ms.max(0).saturating_add(999) / 1_000;
     bytes_per_second.max(0).saturating_mul(2).saturating_mul(seconds)
 }

@@ -1,6 +1,7 @@
 //! The worked examples of the rules, and each rule's edge.
 use super::*;
 use crate::cluster::ReplicaSettings;
+use crate::resource::newtypes::Millis;
 use crate::retention::{PassView, Rules, SegmentFacts, SegmentProfile};
 
 const NOW: i64 = 1_700_000_000_000;
@@ -85,7 +86,7 @@ fn example_1_a_shorter_time() {
 #[test]
 fn example_2_a_size_limit() {
     let check = check(settings(-1, 4096 * MIB), 10 * MINUTE);
-    let arrivals = arrivals_bytes(100 * 1024, 10 * MINUTE);
+    let arrivals = arrivals_bytes(100 * 1024, Millis(10 * MINUTE));
     assert_eq!(arrivals / MIB, 117);
     let sized = |bytes| ClusterLog {
         largest_replica_bytes: Some(bytes),

@@ -10,6 +10,7 @@ use super::client::{
 };
 use super::observe::ClusterState;
 use super::plan::PlanError;
+use crate::resource::newtypes::Millis;
 
 /// Over how long the rate of arrivals is taken, ms.
 const RATE_OVER_MS: i64 = 600_000;
@@ -70,7 +71,7 @@ pub async fn partition_logs(
             log_start: offsets.log_start,
             high_watermark: offsets.high_watermark,
             largest_replica_bytes: bytes,
-            arrivals_bytes: arrivals_bytes(bytes_per_second, check.headroom_ms),
+            arrivals_bytes: arrivals_bytes(bytes_per_second, Millis(check.headroom_ms)),
             first_kept: found(&first_kept)?,
             local_start: found(&local)?.unwrap_or(offsets.high_watermark),
         })

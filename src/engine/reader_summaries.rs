@@ -16,6 +16,7 @@ use crate::engine::topics::catalog::{Catalog, Snapshot, TopicState};
 use crate::groups::ports::ReaderListener;
 use crate::log::partition::PartitionLog;
 use crate::resource::contract::{ReaderKind, ReadersSummary, SlowestReader};
+use crate::resource::newtypes::TopicRef;
 use crate::retention::CountedReader;
 use crate::telemetry::clock::Clock;
 use crate::wire::partition::OpenedLog;
@@ -58,7 +59,7 @@ struct Summary {
 }
 
 impl ReaderListener for ReaderSummaries {
-    fn moved(&self, topic: &str, _: ReaderKind, reader: &str, _: i32, _: i64) {
+    fn moved(&self, TopicRef(topic): TopicRef<'_>, _: ReaderKind, reader: &str, _: i32, _: i64) {
         let mut state = self.0.lock();
         let SummaryState {
             by_topic,
@@ -75,7 +76,7 @@ impl ReaderListener for ReaderSummaries {
         }
     }
 
-    fn changed(&self, topic: &str, _: ReaderKind, _: &str) {
+    fn changed(&self, TopicRef(topic): TopicRef<'_>, _: ReaderKind, _: &str) {
         self.0.lock().changed.insert(topic.to_owned());
     }
 }
@@ -88,16 +89,16 @@ pub(crate) struct Listeners {
 }
 
 impl ReaderListener for Listeners {
-    fn moving(&self, topic: &str, reader: &str, by: &Principal) {
+    fn moving(&self, topic: TopicRef<'_>, reader: &str, by: &Principal) {
         self.pending.moving(topic, reader, by);
     }
 
-    fn moved(&self, topic: &str, kind: ReaderKind, reader: &str, partition: i32, position: i64) {
+    fn moved(&self, topic: TopicRef<'_>, kind: ReaderKind, reader: &str, partition: i32, position: i64) {
         self.pending.moved(topic, kind, reader, partition, position);
         self.summaries.moved(topic, kind, reader, partition, position);
     }
 
-    fn changed(&self, topic: &str, kind: ReaderKind, reader: &str) {
+    fn changed(&self, topic: TopicRef<'_>, kind: ReaderKind, reader: &str) {
         self.pending.changed(topic, kind, reader);
         self.summaries.changed(topic, kind, reader);
     }

@@ -12,6 +12,7 @@ use crate::groups::coordinator::Coordinator;
 use crate::groups::coordinator::patterns::match_patterns;
 use crate::groups::record::{CommittedOffset, CoordinatorRecord, GroupSnapshot, Interest, PositionKey};
 use crate::groups::step::Now;
+use crate::resource::newtypes::TopicRef;
 use crate::store::{Batch, Store, StoreError, Table};
 
 /// An entry that cannot be read.
@@ -86,7 +87,7 @@ fn take_name(bytes: &[u8]) -> Option<(&str, &[u8])> {
     Some((std::str::from_utf8(name).ok()?, rest))
 }
 
-fn interest_key(group: &str, topic: &str) -> Vec<u8> {
+fn interest_key(group: &str, TopicRef(topic): TopicRef<'_>) -> Vec<u8> {
     let mut bytes = group_key(group);
     put_name(&mut bytes, topic);
     bytes
@@ -203,7 +204,7 @@ fn add(batch: &mut Batch, record: &CoordinatorRecord) -> Result<(), Unreadable> 
             topic,
             interest,
         } => {
-            let key = interest_key(group, topic);
+            let key = interest_key(group, TopicRef(topic));
             match interest {
                 Some(interest) => batch.put(Table::Interests, key, to_json(Table::Interests, interest)?),
                 None => batch.remove(Table::Interests, key),
@@ -238,7 +239,7 @@ pub(super) fn load(store: &Store, coordinator: &mut Coordinator, now: Now) -> Re
     }
     for (key, value) in store.scan(Table::Interests)? {
         let (group, topic, interest) = read_interest(&key, &value)?;
-        coordinator.load_interest(&group, &topic, interest, now);
+        coordinator.load_interest(&group, TopicRef(&topic), interest, now);
     }
     let matching = match_patterns(coordinator.patterns_left(), coordinator.topics());
     coordinator.set_matching(&matching);

@@ -16,6 +16,7 @@ use uuid::Uuid;
 
 use crate::groups::fetcher_memory::{FetcherCharge, FetcherMemory};
 use crate::groups::step::Now;
+use crate::resource::newtypes::{Millis, Offset};
 use crate::wire::group_coordinator::{ClientIdentity, FetchPosition};
 use crate::wire::principal::Principal;
 
@@ -107,9 +108,9 @@ pub struct Fetcher {
     /// Members that committed on the topic from this client, or left a group that reads it.
     pub members: BTreeSet<GroupMember>,
     /// Partition -> offset and wall-clock time of each connection's last fetch, the lowest offset first.
-    pub positions: BTreeMap<i32, Vec<(i64, i64)>>,
+    pub positions: BTreeMap<i32, Vec<(Offset, Millis)>>,
     /// Its positions without a group before the engine started.
-    pub restored: BTreeMap<i32, (i64, i64)>,
+    pub restored: BTreeMap<i32, (Offset, Millis)>,
 }
 
 #[derive(Debug)]
@@ -177,7 +178,7 @@ impl Fetchers {
         &self,
         client: &ClientIdentity,
         topic_id: Uuid,
-        positions: &BTreeMap<i32, (i64, i64)>,
+        positions: &BTreeMap<i32, (Offset, Millis)>,
         now: Now,
     ) {
         let mut shard = self.shard(client).lock();
@@ -191,14 +192,16 @@ impl Fetchers {
         {
             return overflow();
         }
-        let last = positions.iter().map(|(partition, (offset, wall_ms))| {
-            let last = FetchedPosition {
-                offset: *offset,
-                at_ms: now.monotonic_ms,
-                wall_ms: *wall_ms,
-            };
-            (*partition, last)
-        });
+        let last = positions
+            .iter()
+            .map(|(partition, (Offset(offset), Millis(wall_ms)))| {
+                let last = FetchedPosition {
+                    offset: *offset,
+                    at_ms: now.monotonic_ms,
+                    wall_ms: *wall_ms,
+                };
+                (*partition, last)
+            });
         source.restored.insert(topic_id, last.collect());
     }
 
@@ -362,7 +365,7 @@ impl Fetchers {
         for shard in &self.shards {
             let shard = shard.lock();
             for ((client_id, host, principal), source) in &shard.sources {
-                let mut positions: BTreeMap<i32, Vec<(i64, i64)>> = BTreeMap::new();
+                let mut positions: BTreeMap<i32, Vec<(Offset, Millis)>> = BTreeMap::new();
                 for connection in source.connections.values() {
                     for (partition, last) in recent(connection.topics.get(&topic_id), since_ms) {
                         positions.entry(partition).or_default().push(last);
@@ -438,10 +441,10 @@ impl Fetchers {
 fn recent(
     partitions: Option<&BTreeMap<i32, FetchedPosition>>,
     since_ms: i64,
-) -> impl Iterator<Item = (i32, (i64, i64))> {
+) -> impl Iterator<Item = (i32, (Offset, Millis))> {
     let fetched = partitions.into_iter().flatten();
     let recent = fetched.filter(move |(_, last)| last.at_ms > since_ms);
-    recent.map(|(partition, last)| (*partition, (last.offset, last.wall_ms)))
+    recent.map(|(partition, last)| (*partition, (Offset(last.offset), Millis(last.wall_ms))))
 }
 
 /// Removes positions of closed connections that are not beyond those of the client's new connection.

@@ -51,7 +51,7 @@ fn offsets(fetchers: &Fetchers, ms: i64) -> Vec<Shown> {
             let positions = fetcher.positions.into_iter().map(|(partition, connections)| {
                 (
                     partition,
-                    connections.into_iter().map(|(offset, _)| offset).collect(),
+                    connections.into_iter().map(|(offset, _)| offset.0).collect(),
                 )
             });
             (fetcher.name.to_string(), positions.collect())

@@ -14,6 +14,7 @@ use crate::groups::harness::{
     results, text, to_assignments,
 };
 use crate::resource::contract::ReaderKind;
+use crate::resource::newtypes::TopicRef;
 use crate::retention::Known;
 use crate::telemetry::manual_clock::ManualClock;
 
@@ -206,13 +207,20 @@ fn owns_partition_0() -> Bytes {
 struct Ear(Mutex<Vec<String>>);
 
 impl ReaderListener for Ear {
-    fn moved(&self, topic: &str, kind: ReaderKind, reader: &str, partition: i32, position: i64) {
+    fn moved(
+        &self,
+        TopicRef(topic): TopicRef<'_>,
+        kind: ReaderKind,
+        reader: &str,
+        partition: i32,
+        position: i64,
+    ) {
         self.0
             .lock()
             .push(format!("{kind:?} {reader} at {position} of {topic}-{partition}"));
     }
 
-    fn changed(&self, topic: &str, kind: ReaderKind, reader: &str) {
+    fn changed(&self, TopicRef(topic): TopicRef<'_>, kind: ReaderKind, reader: &str) {
         self.0
             .lock()
             .push(format!("{kind:?} {reader} changed on {topic}"));

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crate::groups::record::{
     CommittedOffset, CoordinatorRecord, FormerPosition, Interest, PositionKey, RemovalReason,
 };
+use crate::resource::newtypes::TopicRef;
 
 /// Topic -> partition -> position.
 type Positions = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
@@ -43,7 +44,11 @@ impl GroupOffsets {
 /// Group -> partition -> former position.
 type FormerOfGroups = BTreeMap<Arc<str>, BTreeMap<i32, FormerPosition>>;
 
-pub(super) fn position_key(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> PositionKey {
+pub(super) fn position_key(
+    group: &Arc<str>,
+    TopicRef(topic): TopicRef<'_, Arc<str>>,
+    partition: i32,
+) -> PositionKey {
     PositionKey {
         group: Arc::clone(group),
         topic: Arc::clone(topic),
@@ -85,8 +90,8 @@ impl CommittedOffsets {
 
     /// Bytes that a commit holds beyond those of the position it replaces.
     pub fn added_by(&self, key: &PositionKey, value: &CommittedOffset) -> usize {
-        let before = self.get(&key.group, &key.topic, key.partition);
-        let former = self.former(&key.group, &key.topic, key.partition);
+        let before = self.get(&key.group, TopicRef(&key.topic), key.partition);
+        let former = self.former(&key.group, TopicRef(&key.topic), key.partition);
         let before = before.or(former.map(|former| &former.last));
         weight(key, value).saturating_sub(before.map_or(0, |before| weight(key, before)))
     }
@@ -106,31 +111,41 @@ impl CommittedOffsets {
         self.groups.keys()
     }
 
-    pub fn get(&self, group: &str, topic: &str, partition: i32) -> Option<&CommittedOffset> {
+    pub fn get(
+        &self,
+        group: &str,
+        TopicRef(topic): TopicRef<'_>,
+        partition: i32,
+    ) -> Option<&CommittedOffset> {
         self.groups.get(group)?.topics.get(topic)?.get(&partition)
     }
 
-    pub fn interest(&self, group: &str, topic: &str) -> Option<&Interest> {
+    pub fn interest(&self, group: &str, TopicRef(topic): TopicRef<'_>) -> Option<&Interest> {
         self.groups.get(group)?.interests.get(topic)
     }
 
     /// Restores when a group left a topic from what an earlier version wrote, unless that is known.
-    pub fn left(&mut self, group: &Arc<str>, topic: &Arc<str>, left_ms: i64) {
+    pub fn left(&mut self, group: &Arc<str>, TopicRef(topic): TopicRef<'_, Arc<str>>, left_ms: i64) {
         if self
-            .interest(group, topic)
+            .interest(group, TopicRef(topic))
             .is_none_or(|known| known.left_ms.is_none())
         {
-            let known = self.interest(group, topic).cloned().unwrap_or_default();
+            let known = self.interest(group, TopicRef(topic)).cloned().unwrap_or_default();
             let left_ms = Some(left_ms);
-            self.put_interest(group, topic, Interest { left_ms, ..known });
+            self.put_interest(group, TopicRef(topic), Interest { left_ms, ..known });
         }
     }
 
-    pub fn put_interest(&mut self, group: &Arc<str>, topic: &Arc<str>, interest: Interest) {
+    pub fn put_interest(
+        &mut self,
+        group: &Arc<str>,
+        TopicRef(topic): TopicRef<'_, Arc<str>>,
+        interest: Interest,
+    ) {
         let offsets = self.groups.entry(Arc::clone(group)).or_default();
         if offsets.interests.insert(Arc::clone(topic), interest).is_none() {
             self.held = self.held.saturating_add(weight_of_interest(group, topic));
-            self.note_reader(topic, group);
+            self.note_reader(TopicRef(topic), group);
         }
     }
 
@@ -144,7 +159,7 @@ impl CommittedOffsets {
         for (group, offsets) in &mut self.groups {
             for (topic, partitions) in &mut offsets.topics {
                 for (partition, value) in partitions {
-                    let key = position_key(group, topic, *partition);
+                    let key = position_key(group, TopicRef(topic), *partition);
                     if !value.beyond_end && is_beyond_end(&key, value) {
                         value.beyond_end = true;
                         let value = value.clone();
@@ -164,7 +179,7 @@ impl CommittedOffsets {
                 offsets.interests.remove(&topic);
             }
             self.held = self.held.saturating_sub(weight_of_interest(group, &topic));
-            self.no_longer_on(&topic, group);
+            self.no_longer_on(TopicRef(&topic), group);
         }
         self.drop_if_idle(group);
     }
@@ -205,11 +220,20 @@ impl CommittedOffsets {
         topics.map(|(topic, _)| topic)
     }
 
-    pub fn former_of(&self, group: &str, topic: &str) -> Option<&BTreeMap<i32, FormerPosition>> {
+    pub fn former_of(
+        &self,
+        group: &str,
+        TopicRef(topic): TopicRef<'_>,
+    ) -> Option<&BTreeMap<i32, FormerPosition>> {
         self.former.get(topic)?.get(group)
     }
 
-    pub fn former(&self, group: &str, topic: &str, partition: i32) -> Option<&FormerPosition> {
+    pub fn former(
+        &self,
+        group: &str,
+        TopicRef(topic): TopicRef<'_>,
+        partition: i32,
+    ) -> Option<&FormerPosition> {
         self.former.get(topic)?.get(group)?.get(&partition)
     }
 
@@ -223,7 +247,7 @@ impl CommittedOffsets {
                 group,
                 topic,
                 interest: Some(interest),
-            } => self.put_interest(group, topic, interest.clone()),
+            } => self.put_interest(group, TopicRef(topic), interest.clone()),
             CoordinatorRecord::Interest { group, topic, .. } => {
                 self.end_interests(group, |own| *own == **topic)
             }
@@ -273,11 +297,11 @@ impl CommittedOffsets {
         let old = partitions.insert(key.partition, value.clone());
         self.replaced(key, old.as_ref(), Some(&value));
         if old.is_none() {
-            self.note_reader(&key.topic, &key.group);
+            self.note_reader(TopicRef(&key.topic), &key.group);
         }
     }
 
-    fn note_reader(&mut self, topic: &Arc<str>, group: &Arc<str>) {
+    fn note_reader(&mut self, TopicRef(topic): TopicRef<'_, Arc<str>>, group: &Arc<str>) {
         let groups = self.readers.entry(Arc::clone(topic)).or_default();
         groups.insert(Arc::clone(group));
     }
@@ -301,13 +325,13 @@ impl CommittedOffsets {
         let old = partitions.remove(&key.partition);
         if partitions.is_empty() {
             offsets.topics.remove(&key.topic);
-            self.no_longer_on(&Arc::clone(&key.topic), &key.group);
+            self.no_longer_on(TopicRef(&Arc::clone(&key.topic)), &key.group);
         }
         self.drop_if_idle(&key.group);
         self.replaced(key, old.as_ref(), None);
     }
 
-    fn no_longer_on(&mut self, topic: &Arc<str>, group: &Arc<str>) {
+    fn no_longer_on(&mut self, TopicRef(topic): TopicRef<'_, Arc<str>>, group: &Arc<str>) {
         if self.groups.get(group).is_some_and(|offsets| offsets.is_on(topic)) {
             return;
         }
@@ -342,7 +366,7 @@ impl CommittedOffsets {
         let topics = offsets.flat_map(|offsets| &offsets.topics);
         let committed = topics.flat_map(|(topic, partitions)| {
             let partitions = partitions.keys();
-            partitions.map(move |partition| position_key(group, topic, *partition))
+            partitions.map(move |partition| position_key(group, TopicRef(topic), *partition))
         });
         for key in committed.collect::<Vec<_>>() {
             self.take(&key);
@@ -351,7 +375,7 @@ impl CommittedOffsets {
             let topics = self.former.iter();
             let former = topics.flat_map(|(topic, groups)| {
                 let partitions = groups.get(group).into_iter().flat_map(BTreeMap::keys);
-                partitions.map(move |partition| position_key(group, topic, *partition))
+                partitions.map(move |partition| position_key(group, TopicRef(topic), *partition))
             });
             for key in former.collect::<Vec<_>>() {
                 self.remove_former(&key);
@@ -364,7 +388,7 @@ impl CommittedOffsets {
     pub fn delete(
         &self,
         group: &Arc<str>,
-        topic: &Arc<str>,
+        TopicRef(topic): TopicRef<'_, Arc<str>>,
         partitions: &BTreeSet<i32>,
     ) -> Vec<CoordinatorRecord> {
         let Some(offsets) = self.groups.get(group).filter(|_| !partitions.is_empty()) else {
@@ -374,11 +398,11 @@ impl CommittedOffsets {
         let (deleted, left): (Vec<i32>, Vec<i32>) =
             committed.partition(|partition| partitions.contains(partition));
         let remove = |partition| CoordinatorRecord::RemoveCommit {
-            key: position_key(group, topic, partition),
+            key: position_key(group, TopicRef(topic), partition),
             former: None,
         };
         let interest = (left.is_empty() && offsets.interests.contains_key(topic))
-            .then(|| CoordinatorRecord::interest(group, topic, None));
+            .then(|| CoordinatorRecord::interest(group, TopicRef(topic), None));
         deleted.into_iter().map(remove).chain(interest).collect()
     }
 
@@ -389,7 +413,7 @@ impl CommittedOffsets {
             let offsets = self.groups.get(group);
             let committed = offsets.and_then(|offsets| offsets.topics.get(topic));
             for (partition, last) in committed.into_iter().flatten() {
-                let key = position_key(group, topic, *partition);
+                let key = position_key(group, TopicRef(topic), *partition);
                 let reason = RemovalReason::TopicDeleted;
                 records.push(CoordinatorRecord::retire(key, last, now_ms, reason));
             }
@@ -409,7 +433,9 @@ impl CommittedOffsets {
         let all = self.former.iter().flat_map(|(topic, groups)| {
             groups.iter().flat_map(move |(group, partitions)| {
                 let entries = partitions.iter();
-                entries.map(move |(partition, former)| (position_key(group, topic, *partition), former))
+                entries.map(move |(partition, former)| {
+                    (position_key(group, TopicRef(topic), *partition), former)
+                })
             })
         });
         let is_old = |former: &FormerPosition| {
@@ -495,7 +521,7 @@ impl CommittedOffsets {
                     is_expired = false;
                     continue;
                 }
-                let key = position_key(group, topic, *partition);
+                let key = position_key(group, TopicRef(topic), *partition);
                 records.push(CoordinatorRecord::retire(
                     key,
                     value,
@@ -505,13 +531,13 @@ impl CommittedOffsets {
             }
             // A former position on a deleted topic of this name still counts, and so does the number of
             // partitions it knew.
-            let former = self.former_of(group, topic).into_iter().flatten();
+            let former = self.former_of(group, TopicRef(topic)).into_iter().flatten();
             is_expired &= !former.into_iter().any(|(_, former)| {
                 former.reason == RemovalReason::TopicDeleted && is_recent(former.removed_ms)
             });
             none_left &= is_expired;
             if is_expired && interest.is_some() {
-                records.push(CoordinatorRecord::interest(group, topic, None));
+                records.push(CoordinatorRecord::interest(group, TopicRef(topic), None));
             }
         }
         (records, none_left)

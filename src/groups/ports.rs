@@ -1,5 +1,6 @@
 //! What consumer groups need of the engine: the ends of logs, and a listener for readers that move.
 use crate::resource::contract::ReaderKind;
+use crate::resource::newtypes::TopicRef;
 use crate::wire::principal::Principal;
 
 /// Log end offsets. A position beyond the end of its log says nothing about the records that the log will
@@ -13,11 +14,11 @@ pub trait LogEnds: Send + Sync + 'static {
 /// block, and may come with locks held.
 pub trait ReaderListener: Send + Sync + 'static {
     /// A request of this principal moves or removes a position. Of a group, it has not taken effect yet.
-    fn moving(&self, _topic: &str, _reader: &str, _by: &Principal) {}
+    fn moving(&self, _topic: TopicRef<'_>, _reader: &str, _by: &Principal) {}
 
     /// A group committed, or a consumer without a group fetched: `position` is the next offset it will read.
-    fn moved(&self, topic: &str, kind: ReaderKind, reader: &str, partition: i32, position: i64);
+    fn moved(&self, topic: TopicRef<'_>, kind: ReaderKind, reader: &str, partition: i32, position: i64);
 
     /// A reader appeared or left, lost its assignment, or its commits expired or were deleted.
-    fn changed(&self, topic: &str, kind: ReaderKind, reader: &str);
+    fn changed(&self, topic: TopicRef<'_>, kind: ReaderKind, reader: &str);
 }

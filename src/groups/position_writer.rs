@@ -16,6 +16,7 @@ use crate::groups::ports::ReaderListener;
 use crate::groups::record::CoordinatorRecord;
 use crate::groups::step::{DelayedResponse, Token};
 use crate::resource::contract::ReaderKind;
+use crate::resource::newtypes::TopicRef;
 use crate::store::Store;
 use crate::wire::principal::Principal;
 
@@ -90,7 +91,7 @@ impl PositionWriter {
             CoordinatorRecord::Group { .. } | CoordinatorRecord::RemoveGroup { .. } => None,
         });
         for (topic, group) in moved.chain(write.changed.iter().map(|(topic, group)| (topic, group))) {
-            listener.moving(topic, group, principal);
+            listener.moving(TopicRef(topic), group, principal);
         }
     }
 
@@ -130,23 +131,29 @@ impl PositionWriter {
         for record in write.records.iter().filter(|_| succeeded) {
             match record {
                 CoordinatorRecord::Commit { key, value } => {
-                    listener.moved(&key.topic, kind, &key.group, key.partition, value.offset);
+                    listener.moved(
+                        TopicRef(&key.topic),
+                        kind,
+                        &key.group,
+                        key.partition,
+                        value.offset,
+                    );
                 }
                 CoordinatorRecord::RemoveCommit { key, .. } | CoordinatorRecord::RemoveFormer { key } => {
-                    listener.changed(&key.topic, kind, &key.group);
+                    listener.changed(TopicRef(&key.topic), kind, &key.group);
                 }
                 CoordinatorRecord::Interest {
                     group,
                     topic,
                     interest: None,
-                } => listener.changed(topic, kind, group),
+                } => listener.changed(TopicRef(topic), kind, group),
                 CoordinatorRecord::Interest { .. }
                 | CoordinatorRecord::Group { .. }
                 | CoordinatorRecord::RemoveGroup { .. } => {}
             }
         }
         for (topic, group) in &write.changed {
-            listener.changed(topic, kind, group);
+            listener.changed(TopicRef(topic), kind, group);
         }
     }
 }

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use uuid::Uuid;
 
+use crate::resource::newtypes::TopicRef;
 use crate::wire::principal::Principal;
 
 /// A committed position. As JSON without what matters only while it is committed.
@@ -141,7 +142,11 @@ impl CoordinatorRecord {
     }
 
     /// The group's interest in a topic; `None` removes it.
-    pub(super) fn interest(group: &Arc<str>, topic: &Arc<str>, interest: Option<Interest>) -> Self {
+    pub(super) fn interest(
+        group: &Arc<str>,
+        TopicRef(topic): TopicRef<'_, Arc<str>>,
+        interest: Option<Interest>,
+    ) -> Self {
         Self::Interest {
             group: Arc::clone(group),
             topic: Arc::clone(topic),

@@ -14,6 +14,7 @@ use crate::groups::ports::ReaderListener;
 use crate::groups::position_writer::{PendingWrite, PositionWriter};
 use crate::groups::step::{CoordinatorStep, Now};
 use crate::resource::contract::ReaderKind;
+use crate::resource::newtypes::TopicRef;
 use crate::store::Store;
 use crate::telemetry::clock::{Clock, millis};
 
@@ -105,7 +106,7 @@ impl CoordinatorRuntime {
             self.responses.send(step.responses);
             if let Some(listener) = self.listener.get() {
                 for (topic, group) in &step.changed {
-                    listener.changed(topic, ReaderKind::Group, group);
+                    listener.changed(TopicRef(topic), ReaderKind::Group, group);
                 }
             }
             return (result, Durable(None));

@@ -18,6 +18,7 @@ use crate::groups::fetchers::{self, Fetcher, Fetchers};
 use crate::groups::ports::LogEnds;
 use crate::groups::runtime::CoordinatorRuntime;
 use crate::resource::contract::ReaderKind;
+use crate::resource::newtypes::{Millis, Offset, TopicRef};
 use crate::retention::{Known, Position, Reader};
 use crate::store::{Batch, Store, Table};
 use crate::wire::group_coordinator::{ClientIdentity, FetchPosition};
@@ -52,7 +53,7 @@ struct StandaloneConsumer {
     )]
     principal: Principal,
     /// Partition -> offset and wall-clock time of the last fetch.
-    positions: BTreeMap<i32, (i64, i64)>,
+    positions: BTreeMap<i32, (Offset, Millis)>,
 }
 
 impl StandaloneConsumer {
@@ -94,7 +95,7 @@ impl StandaloneConsumer {
     fn reader(&self, partitions: i32) -> Reader {
         let position = |partition| {
             let position = self.positions.get(&partition);
-            position.map_or_else(Position::default, |(offset, at_ms)| Position {
+            position.map_or_else(Position::default, |(Offset(offset), Millis(at_ms))| Position {
                 known: Known::At(*offset),
                 updated_ms: *at_ms,
             })
@@ -192,8 +193,8 @@ impl StandaloneConsumers {
         } in moved
         {
             if let Some(topic) = self.topic_name(topic_id) {
-                listener.moving(&topic, &name, &client.principal);
-                listener.moved(&topic, ReaderKind::Fetcher, &name, partition, offset);
+                listener.moving(TopicRef(&topic), &name, &client.principal);
+                listener.moved(TopicRef(&topic), ReaderKind::Fetcher, &name, partition, offset);
             }
         }
     }
@@ -243,7 +244,7 @@ impl StandaloneConsumers {
         if let Some(listener) = self.runtime.listener.get() {
             for (topic_id, name) in removed {
                 if let Some(topic) = self.topic_name(topic_id) {
-                    listener.changed(&topic, ReaderKind::Fetcher, &name);
+                    listener.changed(TopicRef(&topic), ReaderKind::Fetcher, &name);
                 }
             }
         }

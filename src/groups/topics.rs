@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use crate::resource::newtypes::TopicRef;
 use crate::wire::authorization::Authorizer;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::group_coordinator::TOPIC_IDS_SINCE;
@@ -43,13 +44,13 @@ impl TopicImages {
     }
 
     /// Whether the regular expression of a member with this principal may match the topic.
-    pub fn may_subscribe(&self, principal: &Principal, group: &str, topic: &str) -> bool {
+    pub fn may_subscribe(&self, principal: &Principal, group: &str, topic: TopicRef<'_>) -> bool {
         let authorizer = self.authorizer.as_ref();
         authorizer.is_none_or(|authorizer| authorizer.may_subscribe(principal, group, topic))
     }
 
     /// The same for a group without members, whose principals are unknown.
-    pub fn admits(&self, group: &str, topic: &str) -> bool {
+    pub fn admits(&self, group: &str, topic: TopicRef<'_>) -> bool {
         let authorizer = self.authorizer.as_ref();
         authorizer.is_none_or(|authorizer| authorizer.names_group(topic, group))
     }

@@ -13,6 +13,7 @@ use crate::log::index::{OffsetIndex, OffsetPosition};
 use crate::log::names::SegmentFile;
 use crate::log::partition_directory::PartitionDirectory;
 use crate::log::time_index::{TimeIndex, TimestampOffset};
+use crate::resource::newtypes::{Millis, Offset};
 use crate::resource::settings::TopicSettings;
 use crate::retention::{CLOCK_TOLERANCE_MS, SegmentFacts, WithoutFuture};
 
@@ -91,7 +92,7 @@ pub(crate) struct ActiveSegment {
 }
 
 impl ActiveSegment {
-    pub fn new(base_offset: i64, now_ms: i64, limits: SegmentLimits) -> Self {
+    pub fn new(Offset(base_offset): Offset, Millis(now_ms): Millis, limits: SegmentLimits) -> Self {
         Self {
             base_offset,
             size: 0,
@@ -102,8 +103,8 @@ impl ActiveSegment {
             created_ms: now_ms,
             first_append_ms: None,
             modified_ms: now_ms,
-            offset_index: OffsetIndex::new(base_offset, limits.index_bytes),
-            time_index: TimeIndex::new(base_offset, limits.index_bytes),
+            offset_index: OffsetIndex::new(Offset(base_offset), limits.index_bytes),
+            time_index: TimeIndex::new(Offset(base_offset), limits.index_bytes),
             limits,
             bytes_since_entry: 0,
             trim_needed: false,

@@ -1,4 +1,6 @@
 //! How fast a partition grows: the bytes of the last ten minutes, for the guard's check of a size limit.
+use crate::resource::newtypes::Millis;
+
 const MINUTE_MS: i64 = 60_000;
 const MINUTES: usize = 10;
 /// A shorter time than this gives no rate.
@@ -16,7 +18,7 @@ pub struct ArrivalRate {
 
 impl ArrivalRate {
     /// Adds an append at wall time `now_ms`.
-    pub fn append(&mut self, now_ms: i64, bytes: i64) {
+    pub fn append(&mut self, Millis(now_ms): Millis, bytes: i64) {
         let minute = now_ms.div_euclid(MINUTE_MS);
         if minute != self.minute {
             self.begin(minute, now_ms);
@@ -70,7 +72,7 @@ mod tests {
         let mut rate = ArrivalRate::default();
         assert_eq!(rate.bytes_per_second(T), 0);
         for second in 0..3_600 {
-            rate.append(T + second * 1_000, 500);
+            rate.append(Millis(T + second * 1_000), 500);
         }
         let now_ms = T + 3_600_000;
         assert!((495..=505).contains(&rate.bytes_per_second(now_ms)), "{rate:?}");
@@ -82,7 +84,7 @@ mod tests {
     #[test]
     fn one_burst_is_no_rate() {
         let mut rate = ArrivalRate::default();
-        rate.append(T, 1 << 40);
+        rate.append(Millis(T), 1 << 40);
         assert_eq!(rate.bytes_per_second(T + 9_999), 0);
         assert!(rate.bytes_per_second(T + 10_000) > 0);
     }
@@ -91,8 +93,8 @@ mod tests {
     fn a_clock_that_is_set_starts_over() {
         let mut rate = ArrivalRate::default();
         for at_ms in [T, T - 400 * MINUTE_MS, T + 400 * MINUTE_MS, i64::MAX, i64::MIN, 0] {
-            rate.append(at_ms, i64::MAX);
-            rate.append(at_ms, i64::MAX);
+            rate.append(Millis(at_ms), i64::MAX);
+            rate.append(Millis(at_ms), i64::MAX);
             assert_eq!(rate.bytes_per_second(at_ms), 0);
         }
     }

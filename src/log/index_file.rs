@@ -18,6 +18,7 @@ use std::path::Path;
 
 use crate::log::error::{LogError, PathContext};
 use crate::log::files::{self, FileHandle, Files, OpenMode};
+use crate::resource::newtypes::Offset;
 
 /// Entries kept in memory before they are written: one page of an offset index.
 pub const PENDING_ENTRIES: usize = 512;
@@ -54,7 +55,7 @@ pub struct GrowingIndex<E, const N: usize> {
 
 impl<E: IndexEntry<N>, const N: usize> GrowingIndex<E, N> {
     /// An empty index of at most `max_bytes` (`segment.index.bytes`).
-    pub fn new(base_offset: i64, max_bytes: i64) -> Self {
+    pub fn new(Offset(base_offset): Offset, max_bytes: i64) -> Self {
         let capacity = max_bytes.max(0) / N as i64;
         Self {
             base_offset,
@@ -66,7 +67,7 @@ impl<E: IndexEntry<N>, const N: usize> GrowingIndex<E, N> {
     }
 
     /// An index whose `stored` entries are already in the file, the last of them being `last`.
-    pub fn resumed(base_offset: i64, max_bytes: i64, stored: u32, last: Option<E>) -> Self {
+    pub fn resumed(base_offset: Offset, max_bytes: i64, stored: u32, last: Option<E>) -> Self {
         Self {
             stored,
             last,

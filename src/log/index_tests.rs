@@ -3,6 +3,7 @@ use std::sync::Arc;
 use super::*;
 use crate::log::files::{DiskFiles, Files, OpenMode};
 use crate::log::index_file::Searched;
+use crate::resource::newtypes::Offset;
 
 fn at(offset: i64, position: i64) -> OffsetPosition {
     OffsetPosition {
@@ -43,7 +44,7 @@ fn offsets_beyond_31_bits_and_before_the_base_have_no_entry() {
 fn every_offset_is_found_however_the_entries_are_spread_over_file_and_memory() {
     for stored in [0, 1, 2, 255, 256, 257, 300, 999, 1000] {
         let (_directory, handle) = scratch();
-        let mut index = OffsetIndex::new(0, 1 << 20);
+        let mut index = OffsetIndex::new(Offset(0), 1 << 20);
         for n in 1..=1000_i64 {
             index.append(at(n * 10, n * 100));
             if n == stored {
@@ -67,7 +68,7 @@ fn every_offset_is_found_however_the_entries_are_spread_over_file_and_memory() {
 
 #[test]
 fn a_full_index_takes_no_more_and_one_out_of_order_is_left_out() {
-    let mut index = OffsetIndex::new(0, 25);
+    let mut index = OffsetIndex::new(Offset(0), 25);
     assert_eq!((index.is_full(), index.is_empty()), (false, true));
     for entry in [at(5, 1), at(5, 2), at(4, 3), at(6, 4), at(7, 5), at(8, 6)] {
         index.append(entry);
@@ -82,7 +83,7 @@ fn a_full_index_takes_no_more_and_one_out_of_order_is_left_out() {
 fn trimming_leaves_exactly_the_entries() {
     let (_directory, handle) = scratch();
     handle.set_len(10_485_760).unwrap();
-    let mut index = OffsetIndex::new(0, 10_485_760);
+    let mut index = OffsetIndex::new(Offset(0), 10_485_760);
     index.append(at(5, 144));
     index.store(handle.as_ref()).unwrap();
     handle.set_len(index.stored_bytes()).unwrap();

@@ -22,6 +22,7 @@ use crate::log::phase::Phase;
 use crate::log::scan;
 use crate::log::segment_view::SegmentView;
 use crate::log::stamped_batch::StampedBatch;
+use crate::resource::newtypes::{Millis, Offset};
 use crate::resource::settings::TopicSettings;
 use crate::retention::{Plan, Promises, Rules};
 use crate::telemetry::clock::Clock;
@@ -122,7 +123,7 @@ impl LocalLog {
             }
             return Err(error);
         }
-        let mut active = ActiveSegment::new(new_base, now_ms, SegmentLimits::new(&settings));
+        let mut active = ActiveSegment::new(Offset(new_base), Millis(now_ms), SegmentLimits::new(&settings));
         active.trim_needed = settings.preallocate;
         if !in_place {
             before(new_base);
@@ -181,7 +182,7 @@ impl LocalLog {
         });
         let mut state = self.state.lock();
         match synced {
-            Ok(()) => state.set_flushed(plan.through, clock.wall_ms()),
+            Ok(()) => state.set_flushed(Offset(plan.through), Millis(clock.wall_ms())),
             // The files of a deleted partition have nothing left to lose.
             Err(_) if state.phase == Phase::Deleted => {}
             Err(error) => {

@@ -38,6 +38,7 @@ use crate::log::phase::Phase;
 use crate::log::producer_loader::ProducerLoader;
 use crate::log::recovery_progress::RecoveryProgress;
 use crate::log::segment_loader::SegmentLoader;
+use crate::resource::newtypes::{Millis, Offset};
 use crate::retention::SegmentProfile;
 use crate::telemetry::failpoints::fail_point;
 
@@ -222,7 +223,8 @@ impl<'a> LogLoader<'a> {
         let settings = &self.open.settings;
         self.loader.directory.create_segment(base_offset, settings)?;
         let now_ms = self.open.clock.wall_ms();
-        let mut active = ActiveSegment::new(base_offset, now_ms, SegmentLimits::new(settings));
+        let mut active =
+            ActiveSegment::new(Offset(base_offset), Millis(now_ms), SegmentLimits::new(settings));
         active.trim_needed = settings.preallocate;
         let profile = [active.facts()].into_iter().collect();
         Ok(segments(profile, active, base_offset))

@@ -8,6 +8,7 @@ use crate::log::flush_state::FlushState;
 use crate::log::log_segments::LogSegments;
 use crate::log::open_log::Durability;
 use crate::log::phase::Phase;
+use crate::resource::newtypes::{Millis, Offset};
 use crate::retention::PassView;
 
 /// The four offsets of a partition, in rising order.
@@ -71,7 +72,7 @@ impl LogState {
     /// Adds a batch that was written to the active segment.
     pub fn append(&mut self, batch: &BatchHeader, now_ms: i64) {
         self.segments.append(batch, now_ms);
-        self.arrival_rate.append(now_ms, i64::from(batch.size));
+        self.arrival_rate.append(Millis(now_ms), i64::from(batch.size));
         if self.durability != Durability::Ack {
             self.high_watermark = self.segments.log_end;
         }
@@ -84,7 +85,7 @@ impl LogState {
     }
 
     /// Records that everything below `through` is durable. Under [`Durability::Ack`] readers may see it now.
-    pub fn set_flushed(&mut self, through: i64, now_ms: i64) {
+    pub fn set_flushed(&mut self, Offset(through): Offset, Millis(now_ms): Millis) {
         self.flushed.recovery_point = self.flushed.recovery_point.max(through);
         self.flushed.last_flush_ms = now_ms;
         if self.durability == Durability::Ack {

@@ -19,6 +19,7 @@ use crate::log::open_log::OpenLog;
 use crate::log::partition_directory::PartitionDirectory;
 use crate::log::scan::{self, Extent, Scanned};
 use crate::log::time_index::{self, TimeIndex, TimestampOffset};
+use crate::resource::newtypes::{Millis, Offset};
 use crate::retention::SegmentFacts;
 
 /// Largest size of a segment in bytes: positions have 31 bits.
@@ -260,9 +261,9 @@ impl<'a> SegmentLoader<'a> {
             time_index::without_future(files, &times, largest.timestamp, modified_ms, now_ms)?;
         active.set_largest(largest, without_future);
         let max_bytes = active.limits.index_bytes;
-        active.offset_index = OffsetIndex::resumed(base_offset, max_bytes, offset_count, last_offset);
+        active.offset_index = OffsetIndex::resumed(Offset(base_offset), max_bytes, offset_count, last_offset);
         let last_time = (time_count > 0).then_some(last_time);
-        active.time_index = TimeIndex::resumed(base_offset, max_bytes, time_count, last_time);
+        active.time_index = TimeIndex::resumed(Offset(base_offset), max_bytes, time_count, last_time);
         Ok(Some((active, next_offset)))
     }
 
@@ -374,7 +375,11 @@ impl<'a> SegmentLoader<'a> {
 
     fn active_segment(&self, extent: Extent, modified_ms: i64) -> ActiveSegment {
         let limits = SegmentLimits::new(&self.open.settings);
-        let mut active = ActiveSegment::new(extent.base_offset, self.open.clock.wall_ms(), limits);
+        let mut active = ActiveSegment::new(
+            Offset(extent.base_offset),
+            Millis(self.open.clock.wall_ms()),
+            limits,
+        );
         active.size = extent.size;
         active.modified_ms = modified_ms;
         if extent.size > 0 {

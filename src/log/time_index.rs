@@ -12,6 +12,7 @@ use std::path::Path;
 use crate::log::error::{LogError, PathContext};
 use crate::log::files::{FileHandle, Files, OpenMode};
 use crate::log::index_file::{self, GrowingIndex, IndexEntry};
+use crate::resource::newtypes::{Millis, Offset};
 use crate::retention::{CLOCK_TOLERANCE_MS, WithoutFuture};
 
 /// Bytes of one entry.
@@ -93,9 +94,9 @@ impl TimeIndex {
 /// What reading fails with.
 pub fn lookup(
     handle: &dyn FileHandle,
-    base_offset: i64,
+    Offset(base_offset): Offset,
     count: Option<u32>,
-    timestamp: i64,
+    Millis(timestamp): Millis,
 ) -> io::Result<TimestampOffset> {
     let is_before = |entry: &TimestampOffset| entry.timestamp <= timestamp;
     let (found, _) = index_file::split(handle, base_offset, count, is_before)?;

@@ -3,6 +3,7 @@ use std::sync::Arc;
 use super::*;
 use crate::log::files::{DiskFiles, Files, OpenMode};
 use crate::log::index_file::Searched;
+use crate::resource::newtypes::{Millis, Offset};
 
 fn at(timestamp: i64, offset: i64) -> TimestampOffset {
     TimestampOffset { timestamp, offset }
@@ -24,7 +25,7 @@ fn an_entry_has_the_bytes_that_kafka_writes() {
 
 #[test]
 fn only_rising_timestamps_are_taken() {
-    let mut index = TimeIndex::new(0, 1 << 20);
+    let mut index = TimeIndex::new(Offset(0), 1 << 20);
     for entry in [at(-1, 0), at(0, 1), at(0, 2), at(7, 3), at(5, 4), at(8, 5)] {
         index.offer(entry, false);
     }
@@ -33,7 +34,7 @@ fn only_rising_timestamps_are_taken() {
 
 #[test]
 fn the_last_slot_is_kept_for_the_closing_entry() {
-    let mut index = TimeIndex::new(0, 36);
+    let mut index = TimeIndex::new(Offset(0), 36);
     for n in 1..5 {
         index.offer(at(n, n), false);
     }
@@ -46,7 +47,7 @@ fn the_last_slot_is_kept_for_the_closing_entry() {
 fn every_timestamp_is_found_in_file_and_memory() {
     for stored in [0, 1, 300, 700] {
         let (_directory, handle) = scratch();
-        let mut index = TimeIndex::new(50, 1 << 20);
+        let mut index = TimeIndex::new(Offset(50), 1 << 20);
         for n in 1..=700_i64 {
             index.offer(at(n * 10, 50 + n), false);
             if n == stored {
@@ -56,7 +57,9 @@ fn every_timestamp_is_found_in_file_and_memory() {
         for timestamp in (0..7_100).step_by(3) {
             let found = match index.search(timestamp) {
                 Searched::Here(entry) => entry,
-                Searched::InFile(count) => lookup(handle.as_ref(), 50, Some(count), timestamp).unwrap(),
+                Searched::InFile(count) => {
+                    lookup(handle.as_ref(), Offset(50), Some(count), Millis(timestamp)).unwrap()
+                }
             };
             let entry = (timestamp / 10).min(700);
             let expected = if entry == 0 {

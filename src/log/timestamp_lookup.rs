@@ -15,6 +15,7 @@ use crate::log::records;
 use crate::log::segment_view::SegmentView;
 use crate::log::time_index::{self, TimestampOffset};
 use crate::log::validate;
+use crate::resource::newtypes::{Millis, Offset};
 use crate::retention::SegmentProfile;
 
 /// A record found by time.
@@ -119,7 +120,8 @@ impl TimestampLookup<'_> {
             .directory
             .reader(base_offset, SegmentFile::TimeIndex)
             .and_then(|handle| {
-                let found = time_index::lookup(handle.as_ref(), base_offset, count, timestamp);
+                let found =
+                    time_index::lookup(handle.as_ref(), Offset(base_offset), count, Millis(timestamp));
                 found.map_err(|error| {
                     log.directory
                         .error("read", base_offset, SegmentFile::TimeIndex, error)

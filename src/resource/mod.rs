@@ -15,6 +15,7 @@ pub mod kafka_cluster;
 pub mod keys;
 pub mod manifest;
 pub mod names;
+pub mod newtypes;
 pub mod reason;
 pub mod schema;
 pub mod settings;

@@ -4,6 +4,7 @@ use std::ops::Range;
 use super::guard::LastData;
 use super::projected_partition::{CheckPeriod, PartitionView, Proposed, last_append_kept_apart, taken};
 use super::rules::Rules;
+use crate::resource::newtypes::{Millis, Offset};
 
 /// The safe part of a change on one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,18 +102,22 @@ pub fn clamp(
     Some(Clamped { rules, steps_at })
 }
 
-/// For how much longer than the headroom a clamp is safe once it is raised, ms.
-const MARGIN_MS: i64 = 60 * 60 * 1000;
+/// The settings that an earlier clamp towards the same change put in force.
+#[derive(Debug, Clone, Copy)]
+pub struct EarlierClamp {
+    pub rules: Rules,
+    /// For how much longer than the headroom they are made safe when they have to be raised, ms.
+    pub margin_ms: i64,
+}
 
-/// What comes after `now`, settings that an earlier clamp towards the same change put in force; `None` as
-/// for [`clamp()`].
+/// The settings that follow those of an earlier clamp; `None` as for [`clamp()`].
 ///
 /// They stay as long as they are safe and a lower step would free nothing. Where time or appends have made
-/// them unsafe they are raised, by an hour more than the headroom at once, so that a reader that does not
+/// them unsafe they are raised, by the margin more than the headroom at once, so that a reader that does not
 /// move does not have them raised at every check.
 pub fn step(
     view: &PartitionView<'_>,
-    now: &Rules,
+    earlier: EarlierClamp,
     slowest: i64,
     period: CheckPeriod,
     last_data: &mut LastData<'_>,
@@ -120,10 +125,12 @@ pub fn step(
     let Proposed::Rules(asked) = view.proposed else {
         return None;
     };
-    let found = clamp(view, slowest, period, last_data)?;
-    if !lies_above(now, &asked, &found.rules) || loses_now(view, now, slowest, period.now_ms, last_data) {
+    let (now, found) = (&earlier.rules, clamp(view, slowest, period, last_data)?);
+    if !lies_above(now, &asked, &found.rules)
+        || loses_now(view, now, Offset(slowest), Millis(period.now_ms), last_data)
+    {
         let longer = CheckPeriod {
-            headroom_ms: period.headroom_ms.max(0).saturating_add(MARGIN_MS),
+            headroom_ms: period.headroom_ms.max(0).saturating_add(earlier.margin_ms),
             ..period
         };
         return clamp(view, slowest, longer, last_data).or(Some(found));
@@ -140,8 +147,8 @@ pub fn step(
 fn loses_now(
     view: &PartitionView<'_>,
     rules: &Rules,
-    slowest: i64,
-    now_ms: i64,
+    Offset(slowest): Offset,
+    Millis(now_ms): Millis,
     last_data: &mut LastData<'_>,
 ) -> bool {
     let view = PartitionView {

@@ -152,7 +152,11 @@ fn stepped(now: Rules, slowest: i64, now_ms: i64) -> Rules {
         now_ms,
         headroom_ms: 0,
     };
-    step(&view, &now, slowest, period, last_data).unwrap().rules
+    let earlier = EarlierClamp {
+        rules: now,
+        margin_ms: DAY / 24,
+    };
+    step(&view, earlier, slowest, period, last_data).unwrap().rules
 }
 
 #[test]

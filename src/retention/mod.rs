@@ -27,7 +27,7 @@ mod arrivals_tests;
 #[cfg(test)]
 mod future_tests;
 
-pub use clamp::{Clamped, clamp, step};
+pub use clamp::{Clamped, EarlierClamp, clamp, step};
 pub use guard::{AlreadyLost, BlockedPartition, Decision, GuardVerdict, LastData, check_readers};
 pub use headroom::Headroom;
 pub use losses::{AtRisk, Loss, Losses};

@@ -14,6 +14,7 @@ use std::ops::Range;
 use super::plan::{PassView, Reach};
 use super::profile::SegmentProfile;
 use super::rules::Rules;
+use crate::resource::newtypes::Millis;
 
 /// A proposed change on one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,7 +105,7 @@ pub struct ShortStop {
 
 impl ShortStop {
     /// Under `rules`, where it is less than `headroom_ms`.
-    fn of(rules: &Rules, bytes_per_second: i64, headroom_ms: i64) -> Option<Self> {
+    fn of(rules: &Rules, bytes_per_second: i64, Millis(headroom_ms): Millis) -> Option<Self> {
         let by_age = rules.age_limit_ms().map(|ms| (ms, "retention.ms"));
         let by_size = rules
             .size_limit_bytes()
@@ -176,7 +177,7 @@ impl ProjectedPartition {
                 rules.retention_bytes.saturating_sub(checked.retention_bytes)
             }),
             short_stop: rules
-                .and_then(|rules| ShortStop::of(&rules, view.bytes_per_second, period.headroom_ms)),
+                .and_then(|rules| ShortStop::of(&rules, view.bytes_per_second, Millis(period.headroom_ms))),
         }
     }
 

@@ -6,6 +6,7 @@ use super::clamp::Clamped;
 use super::guard::GuardVerdict;
 use super::projected_partition::ReleaseConditions;
 use crate::resource::contract::ReaderKind;
+use crate::resource::newtypes::Offset;
 
 /// The readers that block a change, and the positions that they have to reach.
 ///
@@ -138,7 +139,7 @@ impl Watch {
 
     /// Notes an append after which the partition's log is `size_bytes` long and ends at `log_end`. True when
     /// the change should be checked again.
-    pub fn appended(&self, partition: i32, size_bytes: i64, log_end: i64) -> bool {
+    pub fn appended(&self, partition: i32, size_bytes: i64, Offset(log_end): Offset) -> bool {
         let release = self.release.get(&partition).is_some_and(|release| {
             release.on_append || release.at_bytes.is_some_and(|at_bytes| size_bytes >= at_bytes)
         });

@@ -2,6 +2,7 @@
 use std::sync::Arc;
 
 use crate::log::partition::PartitionLog;
+use crate::resource::newtypes::PartitionIndex;
 use crate::wire::api_error::ApiError;
 use crate::wire::error_code::ErrorCode;
 
@@ -44,7 +45,7 @@ pub struct Partition {
 
 impl Partition {
     /// A partition that is led under `leader_epoch`.
-    pub fn new(index: i32, leader_epoch: i32, log: OpenedLog) -> Arc<Self> {
+    pub fn new(PartitionIndex(index): PartitionIndex, leader_epoch: i32, log: OpenedLog) -> Arc<Self> {
         Arc::new(Self {
             index,
             leader_epoch,

@@ -27,6 +27,7 @@ use crate::log::handles::HandleCache;
 use crate::log::open_log::{Durability, LogStarts, OpenLog};
 use crate::log::partition::PartitionLog;
 use crate::resource::keys::ConfigType;
+use crate::resource::newtypes::PartitionIndex;
 use crate::resource::settings::TopicSettings;
 use crate::telemetry::clock::Clock;
 use crate::telemetry::manual_clock::ManualClock;
@@ -119,7 +120,7 @@ impl TestBroker {
                 log_start: 0,
                 producer_expiration_ms: 86_400_000,
             });
-            Partition::new(index, 5, Ok(Arc::new(log.unwrap())))
+            Partition::new(PartitionIndex(index), 5, Ok(Arc::new(log.unwrap())))
         });
         let topic = Arc::new(Topic {
             name: Arc::from(name),

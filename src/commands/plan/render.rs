@@ -169,6 +169,7 @@ mod tests {
             not_applied: Vec::new(),
             changes: Vec::new(),
             lowest_safe: Vec::new(),
+            warnings: Vec::new(),
         };
         let expected = "\
 orders: would be refused (SlowReader)

@@ -120,7 +120,7 @@ impl Table {
 
     /// [`Self::rows`] with the columns that fit the terminal the first time.
     fn fitted_rows(&mut self, topics: &Shown) -> anyhow::Result<String> {
-        if let (None, Some(width)) = (&self.layout, output::columns()) {
+        if let (true, Some(width)) = (self.first.is_empty(), output::columns()) {
             for optional in OPTIONAL {
                 let rows = self.rows(topics)?;
                 if rows.lines().all(|line| output::width(line) <= width) {

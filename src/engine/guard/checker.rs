@@ -183,6 +183,9 @@ impl Checker {
     }
 }
 
+/// A clamp whose reader has stopped is raised once in this time, and not at every pass, ms.
+const CLAMP_MARGIN_MS: i64 = 60 * 60 * 1000;
+
 /// The lowest limits that lose nothing, on each partition with a reader in the way.
 fn clamp(
     topic: &TopicState,
@@ -199,8 +202,12 @@ fn clamp(
         // Part of a change is in force already: its next step goes from there.
         let part_in_force = topic.record.before.as_ref();
         let now = part_in_force.and_then(|_| topic.record.layers.settings(partition).ok());
-        let clamped = log.with_guard_view(in_force, change, |view| match &now {
-            Some(now) => retention::step(view, &Rules::from(now), blocked.slowest, period, &mut last_data),
+        let earlier = now.map(|now| retention::EarlierClamp {
+            rules: Rules::from(&now),
+            margin_ms: CLAMP_MARGIN_MS,
+        });
+        let clamped = log.with_guard_view(in_force, change, |view| match earlier {
+            Some(earlier) => retention::step(view, earlier, blocked.slowest, period, &mut last_data),
             None => retention::clamp(view, blocked.slowest, period, &mut last_data),
         })?;
         Some((partition, clamped))

@@ -16,6 +16,7 @@ use crate::engine::topics::catalog::TopicState;
 use crate::engine::topics::record::Layers;
 use crate::groups::ports::ReaderListener;
 use crate::resource::contract::{ReaderKind, Verdict};
+use crate::resource::newtypes::{Offset, TopicRef};
 use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
 use crate::retention::Watch;
@@ -214,7 +215,9 @@ impl Pending {
             (now.partition, now.segments, now.log_start)
                 != (before.partition, before.segments, before.log_start)
                 || (now.log_end != before.log_end
-                    && self.watch.appended(now.partition, now.size_bytes, now.log_end))
+                    && self
+                        .watch
+                        .appended(now.partition, now.size_bytes, Offset(now.log_end)))
         };
         self.watch.wake_at_ms().is_some_and(|at| at <= now_ms)
             || now_ms.saturating_sub(self.checked_ms) >= CHECK_INTERVAL_MS
@@ -225,7 +228,7 @@ impl Pending {
 }
 
 impl ReaderListener for PendingChanges {
-    fn moving(&self, topic: &str, reader: &str, by: &Principal) {
+    fn moving(&self, TopicRef(topic): TopicRef<'_>, reader: &str, by: &Principal) {
         if !by.is_anonymous()
             && let Some(mut state) = self.lock_any()
             && let Some(Pending { verdict, movers, .. }) = state.by_topic.get_mut(topic)
@@ -236,11 +239,11 @@ impl ReaderListener for PendingChanges {
         }
     }
 
-    fn moved(&self, topic: &str, kind: ReaderKind, reader: &str, partition: i32, position: i64) {
+    fn moved(&self, topic: TopicRef<'_>, kind: ReaderKind, reader: &str, partition: i32, position: i64) {
         self.reader_moved(topic, kind, reader, partition, position);
     }
 
-    fn changed(&self, topic: &str, _kind: ReaderKind, _reader: &str) {
+    fn changed(&self, TopicRef(topic): TopicRef<'_>, _kind: ReaderKind, _reader: &str) {
         // Rare beside commits, and a reader that blocked nothing can matter too: it may be the first one.
         self.wake(topic);
     }
@@ -339,7 +342,14 @@ impl PendingChanges {
         }
     }
 
-    fn reader_moved(&self, topic: &str, kind: ReaderKind, reader: &str, partition: i32, position: i64) {
+    fn reader_moved(
+        &self,
+        TopicRef(topic): TopicRef<'_>,
+        kind: ReaderKind,
+        reader: &str,
+        partition: i32,
+        position: i64,
+    ) {
         let Some(mut state) = self.lock_any() else { return };
         let Some(pending) = state.by_topic.get_mut(topic) else {
             return;

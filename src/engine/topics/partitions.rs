@@ -15,6 +15,7 @@ use crate::log::open_log::{Durability, LogStarts, OpenLog};
 use crate::log::partition::PartitionLog;
 use crate::log::recovery_progress::RecoveryProgress;
 use crate::resource::names as topic_names;
+use crate::resource::newtypes::PartitionIndex;
 use crate::telemetry::clock::Clock;
 use crate::wire::broker::Topic;
 use crate::wire::partition::{OpenedLog, Partition};
@@ -129,7 +130,9 @@ impl PartitionOpener {
         if term == Term::Begins {
             record.leader_epoch = record.leader_epoch.saturating_add(1);
         }
-        let led = |(index, log): (i32, &OpenedLog)| Partition::new(index, record.leader_epoch, log.clone());
+        let led = |(index, log): (i32, &OpenedLog)| {
+            Partition::new(PartitionIndex(index), record.leader_epoch, log.clone())
+        };
         let topic = Arc::new(Topic {
             name: Arc::from(record.name.as_str()),
             id: record.id,

@@ -71,6 +71,7 @@ fn only_a_repeated_old_request_is_answered_from_memory() {
         not_applied: Vec::new(),
         changes: Vec::new(),
         lowest_safe: Vec::new(),
+        warnings: Vec::new(),
     };
     let mut record = TopicRecord::new("orders", Uuid::new_v4(), 1, Layers::default(), 0);
     record.answered("", &verdict("no id"));

@@ -12,6 +12,7 @@ use super::assignor::{Assignor, Input, Partitions, Subscriber};
 use super::member::{AWAY, ConsumerMember, JOINING, LEAVING, MemberState, is_subset};
 use crate::groups::step::CoordinatorStep;
 use crate::groups::topics::TopicImages;
+use crate::resource::newtypes::TopicRef;
 use crate::telemetry::text;
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::text;
@@ -103,7 +104,7 @@ pub(in crate::groups) fn matching_topics(pattern: Option<&str>, topics: &TopicIm
 /// The topics that the regular expression of a member matches and that it may read.
 pub(super) fn matched_by(member: &ConsumerMember, group: &str, topics: &TopicImages) -> BTreeSet<String> {
     let mut matched = matching_topics(member.regex.as_deref(), topics);
-    matched.retain(|topic| topics.may_subscribe(&member.client.principal, group, topic));
+    matched.retain(|topic| topics.may_subscribe(&member.client.principal, group, TopicRef(topic)));
     matched
 }
 

@@ -6,6 +6,7 @@ use crate::groups::group::Group;
 use crate::groups::member_protocol;
 use crate::groups::memory_budget::weight_of_join;
 use crate::resource::access::Operation;
+use crate::resource::newtypes::TopicRef;
 use crate::wire::authorization::{GroupTopics, Permissions};
 use crate::wire::error_code::ErrorCode;
 
@@ -45,7 +46,7 @@ impl Coordinator {
             .filter_map(|protocol| member_protocol::subscribed_topics(&protocol.metadata));
         subscriptions
             .flatten()
-            .try_for_each(|topic| permissions.check_reader(Operation::Read, id, &topic))
+            .try_for_each(|topic| permissions.check_reader(Operation::Read, id, TopicRef(&topic)))
     }
 
     /// Deleting a group removes its protection on every topic, also on one that does not name it, and on a
@@ -60,6 +61,6 @@ impl Coordinator {
         topics.extend(self.offsets.former_topics(id).cloned());
         topics
             .iter()
-            .try_for_each(|topic| permissions.check_reader(Operation::Delete, id, topic))
+            .try_for_each(|topic| permissions.check_reader(Operation::Delete, id, TopicRef(topic)))
     }
 }

@@ -24,6 +24,7 @@ use crate::groups::offsets::position_key;
 use crate::groups::record::{CommittedOffset, CoordinatorRecord, Interest, PositionKey};
 use crate::groups::step::CoordinatorStep;
 use crate::groups::topics::TopicImage;
+use crate::resource::newtypes::TopicRef;
 use crate::wire::apis::text;
 use crate::wire::error_code::{self, ErrorCode};
 use crate::wire::group_coordinator::{RequestContext, TOPIC_IDS_SINCE};
@@ -77,7 +78,7 @@ impl Coordinator {
             let image = self.topics.named(&topic.name, context.version);
             let interest = image
                 .ok()
-                .and_then(|image| self.offsets.interest(&commit.group, &image.name));
+                .and_then(|image| self.offsets.interest(&commit.group, TopicRef(&image.name)));
             commit.is_first = interest.is_none_or(|interest| interest.partitions.is_none());
             let partitions = topic.partitions.into_iter().map(|partition| {
                 let index = partition.partition_index;
@@ -117,7 +118,7 @@ impl Coordinator {
         if metadata.len() > self.config.max_metadata_bytes {
             return Err(ErrorCode::OffsetMetadataTooLarge);
         }
-        let key = position_key(&commit.group, &topic.name, partition.partition_index);
+        let key = position_key(&commit.group, TopicRef(&topic.name), partition.partition_index);
         let value = CommittedOffset {
             offset: partition.committed_offset,
             leader_epoch: partition.committed_leader_epoch,
@@ -135,17 +136,17 @@ impl Coordinator {
         }
         commit.added = total;
         if std::mem::take(&mut commit.is_first) {
-            let interest = self.offsets.interest(&key.group, &key.topic);
+            let interest = self.offsets.interest(&key.group, TopicRef(&key.topic));
             let interest = Interest {
                 partitions: Some(topic.partitions),
                 ..interest.cloned().unwrap_or_default()
             };
-            let record = CoordinatorRecord::interest(&key.group, &key.topic, Some(interest));
+            let record = CoordinatorRecord::interest(&key.group, TopicRef(&key.topic), Some(interest));
             commit.records.push(record);
         }
         if self
             .offsets
-            .former(&key.group, &key.topic, key.partition)
+            .former(&key.group, TopicRef(&key.topic), key.partition)
             .is_some()
         {
             commit
@@ -197,7 +198,7 @@ impl Coordinator {
         }
         let by_id = version >= TOPIC_IDS_SINCE;
         let committed = |topic: &str, partition: i32| {
-            let value = self.offsets.get(group_id, topic, partition)?;
+            let value = self.offsets.get(group_id, TopicRef(topic), partition)?;
             // A topic that does not exist cannot contradict.
             let topic = self.topics.by_name(topic);
             topic.is_none_or(|topic| value.is_on(topic.id)).then_some(value)
@@ -292,7 +293,7 @@ impl Coordinator {
             let response = OffsetDeleteResponseTopic::default()
                 .with_partitions(partitions.collect())
                 .with_name(topic.name);
-            records.extend(self.offsets.delete(&id, &name, &deleted));
+            records.extend(self.offsets.delete(&id, TopicRef(&name), &deleted));
             response
         });
         let response = OffsetDeleteResponse::default().with_topics(topics.collect());

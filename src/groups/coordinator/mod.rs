@@ -32,6 +32,7 @@ use crate::groups::record::{
 };
 use crate::groups::step::{CoordinatorStep, DelayedResponse, Now, Token};
 use crate::groups::topics::{TopicImage, TopicImages};
+use crate::resource::newtypes::TopicRef;
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::text;
 use crate::wire::error_code::ErrorCode;
@@ -77,9 +78,15 @@ impl Coordinator {
         self.offsets.put_former(key, former);
     }
 
-    pub fn load_interest(&mut self, group: &Arc<str>, topic: &Arc<str>, interest: Interest, now: Now) {
+    pub fn load_interest(
+        &mut self,
+        group: &Arc<str>,
+        TopicRef(topic): TopicRef<'_, Arc<str>>,
+        interest: Interest,
+        now: Now,
+    ) {
         self.ensure_group(group, now);
-        self.offsets.put_interest(group, topic, interest);
+        self.offsets.put_interest(group, TopicRef(topic), interest);
     }
 
     /// Restores a group. Topics and interests are restored before.
@@ -92,7 +99,7 @@ impl Coordinator {
             GroupSnapshot::Consumer(snapshot) => (std::mem::take(&mut snapshot.read_last), now.wall_ms),
         };
         for topic in read_last {
-            self.offsets.left(&id, &Arc::from(topic), left_ms);
+            self.offsets.left(&id, TopicRef(&Arc::from(topic)), left_ms);
         }
         let config = Arc::clone(&self.config);
         let group = match snapshot {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::Coordinator;
 use crate::groups::consumer::matching_topics;
 use crate::groups::topics::TopicImages;
+use crate::resource::newtypes::TopicRef;
 
 /// Before a pattern in the place of a topic name, which never contains a colon.
 const PATTERN: &str = "regex:";
@@ -39,15 +40,15 @@ impl Coordinator {
     pub fn set_matching(&mut self, matching: &MatchingTopics) {
         for (pattern, topics) in matching.iter().filter(|(_, topics)| !topics.is_empty()) {
             let left = |group: &Arc<str>| {
-                let interest = self.offsets.interest(group, pattern)?;
+                let interest = self.offsets.interest(group, TopicRef(pattern))?;
                 Some((Arc::clone(group), interest.left_ms?))
             };
             let groups: Vec<_> = self.offsets.groups_on(pattern).filter_map(left).collect();
             for topic in topics {
                 let topic = Arc::from(topic.as_str());
                 for (group, left_ms) in &groups {
-                    if self.topics.admits(group, &topic) {
-                        self.offsets.left(group, &topic, *left_ms);
+                    if self.topics.admits(group, TopicRef(&topic)) {
+                        self.offsets.left(group, TopicRef(&topic), *left_ms);
                     }
                 }
             }

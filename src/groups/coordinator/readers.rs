@@ -10,6 +10,7 @@ use crate::groups::classic::ClassicGroupState;
 use crate::groups::group::Group;
 use crate::groups::record::{CommittedOffset, CoordinatorRecord, FormerPosition, Interest, RemovalReason};
 use crate::resource::contract::ReaderKind;
+use crate::resource::newtypes::TopicRef;
 use crate::retention::{Known, Position, Reader};
 use crate::wire::group_coordinator::ClientIdentity;
 use crate::wire::principal::Principal;
@@ -128,7 +129,7 @@ impl Coordinator {
 
     pub fn reader(&self, id: &Arc<str>, topic: &str) -> GroupReader {
         let group = self.groups.get(id);
-        let interest = self.offsets.interest(id, topic);
+        let interest = self.offsets.interest(id, TopicRef(topic));
         let committed = self
             .offsets
             .group(id)
@@ -143,7 +144,11 @@ impl Coordinator {
             partitions_at_first: interest.and_then(|interest| interest.partitions),
             owned: group.map(|group| group.owned(topic, image)).unwrap_or_default(),
             committed: committed.cloned().unwrap_or_default(),
-            former: self.offsets.former_of(id, topic).cloned().unwrap_or_default(),
+            former: self
+                .offsets
+                .former_of(id, TopicRef(topic))
+                .cloned()
+                .unwrap_or_default(),
         }
     }
 
@@ -169,18 +174,18 @@ impl Coordinator {
             return Vec::new();
         }
         let record = |topic: &String| {
-            let known = self.offsets.interest(id, topic).cloned();
+            let known = self.offsets.interest(id, TopicRef(topic)).cloned();
             let interest = Interest {
                 left_ms: Some(wall_ms),
                 ..known.unwrap_or_default()
             };
-            CoordinatorRecord::interest(id, &Arc::from(topic.as_str()), Some(interest))
+            CoordinatorRecord::interest(id, TopicRef(&Arc::from(topic.as_str())), Some(interest))
         };
         let subscribed = self.subscribed(id);
         let exists = |topic: &str| self.topics.by_name(topic).is_some();
         let (mut left, absent): (Vec<_>, Vec<_>) = before
             .difference(&subscribed)
-            .partition(|topic| exists(topic) || self.offsets.interest(id, topic).is_some());
+            .partition(|topic| exists(topic) || self.offsets.interest(id, TopicRef(topic)).is_some());
         if !absent.is_empty() && self.free_bytes() > 0 {
             let known = self
                 .offsets

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 
 use crate::resource::access::Operation;
+use crate::resource::newtypes::TopicRef;
 use crate::wire::api_error::ApiError;
 use crate::wire::apis::text;
 use crate::wire::error_code::ErrorCode;
@@ -40,6 +41,6 @@ fn authorize(
         .try_for_each(|topic| {
             call.permissions.check_topic(Operation::Describe, topic)?;
             call.permissions
-                .check_reader(Operation::Read, &request.group_id, topic)
+                .check_reader(Operation::Read, &request.group_id, TopicRef(topic))
         })
 }

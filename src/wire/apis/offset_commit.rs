@@ -8,6 +8,7 @@ use kafka_protocol::messages::offset_commit_response::{
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
 use crate::resource::access::Operation;
+use crate::resource::newtypes::TopicRef;
 use crate::wire::apis::take_denied;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::group_coordinator::GroupCoordinator;
@@ -24,7 +25,7 @@ pub(super) async fn handle<G: GroupCoordinator>(
         let topic = call.topic_name(&*groups, &topic.name)?;
         call.permissions.check_topic(Operation::Read, &topic)?;
         call.permissions
-            .check_reader(Operation::Read, &request.group_id, &topic)
+            .check_reader(Operation::Read, &request.group_id, TopicRef(&topic))
     });
     let mut response = match of_group {
         Ok(()) => groups.commit_offsets(call.context(), request).await,

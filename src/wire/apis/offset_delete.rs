@@ -7,6 +7,7 @@ use kafka_protocol::messages::offset_delete_response::{
 use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
 use crate::resource::access::Operation;
+use crate::resource::newtypes::TopicRef;
 use crate::wire::apis::take_denied;
 use crate::wire::group_coordinator::GroupCoordinator;
 use crate::wire::registry::Call;
@@ -22,7 +23,7 @@ pub(super) async fn handle<G: GroupCoordinator>(
     let denied = take_denied(&call, &mut request.topics, |topic| {
         call.permissions.check_topic(Operation::Read, &topic.name)?;
         call.permissions
-            .check_reader(Operation::Delete, &request.group_id, &topic.name)
+            .check_reader(Operation::Delete, &request.group_id, TopicRef(&topic.name))
     });
     let mut response = groups.delete_offsets(call.context(), request).await;
     if response.error_code == 0 {

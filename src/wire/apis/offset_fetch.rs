@@ -10,6 +10,7 @@ use kafka_protocol::messages::offset_fetch_response::{
 use kafka_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
 
 use crate::resource::access::Operation;
+use crate::resource::newtypes::TopicRef;
 use crate::wire::apis::{once, take_denied, weight};
 use crate::wire::group_coordinator::GroupCoordinator;
 use crate::wire::registry::Call;
@@ -71,7 +72,7 @@ fn fetch_allowed(
         if permissions.is_restricted() {
             let is_visible = |topic: Arc<str>| {
                 permissions.may_topic(Operation::Describe, &topic)
-                    && permissions.may_reader(Operation::Describe, &id, &topic)
+                    && permissions.may_reader(Operation::Describe, &id, TopicRef(&topic))
             };
             response
                 .topics
@@ -83,7 +84,7 @@ fn fetch_allowed(
         of_group?;
         let topic = call.topic_name(groups, &topic.name)?;
         permissions.check_topic(Operation::Describe, &topic)?;
-        permissions.check_reader(Operation::Describe, &id, &topic)
+        permissions.check_reader(Operation::Describe, &id, TopicRef(&topic))
     });
     let mut response = groups.fetch_offsets(call.version, request);
     response.topics.extend(denied.into_iter().map(|(topic, code)| {

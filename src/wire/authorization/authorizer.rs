@@ -6,6 +6,7 @@ use parking_lot::RwLock;
 
 use super::rule_table::RuleTable;
 use crate::resource::access::{AccessRule, Operation};
+use crate::resource::newtypes::TopicRef;
 use crate::telemetry::clock::Clock;
 use crate::telemetry::logging::PeerLineLimit;
 use crate::telemetry::metrics::Metrics;
@@ -59,12 +60,12 @@ impl Authorizer {
     }
 
     /// Whether the topic names the group, for any principal.
-    pub fn names_group(&self, topic: &str, group: &str) -> bool {
+    pub fn names_group(&self, topic: TopicRef<'_>, group: &str) -> bool {
         self.rules.read().names_group(topic, group)
     }
 
     /// Whether the principal may read the topic as a member of the group.
-    pub fn may_subscribe(&self, principal: &Principal, group: &str, topic: &str) -> bool {
+    pub fn may_subscribe(&self, principal: &Principal, group: &str, topic: TopicRef<'_>) -> bool {
         let principal = self.effective(principal);
         self.is_super_user(principal)
             || self

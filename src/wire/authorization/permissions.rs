@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::authorizer::Authorizer;
 use super::rule_table::RuleTable;
 use crate::resource::access::Operation;
+use crate::resource::newtypes::TopicRef;
 use crate::telemetry::text;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::principal::Principal;
@@ -74,14 +75,23 @@ impl Permissions {
     }
 
     /// Whether the client may do this with the group on one topic.
-    pub fn may_reader(&self, operation: Operation, group: &str, topic: &str) -> bool {
+    pub fn may_reader(&self, operation: Operation, group: &str, topic: TopicRef<'_>) -> bool {
         self.allows(|rules, principal| rules.allows_on_reader(principal, operation, group, topic))
     }
 
-    pub fn check_reader(&self, operation: Operation, group: &str, topic: &str) -> Result<(), ErrorCode> {
+    pub fn check_reader(
+        &self,
+        operation: Operation,
+        group: &str,
+        TopicRef(topic): TopicRef<'_>,
+    ) -> Result<(), ErrorCode> {
         let resource = || format!("group {} on topic {}", text::name(group), text::name(topic));
-        self.check(self.may_reader(operation, group, topic), operation, resource)
-            .ok_or(ErrorCode::GroupAuthorizationFailed)
+        self.check(
+            self.may_reader(operation, group, TopicRef(topic)),
+            operation,
+            resource,
+        )
+        .ok_or(ErrorCode::GroupAuthorizationFailed)
     }
 
     /// Whether the client may do this with the group as a whole: a topic allows it, and so does each topic
@@ -91,7 +101,7 @@ impl Permissions {
             && self
                 .owners(group, topics)
                 .iter()
-                .all(|topic| self.may_reader(operation, group, topic))
+                .all(|topic| self.may_reader(operation, group, TopicRef(topic)))
     }
 
     pub fn check_group(
@@ -105,7 +115,7 @@ impl Permissions {
             .ok_or(ErrorCode::GroupAuthorizationFailed)?;
         self.owners(group, topics)
             .iter()
-            .try_for_each(|topic| self.check_reader(operation, group, topic))
+            .try_for_each(|topic| self.check_reader(operation, group, TopicRef(topic)))
     }
 
     /// Operations on the cluster are for super users.
@@ -162,7 +172,7 @@ impl Permissions {
         } = topics();
         let naming = positioned
             .iter()
-            .filter(|topic| authorizer.names_group(topic, group));
+            .filter(|topic| authorizer.names_group(TopicRef(topic), group));
         naming.map(ToString::to_string).chain(subscribed).collect()
     }
 

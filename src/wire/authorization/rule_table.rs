@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::patterns::PatternMap;
 use crate::resource::access::{AccessRule, Operation};
+use crate::resource::newtypes::TopicRef;
 
 /// Rules by topic, with an index for the requests that name no topic.
 #[derive(Debug, Default)]
@@ -64,7 +65,13 @@ impl RuleTable {
     }
 
     /// Whether `topic` allows the operation on the group.
-    pub fn allows_on_reader(&self, principal: &str, operation: Operation, group: &str, topic: &str) -> bool {
+    pub fn allows_on_reader(
+        &self,
+        principal: &str,
+        operation: Operation,
+        group: &str,
+        TopicRef(topic): TopicRef<'_>,
+    ) -> bool {
         let mut rules = self.of(topic).iter();
         rules
             .any(|rule| rule.is_for(principal) && rule.allows_on_groups(operation) && rule.names_group(group))
@@ -85,7 +92,7 @@ impl RuleTable {
     }
 
     /// Whether the topic names the group, for any principal.
-    pub fn names_group(&self, topic: &str, group: &str) -> bool {
+    pub fn names_group(&self, TopicRef(topic): TopicRef<'_>, group: &str) -> bool {
         self.of(topic).iter().any(|rule| rule.names_group(group))
     }
 }
@@ -123,7 +130,7 @@ mod tests {
                 let writes = |topic: &&str| table.allows_on_topic(principal, Operation::Write, topic);
                 prop_assert_eq!(table.allows_any_write(principal), TOPICS.iter().any(writes));
                 for operation in Operation::ALL {
-                    let allows = |topic: &&str| table.allows_on_reader(principal, operation, group, topic);
+                    let allows = |topic: &&str| table.allows_on_reader(principal, operation, group, TopicRef(topic));
                     let indexed = table.allows_on_group(principal, operation, group);
                     prop_assert_eq!(indexed, TOPICS.iter().any(allows));
                 }

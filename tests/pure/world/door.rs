@@ -4,8 +4,8 @@ use std::ops::Range;
 use tidemark::resource::contract::ReaderKind;
 use tidemark::resource::reason::Reason;
 use tidemark::retention::{
-    CheckPeriod, Decision, GuardVerdict, Known, PartitionView, ProjectedPartition, Proposed, Reader, Rules,
-    Watch, check_readers, clamp, step,
+    CheckPeriod, Decision, EarlierClamp, GuardVerdict, Known, PartitionView, ProjectedPartition, Proposed,
+    Reader, Rules, Watch, check_readers, clamp, step,
 };
 
 use super::{Commit, Event, Owed, Pending, World};
@@ -86,19 +86,14 @@ impl World {
                     let index = usize::try_from(blocked.partition).unwrap();
                     let view = self.view(index, proposed[index]);
                     let last_data = &mut |_: i32, range: Range<i64>| self.partitions[index].last_data(&range);
-                    let mut found = clamp(&view, blocked.slowest, self.period(), last_data).unwrap();
-                    if in_part {
-                        let now = &self.in_force[index];
-                        found = step(
-                            &view,
-                            now,
-                            found,
-                            blocked.slowest,
-                            self.period(),
-                            STANDS_STILL,
-                            last_data,
-                        );
-                    }
+                    let earlier = EarlierClamp {
+                        rules: self.in_force[index],
+                        margin_ms: STANDS_STILL,
+                    };
+                    let found = match in_part {
+                        true => step(&view, earlier, blocked.slowest, self.period(), last_data).unwrap(),
+                        false => clamp(&view, blocked.slowest, self.period(), last_data).unwrap(),
+                    };
                     clamped[index] = found.rules;
                     steps.push((blocked.partition, found));
                 }

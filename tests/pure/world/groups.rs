@@ -16,6 +16,7 @@ use tidemark::groups::record::{
 use tidemark::groups::step::{CoordinatorStep, Now};
 use tidemark::groups::topics::TopicImage;
 use tidemark::groups::{Coordinator, GroupConfig};
+use tidemark::resource::newtypes::TopicRef;
 use tidemark::retention::Reader;
 use tidemark::wire::apis::{text, topic_name};
 use tidemark::wire::group_coordinator::{ClientIdentity, RequestContext};
@@ -223,7 +224,7 @@ impl Groups {
         }
         for ((group, topic), interest) in &self.kept.interests {
             self.coordinator
-                .load_interest(group, topic, interest.clone(), at(now));
+                .load_interest(group, TopicRef(topic), interest.clone(), at(now));
         }
         for (group, snapshot) in &self.kept.groups {
             self.coordinator.load_group(group, snapshot.clone(), at(now));

@@ -10,6 +10,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use tidemark::resource::contract::{ReaderKind, ReadersPolicy};
+use tidemark::resource::newtypes::Offset;
 use tidemark::retention::{PassView, Promise, Promises, Rules, Watch, counted_readers};
 
 use self::groups::{Groups, RETENTION};
@@ -263,7 +264,7 @@ impl World {
             let rolled = partition.segments.len() > segments;
             let (bytes, end) = (partition.profile.total_bytes(), partition.end);
             let number = i32::try_from(index).unwrap();
-            self.judge_if(|watch| rolled || watch.appended(number, bytes, end));
+            self.judge_if(|watch| rolled || watch.appended(number, bytes, Offset(end)));
         }
     }
 
