@@ -1,7 +1,8 @@
-//! What the readers of a Kafka cluster cost: `cargo bench --features peers --bench cluster [-- TOPICS]`, by default 1,000 Topics.
+//! What the readers of a Kafka cluster cost: `cargo bench --features peers --bench cluster [-- TOPICS]`, by
+//! default 1,000 Topics.
 //!
-//! Three real brokers, 12 partitions a topic, a group for every second topic that reads two of them. Requests are checked; times and memory
-//! are printed.
+//! Three real brokers, 12 partitions a topic, a group for every second topic that reads two of them. Requests
+//! are checked; times and memory are printed.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

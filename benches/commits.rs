@@ -1,5 +1,6 @@
-//! What grouping commits is worth. `cargo bench --bench commits [ROUNDS]` commits one after the other, each waiting for its own flush, then as many
-//! at once as a thousand readers would, on the same disk in the same run, and prints both rates with their ratio.
+//! What grouping commits is worth. `cargo bench --bench commits [ROUNDS]` commits one after the other, each
+//! waiting for its own flush, then as many at once as a thousand readers would, on the same disk in the same
+//! run, and prints both rates with their ratio.
 //!
 //! `TIDEMARK_BENCH_DIR` is where the store goes (default: where this is run).
 use std::sync::Arc;

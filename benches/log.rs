@@ -1,7 +1,8 @@
-//! Speed of the partition log, in figures to read and not to assert: appends against plain page-cache writes on the same disk in the same run,
-//! opening after a clean stop, and a retention pass with nothing to delete.
+//! Speed of the partition log, in figures to read and not to assert: appends against plain page-cache writes
+//! on the same disk in the same run, opening after a clean stop, and a retention pass with nothing to delete.
 //!
-//! `cargo bench --bench log [append|check|open|pass]…`; `TIDEMARK_BENCH_DIR` is where the files go (default: a temporary directory).
+//! `cargo bench --bench log [append|check|open|pass]…`; `TIDEMARK_BENCH_DIR` is where the files go (default:
+//! a temporary directory).
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -161,7 +162,8 @@ fn append(directory: &Path) -> Result<()> {
         Ok(logged)
     };
     for round in 0..ROUNDS {
-        // They take turns in going first: what the one leaves behind in the page cache must not favour the other.
+        // They take turns in going first: what the one leaves behind in the page cache must not favour the
+        // other.
         let (plain, logged) = if round % 2 == 0 {
             let plain = plain_writes()?;
             (plain, appends()?)

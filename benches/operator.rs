@@ -1,7 +1,9 @@
-//! What Topics cost: `cargo bench --features peers --bench operator [-- TOPICS…]`, by default 1,000 and 10,000.
+//! What Topics cost: `cargo bench --features peers --bench operator [-- TOPICS…]`, by default 1,000 and
+//! 10,000.
 //!
-//! A real API server and etcd, the operator as a process under its Role, and a control API in memory, so that the figures
-//! are the operator's own. Requests and pages are checked; times, memory and processor time are printed.
+//! A real API server and etcd, the operator as a process under its Role, and a control API in memory, so that
+//! the figures are the operator's own. Requests and pages are checked; times, memory and processor time are
+//! printed.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -1,5 +1,5 @@
-//! What planning and judging cost. `cargo bench --bench retention` prints the least, the median and the most of a number
-//! of rounds, and the goal beside it.
+//! What planning and judging cost. `cargo bench --bench retention` prints the least, the median and the most
+//! of a number of rounds, and the goal beside it.
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,7 @@
 //! What is done with hostile bytes: by the fuzz targets for as long as one likes, by the tests for a moment.
 //!
-//! Each function takes any bytes at all. It must come back: no panic, no endless loop, no memory out of proportion to the input.
-//! Refusing is fine, and the usual outcome.
+//! Each function takes any bytes at all. It must come back: no panic, no endless loop, no memory out of
+//! proportion to the input. Refusing is fine, and the usual outcome.
 pub mod groups;
 #[path = "../tests/support/manual_clock.rs"]
 #[allow(
@@ -59,7 +59,8 @@ const DEPTH: inspect::Depth = inspect::Depth {
 /// The wall time of these runs, ms.
 const NOW: i64 = 1_700_000_000_000;
 
-/// A file of manifests. What it declares can be asked of an engine, and what it is refused with does nothing to a terminal.
+/// A file of manifests. What it declares can be asked of an engine, and what it is refused with does nothing
+/// to a terminal.
 pub fn manifests(bytes: &[u8]) {
     let read = manifest::read(&String::from_utf8_lossy(bytes), "default");
     assert!(
@@ -127,8 +128,8 @@ pub fn cluster_answers(bytes: &[u8]) {
     client::read_as_any_answer(bytes);
 }
 
-/// Record batches as a producer sends them or a segment holds them. The first batch gets a right checksum first, because no
-/// mutation would find it.
+/// Record batches as a producer sends them or a segment holds them. The first batch gets a right checksum
+/// first, because no mutation would find it.
 pub fn record_batches(bytes: &[u8]) {
     walk_batches(bytes);
     let mut sound = bytes.to_vec();
@@ -224,11 +225,11 @@ const NAMES: [&str; 10] = [
     "partition.metadata",
 ];
 
-/// A partition directory that anyone may have written: inspected, opened, read, searched, appended to, trimmed, closed and
-/// opened again.
+/// A partition directory that anyone may have written: inspected, opened, read, searched, appended to,
+/// trimmed, closed and opened again.
 ///
-/// The input is a row of files, each a number into [`NAMES`], a length of two bytes, and so much content; a first byte says whether
-/// the last stop was clean and where the checkpoints stand.
+/// The input is a row of files, each a number into [`NAMES`], a length of two bytes, and so much content; a
+/// first byte says whether the last stop was clean and where the checkpoints stand.
 pub fn partition_directory(bytes: &[u8]) {
     let Some((head, mut rest)) = bytes.split_first() else {
         return;
@@ -337,10 +338,12 @@ fn one_record() -> Vec<u8> {
     batch::encode(&header, &records.into_bytes())
 }
 
-/// A state store that anyone may have written: opened, read as the engine reads it, written to and opened again.
+/// A state store that anyone may have written: opened, read as the engine reads it, written to and opened
+/// again.
 ///
-/// A first byte says which. An even one: the rest are entries, each a number into [`Table::ALL`], two lengths of a byte and of two, key and
-/// value. An odd one: the rest are changes to the file of a sound store, each a place of three bytes, a length of a byte, and so much content.
+/// A first byte says which. An even one: the rest are entries, each a number into [`Table::ALL`], two lengths
+/// of a byte and of two, key and value. An odd one: the rest are changes to the file of a sound store, each a
+/// place of three bytes, a length of a byte, and so much content.
 pub fn state_store(bytes: &[u8]) {
     let Some((head, rest)) = bytes.split_first() else {
         return;

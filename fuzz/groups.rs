@@ -27,8 +27,8 @@ const LONG: i64 = 4 * 3_600_000;
 /// What one stretch of time may have to do; more is a coordinator that wakes itself without end.
 const MOST_TICKS: usize = 10_000;
 
-/// What the coordinator is asked, in steps of four bytes: what, of which group, by whom, and how. In the end every member falls silent, and
-/// every pending request must get a response.
+/// What the coordinator is asked, in steps of four bytes: what, of which group, by whom, and how. In the end
+/// every member falls silent, and every pending request must get a response.
 pub fn group_coordinator(bytes: &[u8]) {
     let mut groups = Groups::new();
     for step in bytes.chunks_exact(4) {

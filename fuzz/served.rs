@@ -10,7 +10,8 @@ use tidemark::engine::config::EngineConfig;
 use super::NOW;
 use super::manual_clock::ManualClock;
 
-/// A request that waits for others, or for records, is given up after this long; so is one that needs no answer.
+/// A request that waits for others, or for records, is given up after this long; so is one that needs no
+/// answer.
 const PARKED: Duration = Duration::from_millis(20);
 /// Only a hang takes longer.
 const HANG: Duration = Duration::from_secs(120);
@@ -20,8 +21,9 @@ const ANSWER_PER_BYTE: usize = 2 << 10;
 
 /// Requests to an engine with a topic `events`, which must serve the next client afterwards.
 ///
-/// The input is a row of requests, each a byte that selects the API, a length of two bytes, and so much content: a Kafka request
-/// without its length, or, where the byte is odd, `METHOD PATH`, a line feed and the body for the control API.
+/// The input is a row of requests, each a byte that selects the API, a length of two bytes, and so much
+/// content: a Kafka request without its length, or, where the byte is odd, `METHOD PATH`, a line feed and the
+/// body for the control API.
 pub fn engine_requests(bytes: &[u8]) {
     let Ok(home) = tempfile::tempdir() else { return };
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -63,7 +65,8 @@ fn requests(mut rest: &[u8], kafka: SocketAddr, control: SocketAddr) {
     }
 }
 
-/// Sends a request on the connection, or a new one; whether it was answered. Without an answer the connection is given up.
+/// Sends a request on the connection, or a new one; whether it was answered. Without an answer the connection
+/// is given up.
 fn exchange(
     connection: &mut Option<TcpStream>,
     address: SocketAddr,

@@ -8,7 +8,8 @@ fn git(arguments: &[&str]) -> Option<String> {
     output.status.success().then(|| text.trim().to_owned())
 }
 
-/// Asks to be run again when a file of the repository changes. One that is not there would mean: at every build.
+/// Asks to be run again when a file of the repository changes. One that is not there would mean: at every
+/// build.
 fn watch(name: &str) {
     // In a work tree of its own, `.git` is a file that names the place.
     if let Some(path) = git(&["rev-parse", "--git-path", name])

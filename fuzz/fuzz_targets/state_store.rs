@@ -13,7 +13,8 @@ mod entry_points;
 
 static HOOK: Once = Once::new();
 
-/// redb panics where a page holds what it never wrote, and the store makes a refusal of that: such a panic is not a bug. Every other ends the run.
+/// redb panics where a page holds what it never wrote, and the store makes a refusal of that: such a panic is
+/// not a bug. Every other ends the run.
 fn let_redb_panic() {
     let end_the_run = panic::take_hook();
     panic::set_hook(Box::new(move |info| {

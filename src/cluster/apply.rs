@@ -174,8 +174,8 @@ impl Apply {
 
     fn verified(&self, again: bool, found: &Verification) -> State {
         let Some(overrides) = &found.overrides else {
-            // A check that cannot be made is as bad as a reader at risk: the settings from before cost no reader
-            // anything.
+            // A check that cannot be made is as bad as a reader at risk: the settings from before cost no
+            // reader anything.
             return State::RollingBack {
                 from: self.note.after.clone(),
             };

@@ -8,8 +8,8 @@ use crate::resource::contract::ReaderKind;
 /// A reader on a topic.
 pub type ReaderOnTopic = (Arc<str>, ReaderKind, Arc<str>);
 
-/// Counts them by topic and reader, from 0 when a reader is first observed. What was lost before that, or between
-/// two polls by a reader that then moved on, is not known.
+/// Counts them by topic and reader, from 0 when a reader is first observed. What was lost before that, or
+/// between two polls by a reader that then moved on, is not known.
 #[derive(Debug, Default)]
 pub struct LostRecords {
     /// The log start up to which records of a reader are counted.

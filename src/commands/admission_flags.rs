@@ -56,7 +56,8 @@ pub struct AdmissionFlags {
         value_name = "NAME"
     )]
     admission_configuration: String,
-    /// Directory with tls.crt and tls.key that another program renews; without it the operator generates its certificate in memory
+    /// Directory with tls.crt and tls.key that another program renews; without it the operator generates its
+    /// certificate in memory
     #[arg(long, env = "TIDEMARK_ADMISSION_CERTIFICATE", value_name = "DIR")]
     admission_certificate: Option<PathBuf>,
     /// How often the certificate in memory is replaced

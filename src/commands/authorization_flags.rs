@@ -20,7 +20,8 @@ pub struct AuthorizationFlags {
     /// What Kafka clients may do
     #[arg(long, env = "TIDEMARK_AUTHORIZATION", default_value = "none", value_name = "MODE", help_heading = HEADING)]
     authorization: AuthorizationMode,
-    /// A principal that may do everything, such as User:admin; may be repeated. The guard still checks its changes
+    /// A principal that may do everything, such as User:admin; may be repeated. The guard still checks its
+    /// changes
     #[arg(long = "super-user", env = "TIDEMARK_SUPER_USER", value_name = "PRINCIPAL", help_heading = HEADING)]
     #[arg(value_delimiter = ';', value_parser = principal)]
     super_users: Vec<Principal>,

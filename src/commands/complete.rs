@@ -58,7 +58,8 @@ pub fn answer(arguments: &[OsString]) -> clap::error::Result<bool> {
         .try_complete(arguments, directory.as_deref())
 }
 
-/// Names that Kafka clients use: of the engine that `TIDEMARK_CONTROL` names, or that runs on this machine; for kubectl, of the cluster.
+/// Names that Kafka clients use: of the engine that `TIDEMARK_CONTROL` names, or that runs on this machine;
+/// for kubectl, of the cluster.
 pub fn topic_names() -> ArgValueCandidates {
     ArgValueCandidates::new(|| candidates(names(|topic| topic.topic_name().to_owned())))
 }

@@ -1,4 +1,5 @@
-//! `tidemark console`: the console of an engine that runs elsewhere; and the flags of the console, for `tidemark run` too.
+//! `tidemark console`: the console of an engine that runs elsewhere; and the flags of the console, for
+//! `tidemark run` too.
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -74,7 +75,8 @@ pub struct ConsoleFlags {
         requires = "console_trusted_from"
     )]
     console_trusted_header: Option<HeaderName>,
-    /// The addresses of that proxy, such as 10.0.3.0/24; the header is ignored from other addresses. May be repeated
+    /// The addresses of that proxy, such as 10.0.3.0/24; the header is ignored from other addresses. May be
+    /// repeated
     #[arg(
         long,
         env = "TIDEMARK_CONSOLE_TRUSTED_FROM",

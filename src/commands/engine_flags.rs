@@ -63,14 +63,15 @@ pub struct EngineFlags {
     /// Time between two retention passes, such as 30s or 5m; a plain number is in milliseconds
     #[arg(long, env = "TIDEMARK_CHECK_INTERVAL", default_value = "5m", value_name = "DURATION", value_parser = duration)]
     check_interval: Duration,
-    /// Default of a topic setting for all topics, or num.partitions for topics that clients create; may be repeated. Without it, Kafka's
-    /// defaults apply
+    /// Default of a topic setting for all topics, or num.partitions for topics that clients create; may be
+    /// repeated. Without it, Kafka's defaults apply
     #[arg(long = "default", env = "TIDEMARK_DEFAULT", value_name = "KEY=VALUE", value_delimiter = ';', value_parser = setting)]
     defaults: Vec<(String, String)>,
     /// Behave exactly as Kafka: no idle roll, no clock guard
     #[arg(long, env = "TIDEMARK_KAFKA_EXACT")]
     kafka_exact: bool,
-    /// When acknowledged records are flushed to disk: page-cache (by the kernel), interval=DURATION, ack (before the acknowledgement)
+    /// When acknowledged records are flushed to disk: page-cache (by the kernel), interval=DURATION, ack
+    /// (before the acknowledgement)
     #[arg(long, env = "TIDEMARK_DURABILITY", default_value = "page-cache", value_name = "WHEN", value_parser = durability)]
     durability: Durability,
     /// Cluster id that the data directory must have; any when left out
@@ -91,7 +92,8 @@ pub struct EngineFlags {
     /// Warn about readers that would lose records if they stopped for this long
     #[arg(long, env = "TIDEMARK_HEADROOM_ALERT", default_value = "1h", value_name = "DURATION", value_parser = duration)]
     headroom_alert: Duration,
-    /// Export metrics also under the names of earlier builds, without the prefix tidemark_; the next release drops those
+    /// Export metrics also under the names of earlier builds, without the prefix tidemark_; the next release
+    /// drops those
     #[arg(long, env = "TIDEMARK_OLD_METRIC_NAMES")]
     old_metric_names: bool,
     #[command(flatten)]
@@ -215,7 +217,8 @@ impl EngineFlags {
     }
 }
 
-/// Reads an address to listen on. Names are not looked up: what a server listens on should not hang on a resolver.
+/// Reads an address to listen on. Names are not looked up: what a server listens on should not hang on a
+/// resolver.
 pub(super) fn address(text: &str) -> anyhow::Result<SocketAddr> {
     text.parse().ok().context(
         "an address is written IP:PORT, such as 127.0.0.1:9092 for this machine only or 0.0.0.0:9092 for everyone",

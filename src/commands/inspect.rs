@@ -57,7 +57,8 @@ impl Inspect {
     /// Prints the report.
     ///
     /// # Errors
-    /// When the directory cannot be read, a setting is none, or (with `--verify`) something is wrong with the files.
+    /// When the directory cannot be read, a setting is none, or (with `--verify`) something is wrong with the
+    /// files.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         let settings = self.settings()?;
         let now_ms = self.at.unwrap_or_else(|| SystemClock::new().wall_ms());

@@ -28,7 +28,8 @@ pub async fn with_progress<T>(bootstrap: &str, work: impl Future<Output = T>) ->
 /// How to connect to an Apache Kafka cluster.
 #[derive(Debug, Clone, Args)]
 pub struct KafkaConnection {
-    /// Kafka client properties, as `kafka-topics.sh --command-config` takes them: security.protocol, sasl.*, PEM stores
+    /// Kafka client properties, as `kafka-topics.sh --command-config` takes them: security.protocol, sasl.*,
+    /// PEM stores
     #[arg(long, env = "TIDEMARK_COMMAND_CONFIG", value_name = "FILE")]
     command_config: Option<PathBuf>,
 }

@@ -1,7 +1,7 @@
 //! The command line: one file for each command, and what they share.
 //!
-//! A command turns its flags into a call of another module, and the result into text and an exit code. Exit codes are stable: 0 done
-//! (for `plan`: applies safely), 1 error, 2 (`plan` only) would be refused.
+//! A command turns its flags into a call of another module, and the result into text and an exit code. Exit
+//! codes are stable: 0 done (for `plan`: applies safely), 1 error, 2 (`plan` only) would be refused.
 use std::ffi::OsString;
 use std::io::IsTerminal;
 use std::process::ExitCode;

@@ -70,7 +70,8 @@ pub struct Operator {
     /// How often each Topic is reconciled without an event
     #[arg(long, env = "TIDEMARK_RESYNC", default_value = "10m", value_name = "DURATION", value_parser = super::engine_flags::duration)]
     resync: Duration,
-    /// Serve the read-only part of the engine's control API on this address, for `kubectl tidemark`; off when left out
+    /// Serve the read-only part of the engine's control API on this address, for `kubectl tidemark`; off when
+    /// left out
     #[arg(long, env = "TIDEMARK_READ_API", value_name = "ADDR", value_parser = super::engine_flags::address)]
     read_api: Option<SocketAddr>,
     /// A file with the bearer token of the read-only API; required for an address that is not loopback

@@ -1,7 +1,7 @@
 //! What a command writes: text on standard output, errors with a next step on standard error.
 //!
-//! Colour goes to a terminal only, and never under `NO_COLOR`. A reader that has gone, as `head` does, is no error: the
-//! command goes on without it, so that its exit code stays the answer.
+//! Colour goes to a terminal only, and never under `NO_COLOR`. A reader that has gone, as `head` does, is no
+//! error: the command goes on without it, so that its exit code stays the answer.
 use std::fmt;
 use std::io::{ErrorKind, Write as _};
 use std::os::fd::AsFd;
@@ -51,8 +51,8 @@ pub fn width(text: &str) -> usize {
     textwrap::core::display_width(text)
 }
 
-/// `lead` and behind it `text`, broken at its spaces into lines of at most `columns` that begin below each other.
-/// A word that is longer stays whole.
+/// `lead` and behind it `text`, broken at its spaces into lines of at most `columns` that begin below each
+/// other. A word that is longer stays whole.
 pub fn wrapped(lead: &str, text: &str, columns: usize) -> String {
     // A long lead would leave a thin column only.
     let indent = " ".repeat(width(lead).min(columns / 3));

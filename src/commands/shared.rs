@@ -157,8 +157,8 @@ pub fn create_token(file: &Path) -> std::io::Result<()> {
 
 /// A runtime for a command that serves.
 ///
-/// It has at least four threads, also on fewer cores: an append writes to the page cache on the thread of its connection, and a disk
-/// that is slow to take it must not hold up everyone else.
+/// It has at least four threads, also on fewer cores: an append writes to the page cache on the thread of its
+/// connection, and a disk that is slow to take it must not hold up everyone else.
 ///
 /// # Errors
 /// When its threads cannot be started.
@@ -171,7 +171,8 @@ pub fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
         .context("start the runtime")
 }
 
-/// The signals that stop the process: SIGTERM, and SIGINT as Ctrl-C sends it. Without this value they kill the process.
+/// The signals that stop the process: SIGTERM, and SIGINT as Ctrl-C sends it. Without this value they kill
+/// the process.
 #[derive(Debug)]
 pub struct StopSignals {
     terminate: Signal,

@@ -1,4 +1,5 @@
-//! How an engine is set up. Every value is decided before start; what can change while it runs is a topic setting.
+//! How an engine is set up. Every value is decided before start; what can change while it runs is a topic
+//! setting.
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;

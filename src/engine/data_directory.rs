@@ -306,8 +306,8 @@ fn lock_out_kafka(logs: &Path) -> Result<Option<File>, DataDirectoryError> {
 }
 
 /// Whether an engine, or a Kafka broker, has the directory's logs. Asked without taking the lock, so that
-/// a process that starts at this moment is not locked out. Not for the process that has it: closing any handle of a
-/// file drops its POSIX locks.
+/// a process that starts at this moment is not locked out. Not for the process that has it: closing any
+/// handle of a file drops its POSIX locks.
 pub fn is_in_use(root: &Path) -> bool {
     let Ok(file) = File::open(root.join("logs/.lock")) else {
         return false;

@@ -47,8 +47,9 @@ pub enum EngineError {
 }
 
 impl EngineError {
-    /// The reason as it appears in `StorageHealthy`, where it is the data that an engine cannot start on: a person or the volume has
-    /// to change something, and an exit would only have the process started again and again. `None` where the process is to end.
+    /// The reason as it appears in `StorageHealthy`, where it is the data that an engine cannot start on: a
+    /// person or the volume has to change something, and an exit would only have the process started again
+    /// and again. `None` where the process is to end.
     pub fn reason(&self) -> Option<Reason> {
         match self {
             Self::DataDirectory(DataDirectoryError::InUse { .. }) => None,

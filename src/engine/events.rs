@@ -1,7 +1,8 @@
 //! Events: what happened, kept for a while and sent to listeners.
 //!
-//! They wake the operator and inform people. No decision depends on them, so losing one costs a little time and no data. A listener that fell
-//! behind finds a gap in the sequence numbers and observes the state instead.
+//! They wake the operator and inform people. No decision depends on them, so losing one costs a little time
+//! and no data. A listener that fell behind finds a gap in the sequence numbers and observes the state
+//! instead.
 use std::path::Path;
 use std::sync::Arc;
 
@@ -90,11 +91,13 @@ impl Events {
             message,
         };
         state.kept.push(event.clone());
-        // Sent under the lock, so that a listener that starts now gets each event either kept or live and in order.
+        // Sent under the lock, so that a listener that starts now gets each event either kept or live and in
+        // order.
         let _ = self.sender.send(event);
     }
 
-    /// Has listeners observe a topic again. There may be many of these and none matters by itself, so they are neither numbered nor kept.
+    /// Has listeners observe a topic again. There may be many of these and none matters by itself, so they
+    /// are neither numbered nor kept.
     pub fn wake(&self, topic: &str, owner: Option<&Owner>) {
         let state = self.state.lock();
         let _ = self.sender.send(EngineEvent {

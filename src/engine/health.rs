@@ -1,7 +1,7 @@
 //! Whether the volume serves: checked every second, and after each storage error.
 //!
-//! A full or read-only volume refuses produce and nothing else; it recovers by itself when the volume does. Nothing is ever
-//! written to find out.
+//! A full or read-only volume refuses produce and nothing else; it recovers by itself when the volume does.
+//! Nothing is ever written to find out.
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -120,8 +120,8 @@ impl StorageHealth {
         )
     }
 
-    /// The size of the file system in bytes, where it has changed since the last call: a claim has been grown, or another
-    /// volume is there. What topics may come to hold is measured against it.
+    /// The size of the file system in bytes, where it has changed since the last call: a claim has been
+    /// grown, or another volume is there. What topics may come to hold is measured against it.
     pub fn resized(&self) -> Option<i64> {
         let now = self.volume().total_bytes;
         if now <= 0 {
@@ -154,7 +154,8 @@ impl StorageHealth {
                 format!("the file system of {logs} is read-only"),
             );
         }
-        // Once full it has to free twice the reserve before records are taken again, so that it does not flutter.
+        // Once full it has to free twice the reserve before records are taken again, so that it does not
+        // flutter.
         let needed = if old.reason == Reason::DiskFull {
             self.reserved_bytes.saturating_mul(2)
         } else {

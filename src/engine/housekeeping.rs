@@ -1,7 +1,7 @@
 //! The one loop for periodic work on all partitions: passes, unlinking, flushing, checkpoints, expiry.
 //!
-//! It checks once a second what is due; for a partition with nothing due that is a few instructions and touches no file. A partition that fails
-//! is reported and skipped.
+//! It checks once a second what is due; for a partition with nothing due that is a few instructions and
+//! touches no file. A partition that fails is reported and skipped.
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -136,7 +136,8 @@ impl Housekeeping {
             due.clock = now.saturating_add(STORE_CLOCK_EVERY);
             self.clock_guard.store(&self.topics.store);
         }
-        // Commits age by the wall clock too, and one that expired by a wrong clock is a reader that does not count.
+        // Commits age by the wall clock too, and one that expired by a wrong clock is a reader that does not
+        // count.
         if now >= due.expire && self.clock_guard.now_for_deletion().is_ok() {
             due.expire = now.saturating_add(EXPIRE_EVERY);
             self.expire();
@@ -151,7 +152,8 @@ impl Housekeeping {
         }
     }
 
-    /// Has the operator observe topics whose partitions failed or recovered while the volume stayed as it was.
+    /// Has the operator observe topics whose partitions failed or recovered while the volume stayed as it
+    /// was.
     fn report_damage(&self) {
         let mut damaged = HashSet::new();
         self.each_log(|topic, partition, log| {

@@ -1,6 +1,7 @@
 //! The engine as the Kafka protocol sees it.
 //!
-//! Look-ups read a snapshot. Whatever writes state may wait for the disk, so it runs on a thread that may block.
+//! Look-ups read a snapshot. Whatever writes state may wait for the disk, so it runs on a thread that may
+//! block.
 use std::path::PathBuf;
 use std::sync::Arc;
 

@@ -135,7 +135,8 @@ pub struct Advertised {
 pub struct InvalidAdvertised;
 
 impl Advertised {
-    /// Reads `HOST` or `HOST:PORT`. Port 0 stands for the one that is listened on, which need not be known beforehand.
+    /// Reads `HOST` or `HOST:PORT`. Port 0 stands for the one that is listened on, which need not be known
+    /// beforehand.
     ///
     /// # Errors
     /// Another form, a port beyond 65535, or an address that stands for all of a machine.

@@ -1,6 +1,7 @@
 //! The engine: it owns a data directory, and nothing but the engine deletes from it.
 //!
-//! [`Engine`] wires components together; each is a struct with the dependencies it needs, in the file of its name. From top to bottom:
+//! [`Engine`] wires components together; each is a struct with the dependencies it needs, in the file of its
+//! name. From top to bottom:
 //!
 //! | component | what it does |
 //! |---|---|
@@ -14,7 +15,8 @@
 //! | `topics` | topics and their partitions, created, changed and deleted crash-safe |
 //! | `log_starts`, `removals`, `health`, `clock_guard`, `state_check`, `producer_ids`, `events` | state of one thing each |
 //!
-//! Invariant: what decides about deletion is durable before the first byte is deleted, and a full disk can always be freed.
+//! Invariant: what decides about deletion is durable before the first byte is deleted, and a full disk can
+//! always be freed.
 pub mod authentication_config;
 mod bound_listeners;
 pub mod clock_guard;
@@ -125,7 +127,8 @@ impl Engine {
         Starting::begin(config, platform).await?.finish().await
     }
 
-    /// Stops: drains, flushes, writes the marker of a clean stop. A second call does nothing and waits for nothing.
+    /// Stops: drains, flushes, writes the marker of a clean stop. A second call does nothing and waits for
+    /// nothing.
     pub async fn shutdown(self: &Arc<Self>) {
         stop::in_order(self).await;
     }

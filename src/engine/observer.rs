@@ -1,4 +1,5 @@
-//! What the engine shows of itself: topics, readers, segments. Read from the logs for each request, never cached.
+//! What the engine shows of itself: topics, readers, segments. Read from the logs for each request, never
+//! cached.
 use std::sync::Arc;
 
 use crate::engine::clock_guard::ClockGuard;

@@ -1,7 +1,8 @@
 //! The guard's verdict on a data directory at rest: no engine runs, and nothing in the directory is changed.
 //!
-//! Segments are read with [`crate::log::inspect`], positions come from a copy of the state store, and the verdict is
-//! the one that a running engine makes. A directory that an engine holds is refused: it is the one to ask.
+//! Segments are read with [`crate::log::inspect`], positions come from a copy of the state store, and the
+//! verdict is the one that a running engine makes. A directory that an engine holds is refused: it is the one
+//! to ask.
 use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
@@ -81,8 +82,8 @@ pub struct AtRest {
 }
 
 impl AtRest {
-    /// Opens `data` without changing it; `scratch` is an empty directory for the copy of the state store. Must be called
-    /// within a runtime.
+    /// Opens `data` without changing it; `scratch` is an empty directory for the copy of the state store.
+    /// Must be called within a runtime.
     ///
     /// # Errors
     /// When it is not a data directory, an engine holds it, or it cannot be read.
@@ -264,7 +265,8 @@ fn projection(
         high_watermark: report.log_end,
         log_end: report.log_end,
         last_stable_offset: report.log_end,
-        // When its first record came is not in the files; its file was last written later, which makes it young.
+        // When its first record came is not in the files; its file was last written later, which makes it
+        // young.
         active_since_ms: active.map(|segment| segment.modified_ms),
         bytes_per_second: 0,
         in_force: rules(baseline)?,

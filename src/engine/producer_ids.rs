@@ -1,8 +1,9 @@
 //! Producer ids: never the same twice, whatever happens.
 //!
-//! Ids are taken from blocks, and a block is recorded before its first id is handed out, so a crash skips ids and repeats
-//! none. Without a recorded block the first one begins where no earlier store can have come: the data directory may hold
-//! producers of a Kafka broker, or of a store that was lost, and an id of theirs would be taken for a duplicate.
+//! Ids are taken from blocks, and a block is recorded before its first id is handed out, so a crash skips ids
+//! and repeats none. Without a recorded block the first one begins where no earlier store can have come: the
+//! data directory may hold producers of a Kafka broker, or of a store that was lost, and an id of theirs
+//! would be taken for a duplicate.
 use parking_lot::Mutex;
 
 use crate::store::{Batch, Store, StoreError, Table};

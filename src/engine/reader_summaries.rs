@@ -1,7 +1,9 @@
-//! The readers of each topic in short, as its status reports them: how many count, and which one is furthest behind.
+//! The readers of each topic in short, as its status reports them: how many count, and which one is furthest
+//! behind.
 //!
-//! A consumer that keeps up is always a few records behind, and of several it is another one at each moment. So a reader is
-//! behind only if it has not reached what the topic held two samples ago; else a status would change with every commit.
+//! A consumer that keeps up is always a few records behind, and of several it is another one at each moment.
+//! So a reader is behind only if it has not reached what the topic held two samples ago; else a status would
+//! change with every commit.
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,8 +24,9 @@ use crate::telemetry::clock::Clock;
 use crate::wire::partition::OpenedLog;
 use crate::wire::principal::Principal;
 
-/// How often the ends of a topic are sampled. Twice this is longer than the five seconds after which consumers commit by themselves, and
-/// three times, after which a reader that stopped is known, is less than ten seconds.
+/// How often the ends of a topic are sampled. Twice this is longer than the five seconds after which
+/// consumers commit by themselves, and three times, after which a reader that stopped is known, is less than
+/// ten seconds.
 const SAMPLED_EVERY: Duration = Duration::from_secs(3);
 /// How often every topic is observed, whether anything happened there or not.
 const ALL_EVERY: Duration = Duration::from_secs(30);
@@ -162,7 +165,8 @@ impl ReaderSummaries {
         summary
     }
 
-    /// Notes the readers of a topic; answers whether there are others than before, or another is furthest behind.
+    /// Notes the readers of a topic; answers whether there are others than before, or another is furthest
+    /// behind.
     fn note(&self, topic: &TopicState, readers: &[CountedReader], now: Duration) -> bool {
         let before = self.of(topic);
         let names = names_of(readers);
@@ -245,7 +249,8 @@ impl ReaderReports {
         }
     }
 
-    /// The readers of a topic in short. The reader with most to lose by a pending change comes before the one with the largest lag.
+    /// The readers of a topic in short. The reader with most to lose by a pending change comes before the one
+    /// with the largest lag.
     pub fn summary(&self, topic: &TopicState) -> ReadersSummary {
         let readers = self.readers.counted(topic);
         let pending = self.pending.get(&topic.record.name);
@@ -271,7 +276,8 @@ impl ReaderReports {
     }
 }
 
-/// The reader with most records before `ends`, or before the high watermarks; `None` where all have read them.
+/// The reader with most records before `ends`, or before the high watermarks; `None` where all have read
+/// them.
 fn furthest_behind<'a>(
     topic: &TopicState,
     readers: &'a [CountedReader],

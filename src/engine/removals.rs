@@ -1,7 +1,7 @@
 //! Directories of deleted partitions that are still to be removed.
 //!
-//! Removing needs no new bytes and no record: the deletion is recorded before the first directory is marked, and that record
-//! is dropped only when nothing of the topic is left.
+//! Removing needs no new bytes and no record: the deletion is recorded before the first directory is marked,
+//! and that record is dropped only when nothing of the topic is left.
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -79,7 +79,8 @@ impl Removals {
     }
 }
 
-/// Removes a partition directory and the files in it. A directory inside it is none of ours, and stops the removal.
+/// Removes a partition directory and the files in it. A directory inside it is none of ours, and stops the
+/// removal.
 pub fn remove(files: &dyn Files, directory: &Path) -> std::io::Result<()> {
     if files
         .metadata(directory)

@@ -1,7 +1,7 @@
 //! What this process may use of memory and files, and how it is shared out.
 //!
-//! Both limits are the container's or the machine's. Every budget of the engine is made to fit below them at start, so that no client can
-//! make the kernel end the process, or take the descriptors that the log needs.
+//! Both limits are the container's or the machine's. Every budget of the engine is made to fit below them at
+//! start, so that no client can make the kernel end the process, or take the descriptors that the log needs.
 use std::path::{Path, PathBuf};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -100,7 +100,8 @@ fn memory_limit() -> u64 {
     group_limit(Path::new("/sys/fs/cgroup"), &groups).map_or(machine, |limit| limit.min(machine))
 }
 
-/// The smallest memory limit of the control groups in `groups`, written as in `/proc/self/cgroup`, and of those above them.
+/// The smallest memory limit of the control groups in `groups`, written as in `/proc/self/cgroup`, and of
+/// those above them.
 fn group_limit(root: &Path, groups: &str) -> Option<u64> {
     let files = groups.lines().filter_map(|line| {
         let mut parts = line.splitn(3, ':').skip(1);
@@ -112,7 +113,8 @@ fn group_limit(root: &Path, groups: &str) -> Option<u64> {
         } else {
             return None;
         };
-        // Inside a container the path can be the host's, which is not there: the root is the container's own group then.
+        // Inside a container the path can be the host's, which is not there: the root is the container's own
+        // group then.
         let own = root.join(path);
         let above: Vec<PathBuf> = own
             .ancestors()

@@ -1,5 +1,5 @@
-//! Puts an engine together: directory, store, topics, positions, pending changes, then the threads, then the listeners; a client that connects
-//! finds everything there.
+//! Puts an engine together: directory, store, topics, positions, pending changes, then the threads, then the
+//! listeners; a client that connects finds everything there.
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -87,8 +87,8 @@ pub struct Starting {
 }
 
 impl Starting {
-    /// The first half of a start: from here on the control API reports how far the second one is, which after an unclean stop takes as
-    /// long as reading the logs again.
+    /// The first half of a start: from here on the control API reports how far the second one is, which after
+    /// an unclean stop takes as long as reading the logs again.
     ///
     /// # Errors
     /// The data directory cannot be had, or the control address not be listened on.
@@ -174,9 +174,9 @@ fn claim(config: &EngineConfig) -> Claim {
     }
 }
 
-/// Serves the control API only, which reports why there is no engine, until the data directory can be opened or its content has
-/// changed. A process that exits would be restarted again and again; one that never checks again would not detect that the volume
-/// has recovered.
+/// Serves the control API only, which reports why there is no engine, until the data directory can be opened
+/// or its content has changed. A process that exits would be restarted again and again; one that never checks
+/// again would not detect that the volume has recovered.
 ///
 /// # Errors
 /// The control address cannot be listened on.
@@ -240,7 +240,8 @@ async fn assemble(
 
 /// Restores pending changes, and serves.
 async fn serve(engine: &Engine) -> Result<(), EngineError> {
-    // Before a record is appended to any log. Where it cannot be stored, because the disk is full, it holds for this run.
+    // Before a record is appended to any log. Where it cannot be stored, because the disk is full, it holds
+    // for this run.
     let log_ends = Arc::clone(&engine.topics.catalog) as Arc<dyn LogEnds>;
     if !engine.groups.compare_with(log_ends).wait().await {
         tracing::warn!(
@@ -467,7 +468,8 @@ fn load(
     Ok(engine)
 }
 
-/// Series whose labels are known from the start begin at 0, so that the first of each kind shows as an increase.
+/// Series whose labels are known from the start begin at 0, so that the first of each kind shows as an
+/// increase.
 fn begin_counting(metrics: &Metrics) {
     for reason in DeletionReason::ALL {
         metrics.retention_deleted(reason.as_str(), 0, 0, 0);
@@ -487,7 +489,8 @@ fn begin_counting(metrics: &Metrics) {
     }
 }
 
-/// Producer ids that begin beyond whatever an earlier store or broker can have assigned, unless the directory never held anything.
+/// Producer ids that begin beyond whatever an earlier store or broker can have assigned, unless the directory
+/// never held anything.
 fn producer_ids(
     config: &EngineConfig,
     store: &Store,

@@ -1,5 +1,5 @@
-//! Stopping in order: no new work, drain, flush and close every log, checkpoints, and last the marker of a clean stop, which is written only if
-//! every log closed without an error.
+//! Stopping in order: no new work, drain, flush and close every log, checkpoints, and last the marker of a
+//! clean stop, which is written only if every log closed without an error.
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;

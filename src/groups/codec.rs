@@ -106,8 +106,8 @@ pub(super) fn read_interest(key: &[u8], value: &[u8]) -> Result<(Arc<str>, Arc<s
 /// A commit: five numbers, then the metadata. Written thousands of times a second, so not JSON.
 const COMMIT_BYTES: usize = 8 + 4 + 8 + 8 + 16;
 
-/// A commit's expiry (-1 for never) is stored in this form, from -2 down, if the commit is beyond the log end.
-/// Earlier versions read that as never. Applied twice, it gives the expiry again.
+/// A commit's expiry (-1 for never) is stored in this form, from -2 down, if the commit is beyond the log
+/// end. Earlier versions read that as never. Applied twice, it gives the expiry again.
 fn marked(expire_ms: i64) -> i64 {
     (-3_i64).saturating_sub(expire_ms)
 }

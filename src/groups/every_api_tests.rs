@@ -1,5 +1,5 @@
-//! Every group API at every version: whatever a well-formed request contains, it is answered, and the answer can
-//! be written.
+//! Every group API at every version: whatever a well-formed request contains, it is answered, and the answer
+//! can be written.
 use std::sync::Arc;
 
 use bytes::Bytes;

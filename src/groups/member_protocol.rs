@@ -1,7 +1,7 @@
 //! The two messages that consumers exchange through a classic group: subscription and assignment.
 //!
-//! The coordinator forwards them unchanged. It reads them only to know which topics a group reads, so a message that cannot
-//! be read is no error: the group then counts as a reader of every topic.
+//! The coordinator forwards them unchanged. It reads them only to know which topics a group reads, so a
+//! message that cannot be read is no error: the group then counts as a reader of every topic.
 use std::collections::BTreeSet;
 
 use crate::wire::byte_reader::ByteReader;

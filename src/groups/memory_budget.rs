@@ -147,7 +147,8 @@ impl MemoryBudget {
         }
     }
 
-    /// The part of `free` bytes that a group may grow by; one that is not charged yet uses the share of `client`.
+    /// The part of `free` bytes that a group may grow by; one that is not charged yet uses the share of
+    /// `client`.
     pub fn share(&self, id: &str, client: Option<&ClientIdentity>, free: usize) -> usize {
         let left = |creator: &Creator| self.bytes_by_creator.left(creator, free);
         match self.groups.get(id).and_then(|usage| usage.creator.as_ref()) {

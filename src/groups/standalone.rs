@@ -31,8 +31,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 const WRITE_DELAY: Duration = Duration::from_millis(50);
 /// The most positions that are stored; if there are more, [`OVERFLOW`] is stored instead.
 const MAX_STORED: usize = 10_000;
-/// The key of the topics with more consumers than are stored: their ids, or nothing for all topics. Other keys
-/// start with a topic id, which is longer.
+/// The key of the topics with more consumers than are stored: their ids, or nothing for all topics. Other
+/// keys start with a topic id, which is longer.
 const OVERFLOW: &[u8] = b"more";
 /// Stands for the consumers beyond the memory limit. They may read from the log start.
 const UNKNOWN_CONSUMERS: &str = "(consumers beyond those that can be remembered)";

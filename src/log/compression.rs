@@ -82,8 +82,8 @@ pub fn decompress(codec: Codec, input: &[u8], cap: usize) -> Result<Vec<u8>, Com
 }
 
 /// The plain form of `input` as a stream, as strict as the strictest consumer: a frame that is followed by
-/// other bytes, or LZ4 blocks that depend on each other, are errors. No more than one block is buffered, and none
-/// of more than `cap` bytes; how much comes out in all is for the caller to bound.
+/// other bytes, or LZ4 blocks that depend on each other, are errors. No more than one block is buffered, and
+/// none of more than `cap` bytes; how much comes out in all is for the caller to bound.
 ///
 /// # Errors
 /// [`CompressionError::Damaged`] if the stream does not even begin; later errors come from the reader.

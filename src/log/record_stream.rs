@@ -33,8 +33,8 @@ pub struct RecordFacts {
 ///
 /// # Errors
 /// [`BatchError::BadCompression`] if the records do not decompress, or to more than `cap` bytes;
-/// [`BatchError::BadRecord`] if there are not exactly as many as the header declares, or one of them breaks the
-/// format.
+/// [`BatchError::BadRecord`] if there are not exactly as many as the header declares, or one of them breaks
+/// the format.
 pub fn walk(
     header: &BatchHeader,
     codec: Codec,

@@ -1,6 +1,7 @@
 //! The delay before a Topic is tried again: for each Topic apart, doubling, bounded, with jitter.
 //!
-//! The jitter keeps a thousand Topics that failed together (an engine that restarts) from coming back together.
+//! The jitter keeps a thousand Topics that failed together (an engine that restarts) from coming back
+//! together.
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::time::Duration;

@@ -1,7 +1,8 @@
 //! [`Storage`] over the control API of an engine: HTTP/1.1 and JSON.
 //!
-//! Every call has a deadline and a bound on the size of the answer. The token is read from its file for each call, so a
-//! rotated one is picked up without a restart. Nothing is retried here: the reconcile loop does that, with back-off.
+//! Every call has a deadline and a bound on the size of the answer. The token is read from its file for each
+//! call, so a rotated one is picked up without a restart. Nothing is retried here: the reconcile loop does
+//! that, with back-off.
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -32,7 +33,8 @@ pub const DEADLINE: Duration = Duration::from_secs(10);
 const OBSERVED_WITHIN: Duration = Duration::from_secs(5);
 /// The same for the one call that finds out whether an engine that was silent answers again.
 const PROBED_WITHIN: Duration = Duration::from_secs(2);
-/// How long its failure counts for every other topic, so that however many there are, each status is put right within seconds.
+/// How long its failure counts for every other topic, so that however many there are, each status is put
+/// right within seconds.
 const HANGS_FOR: Duration = Duration::from_secs(2);
 /// The longest until the event stream begins.
 const LISTENED_WITHIN: Duration = Duration::from_secs(2);
@@ -258,7 +260,8 @@ impl ControlClient {
         self.relay(method, path, body.into(), accept).await
     }
 
-    /// Sends a request whose body is JSON already, and returns the answer whatever it is, before its body has arrived.
+    /// Sends a request whose body is JSON already, and returns the answer whatever it is, before its body has
+    /// arrived.
     ///
     /// # Errors
     /// The engine cannot be reached.
@@ -409,8 +412,8 @@ impl Storage for ControlClient {
     }
 }
 
-/// Reads server-sent events. The engine writes each as one `data:` line; comments and other fields are skipped. An error
-/// ends the stream.
+/// Reads server-sent events. The engine writes each as one `data:` line; comments and other fields are
+/// skipped. An error ends the stream.
 fn events(body: Incoming) -> impl Stream<Item = Result<EngineEvent, StorageError>> + Send + 'static {
     let bytes = StreamReader::new(body.into_data_stream().map_err(io::Error::other));
     let lines = FramedRead::new(bytes, LinesCodec::new_with_max_length(LONGEST_LINE));

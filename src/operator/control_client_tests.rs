@@ -118,7 +118,8 @@ fn no_name_becomes_another_path() {
     assert_eq!(segment("a/b?c").to_string(), "a%2Fb%3Fc");
 }
 
-/// However many topics there are, an engine that hangs is waited for once, and then for one of them at a time.
+/// However many topics there are, an engine that hangs is waited for once, and then for one of them at a
+/// time.
 #[tokio::test]
 async fn an_engine_that_hangs_holds_up_one_call_and_not_one_for_each_topic() {
     use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -37,7 +37,8 @@ fn without_figures(status: &TopicStatus) -> TopicStatus {
             reader.position = None;
             reader.records_at_risk = 0;
         }
-        // Readers are listed by the number of records at risk; where not all are listed, the list changes all the time.
+        // Readers are listed by the number of records at risk; where not all are listed, the list changes all
+        // the time.
         let by_name = |reader: &StatusReaderAtRisk| (reader.name.clone(), reader.partition);
         plan.readers_at_risk.sort_by_key(by_name);
         if plan.readers_at_risk_omitted > 0 {

@@ -1,9 +1,10 @@
 //! The lease that keeps two operators from driving one engine.
 //!
-//! A holder renews; another process takes over only when the lease has not changed for its whole duration by that
-//! process's own monotonic clock, so steps of wall clocks and clocks that differ do no harm. Every write names the
-//! version that it replaces. A holder that cannot renew stops before another process can take over.
-//! There is no fence in the API server, which is why the engine takes repeated and late requests without harm.
+//! A holder renews; another process takes over only when the lease has not changed for its whole duration by
+//! that process's own monotonic clock, so steps of wall clocks and clocks that differ do no harm. Every write
+//! names the version that it replaces. A holder that cannot renew stops before another process can take over.
+//! There is no fence in the API server, which is why the engine takes repeated and late requests without
+//! harm.
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -67,7 +68,8 @@ pub struct Elector {
 }
 
 impl Elector {
-    /// Runs until `stop` and keeps `role` up to date; then releases the lease, once `done` reports the end of all writes.
+    /// Runs until `stop` and keeps `role` up to date; then releases the lease, once `done` reports the end of
+    /// all writes.
     pub async fn run(
         mut self,
         role: watch::Sender<LeaseRole>,

@@ -19,15 +19,16 @@ use crate::telemetry::metrics::{Fixed, Seconds, metrics};
 /// Label `result`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ResultLabel {
-    /// That of a [`Reconciliation`](super::reconcile::Reconciliation::result), or `safe`, `warned`, `denied`, `unchecked` of a change that
-    /// an API server asked about.
+    /// That of a [`Reconciliation`](super::reconcile::Reconciliation::result), or `safe`, `warned`, `denied`,
+    /// `unchecked` of a change that an API server asked about.
     pub result: Fixed,
 }
 
 /// Label `request` to the Kubernetes API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct RequestLabel {
-    /// `status`, `finalizer`, `event`, `owner`, `removal`, `lease`, `list`, `webhook`, `secret`, `record`, `kafkatopics`.
+    /// `status`, `finalizer`, `event`, `owner`, `removal`, `lease`, `list`, `webhook`, `secret`, `record`,
+    /// `kafkatopics`.
     pub request: Fixed,
     /// `ok` or `error`.
     pub result: Fixed,

@@ -1,7 +1,8 @@
 //! Reconciles Topics: observe, plan, act, report.
 //!
-//! Level-triggered: each reconciliation depends only on the resource and on the state of storage, not on the event that caused it.
-//! The same code serves a cluster and a directory of manifests; storage is reached through [`storage::Storage`] only.
+//! Level-triggered: each reconciliation depends only on the resource and on the state of storage, not on the
+//! event that caused it. The same code serves a cluster and a directory of manifests; storage is reached
+//! through [`storage::Storage`] only.
 pub mod admission;
 pub mod backoff;
 pub mod cluster_storage;

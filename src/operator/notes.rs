@@ -1,4 +1,5 @@
-//! Notes on valid settings that may not do what their author expects, at the end of the message of `RetentionApplied`.
+//! Notes on valid settings that may not do what their author expects, at the end of the message of
+//! `RetentionApplied`.
 use crate::resource::contract::DesiredTopic;
 use crate::resource::topic::Topic;
 

@@ -1,8 +1,8 @@
 //! What to do about a Topic: a pure function of the resource and of the state of storage.
 //!
-//! The order of the checks is the order in which reasons are reported. What is unknown leads to no change: an unreachable
-//! engine, an owner that cannot be read or an empty list. Data is deleted only for a deletion mark on the resource that owns
-//! the topic.
+//! The order of the checks is the order in which reasons are reported. What is unknown leads to no change: an
+//! unreachable engine, an owner that cannot be read or an empty list. Data is deleted only for a deletion
+//! mark on the resource that owns the topic.
 use super::storage::StorageError;
 use crate::resource::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, NotApplied, ObservedTopic, Owner,
@@ -13,8 +13,8 @@ use crate::resource::reason::Reason;
 use crate::resource::settings::Overrides;
 use crate::resource::topic::{FINALIZER, Topic};
 
-/// Prefix of the ids of requests that reset drift. The engine returns the id of a pending change, so the status can name drift as
-/// the cause.
+/// Prefix of the ids of requests that reset drift. The engine returns the id of a pending change, so the
+/// status can name drift as the cause.
 pub const DRIFT_REQUEST: &str = "drift-";
 
 /// The message of conditions under pause.
@@ -280,8 +280,8 @@ pub fn blocked_by_error(error: &StorageError) -> NotApplied {
     NotApplied::new(reason, error.to_string())
 }
 
-/// The reason of an engine that answers and cannot serve. A problem without a reason that a Topic has counts as an engine that
-/// does not answer.
+/// The reason of an engine that answers and cannot serve. A problem without a reason that a Topic has counts
+/// as an engine that does not answer.
 fn blocked_by_storage(problem: &Problem) -> NotApplied {
     let reason = match (problem.code, problem.reason) {
         (ProblemCode::IdentityMismatch, _) => Reason::IdentityMismatch,

@@ -1,4 +1,5 @@
-//! What a change of a Topic would come to, before it is applied: the one question behind `tidemark plan` and the admission webhook.
+//! What a change of a Topic would come to, before it is applied: the one question behind `tidemark plan` and
+//! the admission webhook.
 use super::storage::{Storage, StorageError};
 use crate::resource::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, Owner, Verdict};
 use crate::resource::reason::Reason;

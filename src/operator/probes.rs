@@ -1,5 +1,5 @@
-//! `/healthz`, `/readyz` and `/metrics` of the operator, and `/engine/metrics`: those of its engine, whose control API is not
-//! reachable from outside the pod.
+//! `/healthz`, `/readyz` and `/metrics` of the operator, and `/engine/metrics`: those of its engine, whose
+//! control API is not reachable from outside the pod.
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,7 +1,8 @@
 //! The read-only part of the control API, for `kubectl tidemark` and pipelines: `/api/v1/…`.
 //!
-//! It passes on what changes nothing, and nothing else: each route here is a question. Who may ask is decided by a token of its own, or by
-//! who reaches the loopback address of the pod, which takes the right `pods/portforward`.
+//! It passes on what changes nothing, and nothing else: each route here is a question. Who may ask is decided
+//! by a token of its own, or by who reaches the loopback address of the pod, which takes the right
+//! `pods/portforward`.
 use std::path::PathBuf;
 use std::sync::Arc;
 

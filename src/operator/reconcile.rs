@@ -1,7 +1,8 @@
 //! One reconciliation of a Topic: observe, plan, act, observe again, report.
 //!
-//! Changes of the resource (finalizer, status, events) are returned to the source, which writes them; changes of storage are made
-//! here. A reconciliation that is killed at any point leaves nothing that the next one cannot continue.
+//! Changes of the resource (finalizer, status, events) are returned to the source, which writes them; changes
+//! of storage are made here. A reconciliation that is killed at any point leaves nothing that the next one
+//! cannot continue.
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,10 +44,12 @@ pub enum Removal {
 
 /// The resources that own topics.
 pub trait Owners: Send + Sync {
-    /// Whether the resource with this uid still exists. Reads the source itself, not a cache, which may be behind.
+    /// Whether the resource with this uid still exists. Reads the source itself, not a cache, which may be
+    /// behind.
     fn exists(&self, owner: &Owner) -> impl Future<Output = Existence> + Send;
 
-    /// Why this resource is being deleted. Called after its deletion mark was observed: what it is part of was marked before.
+    /// Why this resource is being deleted. Called after its deletion mark was observed: what it is part of
+    /// was marked before.
     fn removal(&self, owner: &Owner) -> impl Future<Output = Removal> + Send;
 }
 
@@ -84,7 +87,8 @@ pub struct Reconciliation {
 
 /// Shortest time between two writes of a status in which only positions and counts of records differ.
 pub const FIGURES_EVERY: Duration = Duration::from_secs(10);
-/// How often a Topic in conflict, or with a blocked deletion, is reconciled: no watch reports what ends either.
+/// How often a Topic in conflict, or with a blocked deletion, is reconciled: no watch reports what ends
+/// either.
 const CONFLICT_EVERY: Duration = Duration::from_secs(15);
 /// How long the status reports a missing topic before it is created again.
 const MISSING_AFTER: Duration = Duration::from_secs(1);
@@ -105,8 +109,8 @@ impl<S: Storage> Reconciler<S> {
         &self.storage
     }
 
-    /// Reconciles a Topic, which `us` identifies as an owner. For `figures_after` from now the status is not written for positions
-    /// and counts alone, see [`FIGURES_EVERY`].
+    /// Reconciles a Topic, which `us` identifies as an owner. For `figures_after` from now the status is not
+    /// written for positions and counts alone, see [`FIGURES_EVERY`].
     pub async fn reconcile(
         &self,
         topic: &Topic,
@@ -301,7 +305,8 @@ fn retained(topic: &Topic) -> Topic {
     topic
 }
 
-/// The event of a topic that this resource no longer owns: it is deleted, released, missing, or owned by another resource.
+/// The event of a topic that this resource no longer owns: it is deleted, released, missing, or owned by
+/// another resource.
 fn gone(result: &Result<Verdict, StorageError>) -> Option<TopicEvent> {
     match result {
         Ok(verdict) if verdict.verdict == Outcome::Refused => None,

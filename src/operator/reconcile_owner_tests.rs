@@ -29,7 +29,8 @@ async fn the_owner_stays_the_owner_until_it_is_gone() {
         (scene.condition("Ready"), scene.changes()),
         ("False/Conflict".to_owned(), changes)
     );
-    // One that waited gets nothing by waiting: neither when the owner is gone, nor when it gave the topic back.
+    // One that waited gets nothing by waiting: neither when the owner is gone, nor when it gave the topic
+    // back.
     scene.other_owner = Existence::Gone;
     scene.settle().await;
     assert_eq!(

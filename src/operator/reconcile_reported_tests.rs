@@ -2,7 +2,8 @@
 use super::*;
 use crate::resource::contract::{EffectiveValue, PartitionInForce, ValueSource};
 
-/// What a client raised in the engine is lowered again, past the guard like any lowering; the Topic reports why it is one.
+/// What a client raised in the engine is lowered again, past the guard like any lowering; the Topic reports
+/// why it is one.
 #[tokio::test]
 async fn drift_that_a_reader_blocks_is_reported_as_drift() {
     let mut scene = Scene::new("{config: {retention.ms: 7d}}");

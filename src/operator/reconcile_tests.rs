@@ -1,4 +1,5 @@
-//! Reconciliations against a storage in memory: whatever happens, repeated reconciliations end in the same state.
+//! Reconciliations against a storage in memory: whatever happens, repeated reconciliations end in the same
+//! state.
 use super::*;
 use crate::operator::fake_storage::FakeStorage;
 use crate::resource::contract::{DeletionPolicy, Health, OnLoss};

@@ -1,8 +1,9 @@
-//! The status of a Topic: a pure function of the resource, of the state of storage after the reconciliation, and of the engine's
-//! answer.
+//! The status of a Topic: a pure function of the resource, of the state of storage after the reconciliation,
+//! and of the engine's answer.
 //!
-//! A status is computed from observed facts each time. Three things cannot be observed and are carried over: transition times, the
-//! reason of a change that was applied earlier, and the last known facts while the engine does not answer.
+//! A status is computed from observed facts each time. Three things cannot be observed and are carried over:
+//! transition times, the reason of a change that was applied earlier, and the last known facts while the
+//! engine does not answer.
 use jiff::Timestamp;
 
 use super::notes;

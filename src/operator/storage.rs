@@ -1,7 +1,8 @@
 //! The interface to the storage of topics: observe, plan, apply, delete, watch.
 //!
-//! The operator knows storage only through [`Storage`]. [`ControlClient`](super::control_client::ControlClient) reaches
-//! an engine over its control API, [`ClusterStorage`](super::cluster_storage::ClusterStorage) an Apache Kafka cluster.
+//! The operator knows storage only through [`Storage`].
+//! [`ControlClient`](super::control_client::ControlClient) reaches an engine over its control API,
+//! [`ClusterStorage`](super::cluster_storage::ClusterStorage) an Apache Kafka cluster.
 use std::fmt::Debug;
 
 use futures::stream::BoxStream;
@@ -79,7 +80,8 @@ pub trait Storage: Debug + Send + Sync + 'static {
         std::future::ready(Ok(Vec::new()))
     }
 
-    /// Events from now on. The stream ends with the connection; the caller then opens another one and observes everything again.
+    /// Events from now on. The stream ends with the connection; the caller then opens another one and
+    /// observes everything again.
     fn watch(
         &self,
     ) -> impl Future<Output = Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError>> + Send;

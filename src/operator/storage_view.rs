@@ -1,4 +1,5 @@
-//! A topic of a storage in the form of the Topic that owns it, for those who reach the storage and no resources.
+//! A topic of a storage in the form of the Topic that owns it, for those who reach the storage and no
+//! resources.
 use super::plan::{Observation, ReconcilePlan};
 use super::status::{self, Facts};
 use crate::resource::contract::{ObservedTopic, ValueSource};

@@ -1,7 +1,7 @@
 //! Validates a manifest by the resource's schema, as an API server does.
 //!
-//! The schema is the one that `tidemark crd` prints: a field, a bound or a choice is written once. Settings are left to
-//! [`desired`](super::desired), which reads their units.
+//! The schema is the one that `tidemark crd` prints: a field, a bound or a choice is written once. Settings
+//! are left to [`desired`](super::desired), which reads their units.
 use std::collections::HashSet;
 use std::sync::LazyLock;
 

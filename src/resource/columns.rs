@@ -1,6 +1,7 @@
 //! The columns of `kubectl get topics`, for `tidemark status`.
 //!
-//! The definition of the resource is the one place that names them: what is printed elsewhere is read from there.
+//! The definition of the resource is the one place that names them: what is printed elsewhere is read from
+//! there.
 use kube::CustomResourceExt as _;
 use serde_json::Value;
 
@@ -15,8 +16,8 @@ pub struct Column {
     path: String,
 }
 
-/// Every column after the name, in order, except ages: `kubectl` computes those from the time of creation, which a
-/// manifest in a directory does not have.
+/// Every column after the name, in order, except ages: `kubectl` computes those from the time of creation,
+/// which a manifest in a directory does not have.
 pub fn printed() -> Vec<Column> {
     let versions = Topic::crd().spec.versions.into_iter();
     versions

@@ -1,8 +1,8 @@
-//! Conditions by the conventions of Kubernetes: a list keyed by type, each with the generation that it is about, and a
-//! transition time that moves only when the status does.
+//! Conditions by the conventions of Kubernetes: a list keyed by type, each with the generation that it is
+//! about, and a transition time that moves only when the status does.
 //!
-//! `Reconciling` and `Stalled` follow kstatus: present only while true, and never both, because kstatus takes the
-//! first of the two that it meets.
+//! `Reconciling` and `Stalled` follow kstatus: present only while true, and never both, because kstatus takes
+//! the first of the two that it meets.
 use super::reason::Reason;
 use super::status::Condition;
 use crate::telemetry::text::truncated;

@@ -1,8 +1,8 @@
 //! Converts a Topic to the desired state of the control API.
 //!
-//! Every value is checked here by the same table and parser as the schema's rules were made from, so a Topic that comes
-//! from a directory, or through an API server with an older schema, is checked by the same rules. All errors are reported,
-//! not the first only.
+//! Every value is checked here by the same table and parser as the schema's rules were made from, so a Topic
+//! that comes from a directory, or through an API server with an older schema, is checked by the same rules.
+//! All errors are reported, not the first only.
 use std::fmt;
 
 use super::contract::{

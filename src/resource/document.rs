@@ -1,7 +1,8 @@
 //! YAML (and so JSON) documents as trees that know their lines.
 //!
-//! A manifest comes from Git, from a template or from a mistake: what it may cost is bounded before it costs anything. Aliases
-//! are expanded, as `kubectl` does, and each expansion counts like the text that it replaces.
+//! A manifest comes from Git, from a template or from a mistake: what it may cost is bounded before it costs
+//! anything. Aliases are expanded, as `kubectl` does, and each expansion counts like the text that it
+//! replaces.
 use std::collections::HashMap;
 
 use serde_json::{Map, Number};
@@ -72,8 +73,8 @@ impl Node {
         matches!(&self.value, Value::Scalar { text, quoted: false } if matches!(text.as_str(), "" | "~" | "null" | "Null" | "NULL"))
     }
 
-    /// The value as JSON. Only a number that is written as JSON writes it is one: `010`, `0x10` and `6e8` stay text, because what
-    /// they mean depends on who reads them.
+    /// The value as JSON. Only a number that is written as JSON writes it is one: `010`, `0x10` and `6e8`
+    /// stay text, because what they mean depends on who reads them.
     pub fn json(&self) -> serde_json::Value {
         match &self.value {
             _ if self.is_null() => serde_json::Value::Null,

@@ -40,16 +40,18 @@ pub struct KafkaClusterSpec {
     #[schemars(schema_with = "schema::bootstrap_servers")]
     pub bootstrap_servers: Vec<String>,
 
-    /// Observe (the default) changes nothing on the cluster: the status of each Topic shows what would be applied, and which reader
-    /// would lose records. Manage applies what Topics declare.
+    /// Observe (the default) changes nothing on the cluster: the status of each Topic shows what would be
+    /// applied, and which reader would lose records. Manage applies what Topics declare.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<ClusterMode>,
 
-    /// TLS. Absent, connections are plaintext; an empty object trusts the certificate authorities of the system.
+    /// TLS. Absent, connections are plaintext; an empty object trusts the certificate authorities of the
+    /// system.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<ClusterTls>,
 
-    /// The user that the operator connects as. Absent, the listener must accept anybody, or take the TLS certificate.
+    /// The user that the operator connects as. Absent, the listener must accept anybody, or take the TLS
+    /// certificate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sasl: Option<ClusterSasl>,
 
@@ -58,7 +60,8 @@ pub struct KafkaClusterSpec {
     #[schemars(schema_with = "schema::poll")]
     pub poll: Option<ConfigValue>,
 
-    /// Namespaces whose Topics may name this cluster: Same (the default) is its own, All is every one, or a list of names.
+    /// Namespaces whose Topics may name this cluster: Same (the default) is its own, All is every one, or a
+    /// list of names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::topics_from")]
     pub topics_from: Option<Value>,
@@ -78,10 +81,12 @@ pub enum ClusterMode {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterTls {
-    /// The certificate authorities that sign the brokers' certificates, as PEM. The key is ca.crt unless it is set.
+    /// The certificate authorities that sign the brokers' certificates, as PEM. The key is ca.crt unless it
+    /// is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret_ref: Option<SecretKeyRef>,
-    /// The certificate that the operator shows (mutual TLS): a Secret with tls.crt and tls.key, or user.crt and user.key.
+    /// The certificate that the operator shows (mutual TLS): a Secret with tls.crt and tls.key, or user.crt
+    /// and user.key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_secret_ref: Option<SecretNameRef>,
 }
@@ -99,7 +104,8 @@ pub struct ClusterSasl {
     /// The user's password. The key is password unless it is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_secret_ref: Option<SecretKeyRef>,
-    /// A file of the operator's container with the token for OAUTHBEARER, in /var/run/secrets/tidemark. It is read again each time.
+    /// A file of the operator's container with the token for OAUTHBEARER, in /var/run/secrets/tidemark. It is
+    /// read again each time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::token_file")]
     pub token_file: Option<String>,
@@ -165,7 +171,8 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 10))]
     pub missing_rights: Vec<String>,
-    /// By topic, namespace/name of the Topic that owns it or owned it last. Another Topic needs spec.adopt to take it over.
+    /// By topic, namespace/name of the Topic that owns it or owned it last. Another Topic needs spec.adopt to
+    /// take it over.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
     pub topic_owners: BTreeMap<String, String>,
@@ -176,7 +183,8 @@ pub struct KafkaClusterStatus {
 }
 
 impl KafkaCluster {
-    /// Whether Topics of `namespace` may name this cluster. What is not understood allows only its own namespace.
+    /// Whether Topics of `namespace` may name this cluster. What is not understood allows only its own
+    /// namespace.
     pub fn admits(&self, namespace: &str) -> bool {
         let own = self.metadata.namespace.as_deref() == Some(namespace);
         match &self.spec.topics_from {

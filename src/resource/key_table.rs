@@ -1,4 +1,5 @@
-//! The table of topic settings: one row each, from which parser, bounds, defaults, documentation and [`TopicSettings`] come.
+//! The table of topic settings: one row each, from which parser, bounds, defaults, documentation and
+//! [`TopicSettings`] come.
 use super::{BrokerName, ConfigType, TopicKey, Unit};
 use crate::resource::settings::{CleanupPolicy, CompressionType, TimestampType};
 
@@ -28,8 +29,9 @@ macro_rules! typed_default {
     };
 }
 
-/// A row: `name: type unit range-or-choices, default(…), broker[settings that give the default], field of TopicSettings; doc`.
-/// A broker setting in another unit has a factor. A key without a field is stored, checked and shown, and has no effect.
+/// A row: `name: type unit range-or-choices, default(…), broker[settings that give the default], field of
+/// TopicSettings; doc`. A broker setting in another unit has a factor. A key without a field is stored,
+/// checked and shown, and has no effect.
 macro_rules! topic_keys {
     ($($name:literal: $kind:ident $unit:ident $($min:literal to $max:tt)? $([$($allowed:literal),+])?,
         default $default:tt, broker[$($broker:literal $(* $factor:literal)?),*]
@@ -48,8 +50,8 @@ macro_rules! topic_keys {
             doc: $doc,
         },)+];
 
-        /// The settings in force of one partition, as the engine acts on them. Times in milliseconds, sizes in bytes; a negative
-        /// limit is none.
+        /// The settings in force of one partition, as the engine acts on them. Times in milliseconds, sizes
+        /// in bytes; a negative limit is none.
         #[derive(Debug, Clone, PartialEq)]
         pub struct TopicSettings {
             $($(#[doc = concat!("`", $name, "`: ", $doc)] pub $field: $type,)?)+
@@ -62,7 +64,8 @@ macro_rules! topic_keys {
         }
 
         impl TopicSettings {
-            /// Sets the field of a key from its canonical text; `None` where the text is no value of its type.
+            /// Sets the field of a key from its canonical text; `None` where the text is no value of its
+            /// type.
             pub(in crate::resource) fn set(&mut self, name: &str, text: &str) -> Option<()> {
                 match name {
                     $($($name => self.$field = text.parse::<$type>().ok()?,)?)+
@@ -187,7 +190,8 @@ topic_keys! {
         "Whether an out-of-sync replica may become leader.";
 }
 
-/// Names that are no topic settings, with what to write instead: settings that Kafka removed, and other spellings.
+/// Names that are no topic settings, with what to write instead: settings that Kafka removed, and other
+/// spellings.
 pub const DROPPED: &[(&str, &str)] = &[
     ("cleanupPolicy", "write cleanup.policy"),
     ("log.cleaner.enable", "compaction is always on"),

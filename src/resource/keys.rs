@@ -1,7 +1,8 @@
-//! Every topic setting of Kafka 4.4, and one that Kafka lacks: type, default, range, and the broker settings behind it.
+//! Every topic setting of Kafka 4.4, and one that Kafka lacks: type, default, range, and the broker settings
+//! behind it.
 //!
-//! One table drives the schema of the Topic resource, the wire's config APIs, the engine's settings and the hints in
-//! error messages. Names, types, defaults and ranges are those of `LogConfig`; broker names those of
+//! One table drives the schema of the Topic resource, the wire's config APIs, the engine's settings and the
+//! hints in error messages. Names, types, defaults and ranges are those of `LogConfig`; broker names those of
 //! `ServerTopicConfigSynonyms`.
 use std::sync::LazyLock;
 
@@ -60,7 +61,8 @@ pub enum Unit {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BrokerName {
     pub name: &'static str,
-    /// What its value is multiplied with to give the topic setting's unit: 1, or minutes or hours in milliseconds.
+    /// What its value is multiplied with to give the topic setting's unit: 1, or minutes or hours in
+    /// milliseconds.
     pub factor: i64,
 }
 
@@ -70,8 +72,8 @@ pub struct TopicKey {
     pub name: &'static str,
     /// Type of the value.
     pub kind: ConfigType,
-    /// Canonical text of the default; `None` where Kafka's default is null, and for what Kafka does not have: such a key shows up only
-    /// where it is set.
+    /// Canonical text of the default; `None` where Kafka's default is null, and for what Kafka does not have:
+    /// such a key shows up only where it is set.
     pub default: Option<&'static str>,
     /// Smallest number allowed; `None` is the least of the type.
     pub min: Option<i64>,
@@ -145,8 +147,8 @@ pub fn find(name: &str) -> Result<&'static TopicKey, InvalidValue> {
     })
 }
 
-/// Reads a value by Kafka's rules (`ConfigDef.parseType` and the validator), without units, and gives its canonical
-/// text: ` 7000 ` is `7000`, `TRUE` is `true`, `0` is `0.0` for a double.
+/// Reads a value by Kafka's rules (`ConfigDef.parseType` and the validator), without units, and gives its
+/// canonical text: ` 7000 ` is `7000`, `TRUE` is `true`, `0` is `0.0` for a double.
 ///
 /// # Errors
 /// Unknown names and values out of range or not of the type.
@@ -239,7 +241,8 @@ impl TopicKey {
                 .map_err(|message| self.invalid(text, format!("Value {message}")));
         }
         let canonical = self.parse(text)?;
-        // The forms that only Kafka's own tools take (`TRUE`, `delete,delete`, `1e-3`) are refused by the schema as well.
+        // The forms that only Kafka's own tools take (`TRUE`, `delete,delete`, `1e-3`) are refused by the
+        // schema as well.
         let plain =
             self.kind == ConfigType::Double && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
         if canonical == text || plain {
@@ -338,8 +341,8 @@ fn java_double(value: f64) -> String {
     }
 }
 
-/// A name that is written where a topic setting belongs although it is none: a broker setting, a setting that Kafka
-/// has dropped, or another tool's spelling.
+/// A name that is written where a topic setting belongs although it is none: a broker setting, a setting that
+/// Kafka has dropped, or another tool's spelling.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WrongName {
     /// As it is written by mistake.
@@ -348,8 +351,8 @@ pub struct WrongName {
     pub hint: String,
 }
 
-/// Every wrong name that is known by heart, in alphabetical order: broker names that are not topic names as well,
-/// dropped settings, and the camel-case forms of other resources.
+/// Every wrong name that is known by heart, in alphabetical order: broker names that are not topic names as
+/// well, dropped settings, and the camel-case forms of other resources.
 pub fn wrong_names() -> &'static [WrongName] {
     static NAMES: LazyLock<Vec<WrongName>> = LazyLock::new(collect_wrong_names);
     &NAMES

@@ -1,7 +1,7 @@
 //! Topics in files: several documents a file, every validation error with its line.
 //!
-//! The API server's part of the checks (unknown fields, types, ranges) is done here for manifests that never see one,
-//! by the same schema. An error in one document never hides the others.
+//! The API server's part of the checks (unknown fields, types, ranges) is done here for manifests that never
+//! see one, by the same schema. An error in one document never hides the others.
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -84,8 +84,8 @@ pub const MOST_BYTES: u64 = 4 << 20;
 /// The most errors of one file.
 const MOST_ERRORS: usize = 200;
 
-/// Reads the Topics of a file, those in a `List` (as `kubectl get -o yaml` prints one) too. Resources of other kinds pass by; Topics
-/// without a namespace get `namespace`.
+/// Reads the Topics of a file, those in a `List` (as `kubectl get -o yaml` prints one) too. Resources of
+/// other kinds pass by; Topics without a namespace get `namespace`.
 pub fn read(text: &str, namespace: &str) -> Manifests {
     let mut manifests = Manifests::default();
     for document in document::documents(text) {

@@ -1,7 +1,7 @@
 //! The Topic resource, topic names, settings, units, and the types that engine and operator share.
 //!
-//! Everything here is pure. The engine, the operator and the command line read the same table of keys and the same
-//! parser, so that a value means one thing wherever it is written.
+//! Everything here is pure. The engine, the operator and the command line read the same table of keys and the
+//! same parser, so that a value means one thing wherever it is written.
 pub mod access;
 mod check;
 pub mod columns;

@@ -54,7 +54,8 @@ pub fn check(name: &str) -> Result<(), InvalidName> {
     }
 }
 
-/// The first character that no name has, with its place and code point: a Cyrillic `о` looks like a Latin one.
+/// The first character that no name has, with its place and code point: a Cyrillic `о` looks like a Latin
+/// one.
 pub fn odd_letter(name: &str) -> Option<String> {
     let odd = |c: &char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '_' | '-');
     let (index, c) = name.chars().enumerate().find(|(_, c)| odd(c))?;

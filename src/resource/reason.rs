@@ -1,4 +1,5 @@
-//! The reasons of conditions, verdicts and problem documents: one row each, with what follows from it and its page.
+//! The reasons of conditions, verdicts and problem documents: one row each, with what follows from it and its
+//! page.
 //!
 //! Kubernetes: a reason is one CamelCase word that programs may match on.
 use std::fmt;

@@ -1,11 +1,13 @@
-//! The parts of the resource's schema that a derive cannot write: settings that are integers or strings with a unit,
-//! with their ranges as rules that the API server checks.
+//! The parts of the resource's schema that a derive cannot write: settings that are integers or strings with
+//! a unit, with their ranges as rules that the API server checks.
 //!
-//! Two limits of the API server shape the rules. It drops a key that the schema does not name, so `config` keeps what it does not know
-//! (`x-kubernetes-preserve-unknown-fields`) and the operator names it, with what was meant, in the condition. And the cost of a CEL
-//! rule is estimated beforehand: a string of an integer-or-string field counts as three megabytes long, so a rule that traverses it
-//! (`matches`) does not fit in the budget once it is part of a list. The rules here check single characters (`charAt`) and compare
-//! with short constants (`size`, `endsWith`, `>=` on text of equal length), which costs next to nothing and is exact.
+//! Two limits of the API server shape the rules. It drops a key that the schema does not name, so `config`
+//! keeps what it does not know (`x-kubernetes-preserve-unknown-fields`) and the operator names it, with what
+//! was meant, in the condition. And the cost of a CEL rule is estimated beforehand: a string of an
+//! integer-or-string field counts as three megabytes long, so a rule that traverses it (`matches`) does not
+//! fit in the budget once it is part of a list. The rules here check single characters (`charAt`) and compare
+//! with short constants (`size`, `endsWith`, `>=` on text of equal length), which costs next to nothing and
+//! is exact.
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
@@ -115,13 +117,14 @@ pub fn bootstrap_servers(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// `spec.sasl.tokenFile`. A user who can create a KafkaCluster must not have the operator send other files of its own, such as its token for
-/// the API server.
+/// `spec.sasl.tokenFile`. A user who can create a KafkaCluster must not have the operator send other files of
+/// its own, such as its token for the API server.
 pub fn token_file(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "string", "maxLength": 300, "pattern": "^/var/run/secrets/tidemark/[a-zA-Z0-9_-][a-zA-Z0-9._-]*$"})
 }
 
-/// `spec.topicsFrom`: one of two words, or a list of names. The API server takes no type for that, so each rule is about one form.
+/// `spec.topicsFrom`: one of two words, or a list of names. The API server takes no type for that, so each
+/// rule is about one form.
 pub fn topics_from(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "x-kubernetes-preserve-unknown-fields": true,
@@ -247,7 +250,8 @@ fn described(schema: Schema, description: &str) -> Value {
     value
 }
 
-/// The object of all keys. Descriptions once are enough: `spec.config` has them, `spec.partitionConfig` does not.
+/// The object of all keys. Descriptions once are enough: `spec.config` has them, `spec.partitionConfig` does
+/// not.
 fn config_schema(descriptions: bool) -> Schema {
     let mut properties = Map::new();
     for key in TOPIC_KEYS {
@@ -388,7 +392,8 @@ fn whole_number(unit: Unit, (min, max): (i64, i64)) -> Map<String, Value> {
 /// The longest text of a number with its unit.
 const LONGEST_NUMBER: usize = 24;
 
-/// That the text is digits without a leading zero and at most one unit; or, where negative numbers mean something, a minus and digits.
+/// That the text is digits without a leading zero and at most one unit; or, where negative numbers mean
+/// something, a minus and digits.
 fn form_rule(units: &[(&str, i64)], min: i64) -> String {
     let ends = |length: usize| {
         let of_length = units.iter().filter(|(unit, _)| unit.len() == length);
@@ -404,7 +409,8 @@ fn form_rule(units: &[(&str, i64)], min: i64) -> String {
     } else {
         "0"
     };
-    // `u` is the length of the unit, `n` that of the sign, `i` a place in the text; a sign and a unit exclude each other.
+    // `u` is the length of the unit, `n` that of the sign, `i` a place in the text; a sign and a unit exclude
+    // each other.
     format!(
         "[{unit}].all(u, [{sign}].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && \
          [{}].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9')))",
@@ -421,8 +427,9 @@ pub fn units_of(unit: Unit) -> &'static [(&'static str, i64)] {
     }
 }
 
-/// The range as a rule over the text, which [`form_rule`] has found to be digits without leading zeros and a unit: of two
-/// such texts with the same unit the longer one is the greater, and among equally long ones the order is alphabetical.
+/// The range as a rule over the text, which [`form_rule`] has found to be digits without leading zeros and a
+/// unit: of two such texts with the same unit the longer one is the greater, and among equally long ones the
+/// order is alphabetical.
 fn range_rule(units: &[(&str, i64)], min: i64, max: i64) -> String {
     let mut rule = String::new();
     for (unit, factor) in units {

@@ -1,7 +1,8 @@
 //! Settings in layers, and what they resolve to.
 //!
-//! A topic's settings come from Kafka's defaults, the engine's defaults, the topic and the partition; the later layer
-//! wins, key by key. What the engine acts on is typed here once, so that no other place parses a setting.
+//! A topic's settings come from Kafka's defaults, the engine's defaults, the topic and the partition; the
+//! later layer wins, key by key. What the engine acts on is typed here once, so that no other place parses a
+//! setting.
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
@@ -188,8 +189,8 @@ pub struct EffectiveValue {
     pub source: ValueSource,
 }
 
-/// Every key that has a value, with the layer that gives it; the later layer wins. Values are in canonical form where
-/// the layers are.
+/// Every key that has a value, with the layer that gives it; the later layer wins. Values are in canonical
+/// form where the layers are.
 pub fn in_force(layers: &[(ValueSource, &Overrides)]) -> BTreeMap<String, EffectiveValue> {
     let defaults = TOPIC_KEYS
         .iter()

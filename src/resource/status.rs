@@ -1,7 +1,7 @@
 //! The status of a Topic.
 //!
-//! Its size is bounded for any number of partitions and readers: each list has at most [`MOST_LISTED`] entries and a count of the
-//! others.
+//! Its size is bounded for any number of partitions and readers: each list has at most [`MOST_LISTED`]
+//! entries and a count of the others.
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
@@ -15,7 +15,8 @@ use super::settings::EffectiveValue;
 /// The most readers, partitions and overrides that a status lists.
 pub const MOST_LISTED: usize = 10;
 
-/// A change of a Kafka cluster that may be in force although it was not verified: it is stored before the cluster is altered.
+/// A change of a Kafka cluster that may be in force although it was not verified: it is stored before the
+/// cluster is altered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Note {
@@ -72,7 +73,8 @@ pub struct TopicStatus {
     /// Who may do what, for people; it says so where the engine does not enforce spec.access.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access: Option<String>,
-    /// Settings in force and where each comes from: those that do not have Kafka's default, and the retention settings.
+    /// Settings in force and where each comes from: those that do not have Kafka's default, and the retention
+    /// settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_force: Option<StatusInForce>,
     /// On a Kafka cluster, overrides of the topic that this Topic did not make. They stay as they are.
@@ -101,8 +103,8 @@ pub struct TopicStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::date_time")]
     pub last_applied_time: Option<String>,
-    /// Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling, Stalled,
-    /// Paused and Exposed.
+    /// Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling,
+    /// Stalled, Paused and Exposed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Option<Vec<Condition>>,

@@ -1,6 +1,7 @@
 //! Strimzi's `KafkaTopic`, read as a Topic: its fields are a part of ours, under the same names.
 //!
-//! Strimzi's topic operator removes every setting of a topic that its manifest does not name; who checks one has to know that.
+//! Strimzi's topic operator removes every setting of a topic that its manifest does not name; who checks one
+//! has to know that.
 use kube::api::ObjectMeta;
 
 use super::contract::DeletionPolicy;
@@ -22,7 +23,8 @@ pub fn is_managed(metadata: &ObjectMeta) -> bool {
     annotation.is_none_or(|managed| managed != "false")
 }
 
-/// Reads the KafkaTopics of a file and passes by all else; what is no YAML is reported by [`manifest::read`](super::manifest::read).
+/// Reads the KafkaTopics of a file and passes by all else; what is no YAML is reported by
+/// [`manifest::read`](super::manifest::read).
 pub fn read(text: &str, namespace: &str) -> Manifests {
     let mut manifests = Manifests::default();
     for topic in document::documents(text)

@@ -1,7 +1,7 @@
 //! The `Topic` resource.
 //!
-//! The descriptions of the fields are what `kubectl explain` shows. The types keep a manifest as it was written (an
-//! integer stays an integer, `7d` stays `7d`), because nothing here may ever rewrite a spec.
+//! The descriptions of the fields are what `kubectl explain` shows. The types keep a manifest as it was
+//! written (an integer stays an integer, `7d` stays `7d`), because nothing here may ever rewrite a spec.
 use std::collections::BTreeMap;
 
 use kube::{CustomResource, KubeSchema};
@@ -72,8 +72,9 @@ pub const FINALIZER: &str = "tidemark.dev/topic-data";
         .message("spec.replicas is for topics of a Kafka cluster (spec.clusterRef): the engine keeps one copy")
 )]
 pub struct TopicSpec {
-    /// Name that Kafka clients use. Absent, it is metadata.name. Up to 249 ASCII letters, digits, '.', '_' and '-';
-    /// a name that differs from another topic's only in '.' and '_' is refused. It cannot be changed.
+    /// Name that Kafka clients use. Absent, it is metadata.name. Up to 249 ASCII letters, digits, '.', '_'
+    /// and '-'; a name that differs from another topic's only in '.' and '_' is refused. It cannot be
+    /// changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::topic_name")]
     pub topic_name: Option<String>,
@@ -82,21 +83,22 @@ pub struct TopicSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_ref: Option<ClusterRef>,
 
-    /// Number of partitions. It can grow, never shrink. Absent, an existing topic keeps its count and a new one gets 1.
+    /// Number of partitions. It can grow, never shrink. Absent, an existing topic keeps its count and a new
+    /// one gets 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::partitions")]
     pub partitions: Option<i32>,
 
-    /// Number of replicas of each partition, on a Kafka cluster, when the topic is created; later edits have no effect. Absent, the
-    /// cluster has a default.
+    /// Number of replicas of each partition, on a Kafka cluster, when the topic is created; later edits have
+    /// no effect. Absent, the cluster has a default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1000))]
     pub replicas: Option<i32>,
 
-    /// Settings of the topic by Kafka's own names. A number is written as an integer or, where it counts milliseconds or
-    /// bytes, as a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit. A key that is absent has
-    /// the default that is named here, unless the engine was started with another. An unknown key is kept in the resource, and
-    /// the condition Ready reports it with reason Invalid.
+    /// Settings of the topic by Kafka's own names. A number is written as an integer or, where it counts
+    /// milliseconds or bytes, as a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit.
+    /// A key that is absent has the default that is named here, unless the engine was started with another.
+    /// An unknown key is kept in the resource, and the condition Ready reports it with reason Invalid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::config")]
     pub config: Option<BTreeMap<String, ConfigValue>>,
@@ -106,7 +108,8 @@ pub struct TopicSpec {
     #[schemars(schema_with = "schema::partition_config")]
     pub partition_config: Option<Vec<PartitionOverrides>>,
 
-    /// The guard: which readers count, and what happens to a change that would delete records they have not read.
+    /// The guard: which readers count, and what happens to a change that would delete records they have not
+    /// read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readers: Option<Readers>,
 
@@ -116,13 +119,14 @@ pub struct TopicSpec {
     #[schemars(length(max = access::MOST_RULES))]
     pub access: Option<Vec<AccessRule>>,
 
-    /// Whether to take over a topic that was kept with its data when the Topic that declared it was deleted. By default only a Topic of
-    /// the same namespace and name does. A topic that another Topic declares is never taken over.
+    /// Whether to take over a topic that was kept with its data when the Topic that declared it was deleted.
+    /// By default only a Topic of the same namespace and name does. A topic that another Topic declares is
+    /// never taken over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adopt: Option<bool>,
 
-    /// What happens to the data when this resource is deleted. Retain (the default) keeps the topic and its data in the
-    /// engine; Delete removes both, once no reader is behind or readers.onLoss is Allow.
+    /// What happens to the data when this resource is deleted. Retain (the default) keeps the topic and its
+    /// data in the engine; Delete removes both, once no reader is behind or readers.onLoss is Allow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,
 }
@@ -134,7 +138,8 @@ pub struct ClusterRef {
     /// Name of the KafkaCluster.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Its namespace, if that is not the Topic's own. The cluster must admit Topics of this namespace (spec.topicsFrom).
+    /// Its namespace, if that is not the Topic's own. The cluster must admit Topics of this namespace
+    /// (spec.topicsFrom).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,
@@ -155,25 +160,25 @@ pub struct PartitionOverrides {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Readers {
-    /// What happens to a change by which a reader would lose records. Refuse (the default) blocks it until no reader would;
-    /// Clamp applies the lowest safe settings, and lower ones as readers advance; Allow applies it and reports the records
-    /// that readers lose.
+    /// What happens to a change by which a reader would lose records. Refuse (the default) blocks it until no
+    /// reader would; Clamp applies the lowest safe settings, and lower ones as readers advance; Allow applies
+    /// it and reports the records that readers lose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_loss: Option<OnLoss>,
 
-    /// No record that is unread when a change is checked is deleted within this time after it; in milliseconds or with a
-    /// unit: 10m. The default is the engine's check interval.
+    /// No record that is unread when a change is checked is deleted within this time after it; in
+    /// milliseconds or with a unit: 10m. The default is the engine's check interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::headroom")]
     pub headroom: Option<ConfigValue>,
 
-    /// What happens to a lowering when no reader is known at all: Allow or Refuse. The default is Allow, and Refuse on a Kafka cluster,
-    /// where readers can be invisible.
+    /// What happens to a lowering when no reader is known at all: Allow or Refuse. The default is Allow, and
+    /// Refuse on a Kafka cluster, where readers can be invisible.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when_none: Option<WhenNone>,
 
-    /// Consumer groups that must have a known position on every partition with data. Until they do, every lowering is
-    /// blocked.
+    /// Consumer groups that must have a known position on every partition with data. Until they do, every
+    /// lowering is blocked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::required_readers")]
     pub required: Option<Vec<String>>,
@@ -183,7 +188,8 @@ pub struct Readers {
     #[schemars(schema_with = "schema::ignored_readers")]
     pub ignored: Option<Vec<IgnoredGroup>>,
 
-    /// Readers that commit no offsets, such as Spark, with how far each is behind at most. Topics of a Kafka cluster only.
+    /// Readers that commit no offsets, such as Spark, with how far each is behind at most. Topics of a Kafka
+    /// cluster only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::declared_readers")]
     pub declared: Option<Vec<ReaderDeclaration>>,

@@ -69,7 +69,8 @@ pub const SIZE_UNITS: &[(&str, i64)] = &[
     ("P", 1_000_000_000_000_000),
 ];
 
-/// Reads a duration: `7d`, `36h`, `90s`, `500ms`, `5m`, `2w`, or a whole number of milliseconds, which may be negative.
+/// Reads a duration: `7d`, `36h`, `90s`, `500ms`, `5m`, `2w`, or a whole number of milliseconds, which may be
+/// negative.
 ///
 /// # Errors
 /// [`InvalidUnit`], whose text follows the field and the value as written.
@@ -210,13 +211,14 @@ fn long_size(unit: &str) -> Option<i64> {
     known.map(|(_, factor)| *factor).or(unit.is_empty().then_some(1))
 }
 
-/// A duration for people: the largest unit that divides it exactly (`7d`, `90m`, `1500ms`); negative is `unlimited`.
+/// A duration for people: the largest unit that divides it exactly (`7d`, `90m`, `1500ms`); negative is
+/// `unlimited`.
 pub fn show_duration_ms(ms: i64) -> String {
     show(ms, &DURATION_UNITS[..DURATION_UNITS.len() - 1], "ms")
 }
 
-/// A size for people: the largest binary unit that divides it exactly, else the largest decimal one, else bytes;
-/// negative is `unlimited`.
+/// A size for people: the largest binary unit that divides it exactly, else the largest decimal one, else
+/// bytes; negative is `unlimited`.
 pub fn show_bytes(bytes: i64) -> String {
     let binary = &SIZE_UNITS[..5];
     let decimal = &SIZE_UNITS[5..];

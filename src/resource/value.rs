@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::keys::shortened;
 
-/// A value as written: an integer, a string, or one of the two other scalars that some settings take. It serializes to
-/// what it was read from.
+/// A value as written: an integer, a string, or one of the two other scalars that some settings take. It
+/// serializes to what it was read from.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(untagged)]
 pub enum ConfigValue {
@@ -73,7 +73,8 @@ impl From<i64> for ConfigValue {
     }
 }
 
-/// Anything is read: one Topic with a list where a value belongs must not keep the operator from reading the others.
+/// Anything is read: one Topic with a list where a value belongs must not keep the operator from reading the
+/// others.
 impl<'de> Deserialize<'de> for ConfigValue {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let value = Value::deserialize(deserializer)?;

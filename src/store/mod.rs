@@ -140,8 +140,8 @@ impl StoreError {
         }
     }
 
-    /// The same as an I/O error, for callers that distinguish a full disk from a read-only one by the operating
-    /// system's code.
+    /// The same as an I/O error, for callers that distinguish a full disk from a read-only one by the
+    /// operating system's code.
     pub fn to_io_error(&self) -> std::io::Error {
         match self {
             Self::Full { .. } => rustix::io::Errno::NOSPC.into(),

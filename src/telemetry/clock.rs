@@ -12,15 +12,16 @@ pub trait Clock: Debug + Send + Sync + 'static {
     /// Time since an arbitrary fixed moment; never goes back.
     fn monotonic(&self) -> Duration;
 
-    /// How long the machine has been up; `None` if it is unknown. Unlike [`Self::monotonic`] it can be compared over a restart
-    /// of the process.
+    /// How long the machine has been up; `None` if it is unknown. Unlike [`Self::monotonic`] it can be
+    /// compared over a restart of the process.
     fn uptime(&self) -> Option<Uptime>;
 }
 
 /// How long a machine has been up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Uptime {
-    /// Names the boot: another one at every boot, the same for every process and container until the next. One word.
+    /// Names the boot: another one at every boot, the same for every process and container until the next.
+    /// One word.
     pub boot: String,
     /// Time since then, with what the machine slept.
     pub elapsed: Duration,

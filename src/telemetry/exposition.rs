@@ -18,7 +18,8 @@ pub enum Exposition {
 }
 
 impl Exposition {
-    /// The format for a request with these headers: OpenMetrics only where `Accept` names it and does not prefer plain text.
+    /// The format for a request with these headers: OpenMetrics only where `Accept` names it and does not
+    /// prefer plain text.
     pub fn accepted(headers: &HeaderMap) -> Self {
         let accept = headers.get_all(ACCEPT).iter();
         let accept: Vec<&str> = accept.filter_map(|value| value.to_str().ok()).collect();

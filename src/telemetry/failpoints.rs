@@ -1,5 +1,5 @@
-//! Named points where a test stops the process, holds a thread, or makes it fail. Only a build with the feature `failpoints`
-//! has any code for them.
+//! Named points where a test stops the process, holds a thread, or makes it fail. Only a build with the
+//! feature `failpoints` has any code for them.
 #[cfg(feature = "failpoints")]
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -10,8 +10,8 @@ pub fn fail_point(_name: &str) {
     fail::fail_point!(_name);
 }
 
-/// Makes the process abort, as `kill -9` at exactly that moment would, when it passes `point` for the `hits`-th time from
-/// now. False where the point cannot be armed.
+/// Makes the process abort, as `kill -9` at exactly that moment would, when it passes `point` for the
+/// `hits`-th time from now. False where the point cannot be armed.
 #[cfg(feature = "failpoints")]
 pub fn arm(point: String, hits: u32) -> bool {
     let left = AtomicU32::new(hits.max(1));

@@ -34,7 +34,8 @@ struct Lines {
 }
 
 impl LineLimit {
-    /// Whether a line may be logged at this monotonic time: `Some` with the number of those suppressed since the last one.
+    /// Whether a line may be logged at this monotonic time: `Some` with the number of those suppressed since
+    /// the last one.
     pub fn pass(&self, now: Duration) -> Option<u64> {
         let mut lines = self.0.lock();
         let minute = now.as_secs() / 60;

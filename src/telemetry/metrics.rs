@@ -1,9 +1,10 @@
 //! Metrics: what is counted, and the labels.
 //!
-//! Every name begins with `tidemark_`, and a label means the same on each: `topic`, `partition`, `reader` (a group, or a consumer without
-//! one) and its `kind`; `reason`, `outcome` and the like come from fixed sets. There is no global registry. Topics, partitions and readers
-//! are cut off at [`MOST_SERIES`], and the number left out is itself a series. Values that something else already keeps (offsets, sizes,
-//! lags) are read at each scrape, through [`Metrics::register`].
+//! Every name begins with `tidemark_`, and a label means the same on each: `topic`, `partition`, `reader` (a
+//! group, or a consumer without one) and its `kind`; `reason`, `outcome` and the like come from fixed sets.
+//! There is no global registry. Topics, partitions and readers are cut off at [`MOST_SERIES`], and the number
+//! left out is itself a series. Values that something else already keeps (offsets, sizes, lags) are read at
+//! each scrape, through [`Metrics::register`].
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -25,7 +26,8 @@ pub const MOST_SERIES: usize = 10_000;
 
 /// The most clients with a series of their own in a counter.
 const MOST_CLIENTS: usize = 1_000;
-/// The longest label value, bytes: Kafka's topic names end at 249, groups and client ids have no bound of their own.
+/// The longest label value, bytes: Kafka's topic names end at 249, groups and client ids have no bound of
+/// their own.
 const LONGEST_LABEL: usize = 256;
 
 /// A label value from a fixed set.
@@ -121,7 +123,8 @@ impl MetricConstructor<Histogram> for Seconds {
     }
 }
 
-/// Release and commit of this build, as `--version` prints them. The name it is registered under gets `_info` appended.
+/// Release and commit of this build, as `--version` prints them. The name it is registered under gets `_info`
+/// appended.
 pub fn build() -> Info<Vec<(&'static str, &'static str)>> {
     Info::new(vec![
         ("version", env!("CARGO_PKG_VERSION")),
@@ -129,8 +132,8 @@ pub fn build() -> Info<Vec<(&'static str, &'static str)>> {
     ])
 }
 
-/// A set of metrics. A row: `visibility field: type = initial value, "name", "help";`. A field without a name is not exported. The name after
-/// that of the set is its `…_info` with the version.
+/// A set of metrics. A row: `visibility field: type = initial value, "name", "help";`. A field without a name
+/// is not exported. The name after that of the set is its `…_info` with the version.
 macro_rules! metrics {
     ($(#[$about:meta])* $set:ident, $build:literal;
      $($(#[$doc:meta])* $visible:vis $field:ident: $type:ty $(= $initial:expr)? $(, $name:literal, $help:literal)?;)+) => {
@@ -280,7 +283,8 @@ impl Metrics {
         self.authorization_denied.get_or_create(&labels).inc_by(count);
     }
 
-    /// Counts a fetch below the log start. Client ids are chosen by clients: the first thousand have a series each, the others share one.
+    /// Counts a fetch below the log start. Client ids are chosen by clients: the first thousand have a series
+    /// each, the others share one.
     pub fn fetched_below_log_start(&self, topic: &str, client_id: &str) {
         let mut label = TopicReader::new(topic, client_id, "client");
         let mut known = self.below_log_start.lock();
@@ -295,7 +299,8 @@ impl Metrics {
         self.fetches_below_log_start.get_or_create(&label).inc();
     }
 
-    /// Counts records that a pass took before this reader had read them. Readers beyond [`MOST_SERIES`] share a series.
+    /// Counts records that a pass took before this reader had read them. Readers beyond [`MOST_SERIES`] share
+    /// a series.
     pub fn reader_lost(&self, mut label: TopicReader, records: u64) {
         let mut lost = self.lost_records.lock();
         if !lost.contains_key(&label) && lost.len() >= MOST_SERIES - 1 {
@@ -310,7 +315,8 @@ impl Metrics {
         self.lost_records.lock().clone()
     }
 
-    /// Counts what a pass deleted for one reason: `start`, `size` or `time`. With nothing, the series begin at 0.
+    /// Counts what a pass deleted for one reason: `start`, `size` or `time`. With nothing, the series begin
+    /// at 0.
     pub fn retention_deleted(&self, reason: &'static str, segments: u64, records: u64, bytes: u64) {
         let label = ReasonLabel {
             reason: Fixed(reason),

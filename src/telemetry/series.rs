@@ -1,7 +1,8 @@
 //! Series of one name that are computed at each scrape.
 //!
-//! A series that names a topic, partition or group costs memory wherever it is stored. Each name therefore has at most [`MOST_SERIES`] of
-//! them, and none whose labels are longer than `LONGEST_LABEL`; what is left out is counted. Push what matters most first.
+//! A series that names a topic, partition or group costs memory wherever it is stored. Each name therefore
+//! has at most [`MOST_SERIES`] of them, and none whose labels are longer than `LONGEST_LABEL`; what is left
+//! out is counted. Push what matters most first.
 use std::fmt;
 
 use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue, GaugeValueEncoder, NoLabelSet};

@@ -1,7 +1,7 @@
 //! A small Kafka client: one connection, one request at a time.
 //!
-//! The client of a cluster (`src/cluster/client`), the demonstration and the tests speak the real protocol through it. It is no
-//! client library by itself: no retries, no metadata, no compression.
+//! The client of a cluster (`src/cluster/client`), the demonstration and the tests speak the real protocol
+//! through it. It is no client library by itself: no retries, no metadata, no compression.
 use std::io;
 
 use bytes::{Buf, Bytes, BytesMut};
@@ -41,7 +41,8 @@ pub enum ClientError {
     /// A message could not be encoded or decoded.
     #[error("protocol error between the broker and this client: {0}")]
     Protocol(String),
-    /// What came is no response, or one beyond the limit. Its first four bytes are the length of a response, or identify another protocol.
+    /// What came is no response, or one beyond the limit. Its first four bytes are the length of a response,
+    /// or identify another protocol.
     #[error("a response of {length} bytes exceeds the limit of {limit} bytes")]
     Length {
         /// The length that was announced, bytes.
@@ -186,7 +187,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
             .map_err(protocol_error)
     }
 
-    /// Sends `request` as one of API `key` and waits for the body of its response, which nothing has checked yet.
+    /// Sends `request` as one of API `key` and waits for the body of its response, which nothing has checked
+    /// yet.
     ///
     /// # Errors
     /// When the connection fails, or the response is too long or to another request.

@@ -248,7 +248,8 @@ impl<S: Broker> Connection<S> {
         Ok(())
     }
 
-    /// Reads a frame that is charged to `allowance`, in bytes, and not to the budget of authenticated clients.
+    /// Reads a frame that is charged to `allowance`, in bytes, and not to the budget of authenticated
+    /// clients.
     async fn unauthenticated_frame(&mut self, allowance: &mut usize) -> Result<Frame, CloseReason> {
         self.fill(LENGTH_BYTES).await?;
         let length = self.input.get_u32() as usize;
@@ -325,8 +326,8 @@ impl<S: Broker> Connection<S> {
         Ok(Frame { body, charge })
     }
 
-    /// Reads the rest of a frame of `length` bytes into the memory that it is charged for. While others wait for as much, it may not hold it
-    /// for longer than a frame takes that is sent at once.
+    /// Reads the rest of a frame of `length` bytes into the memory that it is charged for. While others wait
+    /// for as much, it may not hold it for longer than a frame takes that is sent at once.
     async fn arrival(&mut self, length: usize) -> Result<Charge, CloseReason> {
         let server = Arc::clone(&self.server);
         let charge = server.budget.charge(length).await;

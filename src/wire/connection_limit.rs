@@ -1,8 +1,8 @@
 //! Limits the connections of a listener, and how many of them one address may hold.
 //!
-//! An address may hold three times as many as are free; the same rule limits groups, partitions and memory. One that takes all it gets leaves a quarter, the next
-//! one a quarter of that, so there is always a connection left for another address. The rule needs no setting
-//! and does not matter while plenty are free.
+//! An address may hold three times as many as are free; the same rule limits groups, partitions and memory.
+//! One that takes all it gets leaves a quarter, the next one a quarter of that, so there is always a
+//! connection left for another address. The rule needs no setting and does not matter while plenty are free.
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::net::{IpAddr, Ipv6Addr};
@@ -108,7 +108,8 @@ pub fn may_take(held: usize, free: usize, more: usize) -> bool {
     held.saturating_add(before_last) < left.saturating_mul(HELD_PER_FREE)
 }
 
-/// The address that limits count for: a client with one address of an IPv6 network of 64 bits has all of them.
+/// The address that limits count for: a client with one address of an IPv6 network of 64 bits has all of
+/// them.
 pub fn network_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),

@@ -1,6 +1,7 @@
 //! Encodes the responses of Produce, Fetch and ApiVersions.
 //!
-//! `flexible` selects the compact forms with tagged fields (KIP-482), as in [`crate::wire::byte_reader::ByteReader`].
+//! `flexible` selects the compact forms with tagged fields (KIP-482), as in
+//! [`crate::wire::byte_reader::ByteReader`].
 use bytes::{BufMut, BytesMut};
 
 pub fn unsigned_varint(out: &mut BytesMut, mut value: u32) {

@@ -1,6 +1,7 @@
 //! Kafka's error codes: those of the protocol crate, which has all of Apache Kafka 4.4.
 //!
-//! The modules below have errors of their own, which [`crate::wire::api_error`] maps to codes in exhaustive matches.
+//! The modules below have errors of their own, which [`crate::wire::api_error`] maps to codes in exhaustive
+//! matches.
 pub use kafka_protocol::ResponseError as ErrorCode;
 
 /// The number that goes over the wire; 0 is none.

@@ -1,5 +1,5 @@
-//! The Fetch request, read without the protocol crate: it comes hundreds of times a second, and the crate trusts
-//! the sizes of its tagged fields.
+//! The Fetch request, read without the protocol crate: it comes hundreds of times a second, and the crate
+//! trusts the sizes of its tagged fields.
 use std::sync::Arc;
 
 use uuid::Uuid;

@@ -3,8 +3,8 @@
 //!
 //! The rules are those of Kafka's `FetchManager`: epoch 0 asks for a session, -1 ends one, any other must be
 //! the next one. The cache has a limit of sessions and one of bytes. If it is full, sessions that were not
-//! used for [`EVICTABLE_AFTER`] are removed; otherwise the client gets no session, which it sees by session id
-//! 0.
+//! used for [`EVICTABLE_AFTER`] are removed; otherwise the client gets no session, which it sees by session
+//! id 0.
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

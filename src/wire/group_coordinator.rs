@@ -71,8 +71,8 @@ pub const TOPIC_IDS_SINCE: i16 = 10;
 /// A group coordinator, with the operations of Kafka's `GroupCoordinator`. A response that confirms a change
 /// is given only once the change is durable.
 pub trait GroupCoordinator: Send + Sync + 'static {
-    /// JoinGroup; answered when the rebalance completes. The coordinator checks the permissions itself, because
-    /// it reads the subscription.
+    /// JoinGroup; answered when the rebalance completes. The coordinator checks the permissions itself,
+    /// because it reads the subscription.
     fn join_group(
         &self,
         context: RequestContext,

@@ -149,7 +149,8 @@ async fn claims_of_large_frames_keep_only_other_large_frames_waiting() {
     assert_eq!(topic.partition(0).unwrap().log().unwrap().log_end(), 1);
 }
 
-/// Frames that were only begun and take all the memory there is give way to whole ones, whatever time they would have by themselves.
+/// Frames that were only begun and take all the memory there is give way to whole ones, whatever time they
+/// would have by themselves.
 #[tokio::test]
 async fn half_frames_give_way_to_whole_ones() {
     let broker = TestBroker::new();
@@ -239,8 +240,8 @@ async fn bodies_that_claim_more_than_they_hold_end_the_connection_without_memory
     is_served(address).await;
 }
 
-/// Requests that wait for something else than memory, and answers that no client reads, hold no memory that honest
-/// clients wait for.
+/// Requests that wait for something else than memory, and answers that no client reads, hold no memory that
+/// honest clients wait for.
 #[tokio::test]
 async fn what_is_parked_keeps_no_frame_waiting() {
     let broker = TestBroker::new();

@@ -37,7 +37,8 @@ pub const SMALL_FRAME_BYTES: usize = 64 << 10;
 /// Frames beyond this size are charged to the budget for large ones.
 pub const LARGE_FRAME_BYTES: usize = 2 << 20;
 
-/// The lowest rate at which a frame may arrive while others wait for its memory: complete frames, which need it briefly, come first.
+/// The lowest rate at which a frame may arrive while others wait for its memory: complete frames, which need
+/// it briefly, come first.
 pub const CONTESTED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// The charge of a decoded element, bytes: about what it takes in a request and its response.
@@ -90,7 +91,8 @@ pub struct Limits {
     pub frame_deadline: Duration,
     /// The lowest rate at which a frame may arrive.
     pub slowest_bytes_per_second: u64,
-    /// How far a frame may fall behind [`CONTESTED_BYTES_PER_SECOND`] while others wait for the memory that it is charged for.
+    /// How far a frame may fall behind [`CONTESTED_BYTES_PER_SECOND`] while others wait for the memory that
+    /// it is charged for.
     pub contested_delay: Duration,
     /// The connection of a client that reads nothing of its response for this long is closed.
     pub write_stall: Duration,
@@ -203,7 +205,8 @@ impl Limits {
         self
     }
 
-    /// Whether a frame of which `received` bytes came within `elapsed` gives way to others that wait for memory.
+    /// Whether a frame of which `received` bytes came within `elapsed` gives way to others that wait for
+    /// memory.
     pub fn gives_way(&self, received: usize, elapsed: Duration) -> bool {
         let micros = (received as u64).saturating_mul(1_000_000) / CONTESTED_BYTES_PER_SECOND;
         elapsed > self.contested_delay.saturating_add(Duration::from_micros(micros))

@@ -2,7 +2,8 @@
 //!
 //! Nothing here knows how topics and groups are stored: the engine implements [`broker::Broker`], the
 //! consumer groups implement [`group_coordinator::GroupCoordinator`]. Every length that comes from the
-//! network is checked before memory is allocated for it. [`accept`], [`http`] and [`web`] serve the listeners of other protocols too.
+//! network is checked before memory is allocated for it. [`accept`], [`http`] and [`web`] serve the listeners
+//! of other protocols too.
 pub mod accept;
 pub mod api_error;
 pub mod apis;

@@ -9,8 +9,8 @@ use crate::wire::error_code::ErrorCode;
 /// The log of a partition, or why it is offline.
 pub type OpenedLog = Result<Arc<PartitionLog>, Arc<str>>;
 
-/// Makes those of the logs durable for which `is_wanted` holds, up to the log end given with each. Each waits for the disk on a thread of its
-/// own.
+/// Makes those of the logs durable for which `is_wanted` holds, up to the log end given with each. Each waits
+/// for the disk on a thread of its own.
 ///
 /// # Errors
 /// One of them cannot be flushed.

@@ -136,11 +136,12 @@ impl<S> ApiEntry<S> {
 }
 
 impl<S: Send + Sync + 'static> ApiEntry<S> {
-    /// A row whose function `handle` takes a decoded request. The response must not set a field that the version does
-    /// not have where the protocol crate refuses to encode it: the tests encode every version.
+    /// A row whose function `handle` takes a decoded request. The response must not set a field that the
+    /// version does not have where the protocol crate refuses to encode it: the tests encode every version.
     ///
-    /// With `is_counted` the response can be much longer than the request. `handle` then counts it ([`Call::answer`]),
-    /// waits for no other client, and is called a second time with a larger budget if the first one is exceeded.
+    /// With `is_counted` the response can be much longer than the request. `handle` then counts it
+    /// ([`Call::answer`]), waits for no other client, and is called a second time with a larger budget if the
+    /// first one is exceeded.
     pub fn new<R, F, A>(
         name: &'static str,
         versions: RangeInclusive<i16>,

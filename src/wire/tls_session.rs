@@ -86,7 +86,8 @@ impl TlsSession {
             return self.feed(socket, &mut NonBlocking(socket), out);
         }
         SCRATCH.with_borrow_mut(|scratch| {
-            // With no more ciphertext than `out` takes, at most one record is left over, which `rustls` keeps.
+            // With no more ciphertext than `out` takes, at most one record is left over, which `rustls`
+            // keeps.
             let read = socket.try_read(&mut scratch[..out.remaining_mut().min(RECEIVE_BYTES)])?;
             let mut ciphertext = &scratch[..read];
             while !ciphertext.is_empty() && self.feed(socket, &mut ciphertext, out)? > 0 {}

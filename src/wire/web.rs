@@ -1,4 +1,5 @@
-//! What every HTTP listener asks of a request: that it carries the token, and that no page of another site makes a browser send it.
+//! What every HTTP listener asks of a request: that it carries the token, and that no page of another site
+//! makes a browser send it.
 use std::net::{IpAddr, SocketAddr};
 
 use axum::http::header::{AUTHORIZATION, HOST, HeaderName, ORIGIN};
@@ -38,8 +39,8 @@ fn is_ours(authority: &str, hosts: &[String]) -> bool {
         || hosts.iter().any(|known| known.eq_ignore_ascii_case(&host))
 }
 
-/// Why a request is refused that a page of another site may have made: its host is a name that is not ours (DNS rebinding), or the browser reports
-/// that it is from elsewhere. Such a page may only link here.
+/// Why a request is refused that a page of another site may have made: its host is a name that is not ours
+/// (DNS rebinding), or the browser reports that it is from elsewhere. Such a page may only link here.
 pub fn foreign(method: &Method, headers: &HeaderMap, hosts: &[String]) -> Option<&'static str> {
     let host = text(headers, HOST).unwrap_or_default();
     if !is_ours(host, hosts) {

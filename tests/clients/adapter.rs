@@ -1,7 +1,9 @@
-//! The far end of a client under test: a small program in that client's language that executes commands, a JSON object a line.
+//! The far end of a client under test: a small program in that client's language that executes commands, a
+//! JSON object a line.
 //!
-//! What is tested is written once, in `cells/`, and the programs (`python/`, `java/`, `go/`, `node/`) only translate. A reply holds what was asked
-//! for, or `error` with what the client reported, or `cannot` with the reason why this client has no way to do it.
+//! What is tested is written once, in `cells/`, and the programs (`python/`, `java/`, `go/`, `node/`) only
+//! translate. A reply holds what was asked for, or `error` with what the client reported, or `cannot` with
+//! the reason why this client has no way to do it.
 //!
 //! | command | fields | reply |
 //! |---|---|---|

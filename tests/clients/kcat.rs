@@ -1,4 +1,5 @@
-//! kcat: what can be said on its command line. It has no administration, so Kafka's own tools make the topics.
+//! kcat: what can be said on its command line. It has no administration, so Kafka's own tools make the
+//! topics.
 use crate::broker::Broker;
 use crate::support::kafka::{DELETE_RECORDS, TOPICS, tool_on};
 use crate::support::kcat::{consume, kcat, produce};

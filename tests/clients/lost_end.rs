@@ -1,4 +1,5 @@
-//! A consumer that has read an end of the log which a power loss took, and whose offsets were reused: it reads what is there now.
+//! A consumer that has read an end of the log which a power loss took, and whose offsets were reused: it
+//! reads what is there now.
 use serde_json::json;
 use tidemark::wire::client::{Client, ClientRecord};
 

@@ -1,8 +1,9 @@
 //! Unmodified Kafka clients of every make against Tidemark. Needs the peers: `tests/run clients`.
 //!
-//! `cells/` says once what is tested; `adapter` talks to the program of each client; `matrix` runs all cells with all clients and holds
-//! the list of what a client cannot do. kcat and Kafka's own tools have their cells in `kcat` and `tools`. With
-//! `TIDEMARK_CLIENTS_AGAINST=kafka` the same cells run against Apache Kafka: that is how one knows that a cell is right.
+//! `cells/` says once what is tested; `adapter` talks to the program of each client; `matrix` runs all cells
+//! with all clients and holds the list of what a client cannot do. kcat and Kafka's own tools have their
+//! cells in `kcat` and `tools`. With `TIDEMARK_CLIENTS_AGAINST=kafka` the same cells run against Apache
+//! Kafka: that is how one knows that a cell is right.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

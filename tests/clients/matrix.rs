@@ -96,7 +96,8 @@ fn kafkajs() {
     run(&node(), &gaps);
 }
 
-/// Runs every cell (or those whose name contains `TIDEMARK_CELL`) and prints a row each; fails with all that went wrong.
+/// Runs every cell (or those whose name contains `TIDEMARK_CELL`) and prints a row each; fails with all that
+/// went wrong.
 #[track_caller]
 fn run(start: &Start, gaps: &[Gap]) {
     let only = std::env::var("TIDEMARK_CELL").unwrap_or_default();

@@ -330,7 +330,8 @@ fn performance_tools() {
     assert!(records >= Some(50_000), "{consumed}");
 }
 
-/// Every version that Kafka's own client knows of an API that it uses is one that we speak, and no API is half there.
+/// Every version that Kafka's own client knows of an API that it uses is one that we speak, and no API is
+/// half there.
 #[test]
 fn api_versions() {
     let broker = Broker::start();

@@ -1,4 +1,5 @@
-//! Transactions are not served, and a client that asks for them gets an error at once: it does not try for ever.
+//! Transactions are not served, and a client that asks for them gets an error at once: it does not try for
+//! ever.
 use std::process::Output;
 
 use crate::broker::Broker;

@@ -1,5 +1,5 @@
-//! What is proved of a topic, against the log start that a real broker takes. `TIDEMARK_LONG=1` tries ten times as many topics,
-//! and the oldest release as well.
+//! What is proved of a topic, against the log start that a real broker takes. `TIDEMARK_LONG=1` tries ten
+//! times as many topics, and the oldest release as well.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,7 +89,8 @@ impl Cluster {
         self.wire.commit(&group, topic, 0, position).await.unwrap();
     }
 
-    /// The broker makes the topic of all commits when it is first asked who coordinates a group, and takes them once that is there.
+    /// The broker makes the topic of all commits when it is first asked who coordinates a group, and takes
+    /// them once that is there.
     async fn coordinate(&mut self) {
         let group = StrBytes::from_static_str("reads-expires");
         let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![group]);
@@ -150,8 +151,9 @@ impl Cluster {
         topics.iter().map(start).collect()
     }
 
-    /// Waits until a pass that began after this call has visited every topic. A record that is past its limit goes with the next visit of
-    /// its topic: the first may be in a pass under way, the second ends the pass that began after that, and the third the one after.
+    /// Waits until a pass that began after this call has visited every topic. A record that is past its limit
+    /// goes with the next visit of its topic: the first may be in a pass under way, the second ends the pass
+    /// that began after that, and the third the one after.
     async fn pass(&mut self) {
         for _ in 0..3 {
             let end = self.log_starts(&["expires"]).await[0] + 1;

@@ -1,4 +1,5 @@
-//! A change that is interrupted: its answer is lost, its roll-back meets no cluster, its topic cannot be looked up.
+//! A change that is interrupted: its answer is lost, its roll-back meets no cluster, its topic cannot be
+//! looked up.
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 

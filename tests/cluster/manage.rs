@@ -1,4 +1,5 @@
-//! `tidemark run --kafka`: a topic of a real cluster is created, lowered, blocked, set back and released as its manifest says.
+//! `tidemark run --kafka`: a topic of a real cluster is created, lowered, blocked, set back and released as
+//! its manifest says.
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,7 +65,8 @@ impl Managed {
         self.client.alter_topic("orders", &[edit], false).await.unwrap();
     }
 
-    /// Has the reader `billing` at this offset. The group's coordinator comes into being with the first question for it.
+    /// Has the reader `billing` at this offset. The group's coordinator comes into being with the first
+    /// question for it.
     async fn commit(&self, position: i64) {
         let groups = BTreeSet::from([Arc::from("billing")]);
         self.until("a coordinator", async || {
@@ -168,7 +170,8 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
     let clamped: i64 = managed.setting("retention.ms").await.unwrap().parse().unwrap();
     assert!((48 * HOUR..49 * HOUR).contains(&clamped), "{clamped}");
 
-    // It goes in by itself once the reader has caught up, over a restart too; a key that left the manifest goes.
+    // It goes in by itself once the reader has caught up, over a restart too; a key that left the manifest
+    // goes.
     running.kill();
     running = managed.run();
     managed.commit(10).await;

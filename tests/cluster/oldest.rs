@@ -1,4 +1,5 @@
-//! Commands against the oldest Apache Kafka that is supported: plans of Topics and of Strimzi's KafkaTopics, declared readers, the exporter.
+//! Commands against the oldest Apache Kafka that is supported: plans of Topics and of Strimzi's KafkaTopics,
+//! declared readers, the exporter.
 use std::io::{Read, Write};
 use std::net::TcpStream;
 

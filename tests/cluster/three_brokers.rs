@@ -1,4 +1,5 @@
-//! Three brokers that are killed, by the part they play, between the steps of a lowering. `TIDEMARK_LONG=1` tries every part at every step.
+//! Three brokers that are killed, by the part they play, between the steps of a lowering. `TIDEMARK_LONG=1`
+//! tries every part at every step.
 //!
 //! Each divides the log into other segments, and retention passes run all the time.
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -172,7 +173,8 @@ async fn lower(orders: &Orders, brokers: &Brokers, (part, step): (Part, Moment),
     assert_eq!(orders.retention_ms().await, retention_ms, "{part:?} {step:?}");
 }
 
-/// The old records go from the replica with small segments, and what the reader reads next stays wherever it then reads.
+/// The old records go from the replica with small segments, and what the reader reads next stays wherever it
+/// then reads.
 async fn another_replica_leads(orders: &Orders, brokers: &Brokers) {
     orders
         .until("a pass that deletes the old records", async || {

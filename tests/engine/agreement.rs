@@ -1,5 +1,5 @@
-//! All sources agree: statuses, the control API, a plan and the metrics are compared with each other after each step of a
-//! random history, with the reconcile loop running over a directory of manifests.
+//! All sources agree: statuses, the control API, a plan and the metrics are compared with each other after
+//! each step of a random history, with the reconcile loop running over a directory of manifests.
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -174,7 +174,8 @@ impl Answers {
         same("slowest", &told.slowest.as_ref(), &slowest)
     }
 
-    /// Positions, lag and unread records that the next pass takes: a series for each counted group and partition, and no other.
+    /// Positions, lag and unread records that the next pass takes: a series for each counted group and
+    /// partition, and no other.
     fn on_figures(&self) -> Result<(), String> {
         let mut wanted = BTreeMap::new();
         for reader in self

@@ -1,4 +1,5 @@
-//! Readers that are away, or that an engine which has just started has not heard of yet: they count as before.
+//! Readers that are away, or that an engine which has just started has not heard of yet: they count as
+//! before.
 use tidemark::resource::contract::{Outcome, Verdict};
 
 use crate::groups::in_time;
@@ -28,7 +29,8 @@ fn lower() -> Desired {
         .set("retention.ms", 4 * DAY + DAY / 2)
 }
 
-/// Blocked because of group `g` on two partitions where it has not committed, before and after a restart; until it has.
+/// Blocked because of group `g` on two partitions where it has not committed, before and after a restart;
+/// until it has.
 async fn holds_the_uncommitted_partitions(mut scene: Scene) {
     for partition in 1..3 {
         scene.ten_days("t", partition).await;
@@ -50,7 +52,8 @@ async fn holds_the_uncommitted_partitions(mut scene: Scene) {
     assert_eq!(scene.log_start("t", 2).await, 60);
 }
 
-/// A client commits nothing of a partition in which it found nothing, and partitions are added while it is away.
+/// A client commits nothing of a partition in which it found nothing, and partitions are added while it is
+/// away.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_that_left_counts_where_it_had_nothing_to_commit() {
     let mut scene = Scene::new().await;

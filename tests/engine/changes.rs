@@ -36,7 +36,8 @@ async fn a_plan_says_what_the_pass_then_does() {
     assert!(scene.engine.observe("nowhere").is_err());
 }
 
-/// A plan is asked for before merge, when the resource has no uid; each reason that would keep it from being ready is a refusal.
+/// A plan is asked for before merge, when the resource has no uid; each reason that would keep it from being
+/// ready is a refusal.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plan_names_each_reason_that_an_apply_would_report() {
     let mut scene = Scene::new().await;
@@ -112,7 +113,8 @@ async fn a_topic_has_one_owner_until_it_is_released_or_handed_over() {
     };
     let error = scene.control.delete("t", &request("uid-2")).await.unwrap_err();
     assert_eq!(code(&error), "conflict");
-    // The first goes, the topic stays for it; another one takes it over by saying so, and nothing of the data changes.
+    // The first goes, the topic stays for it; another one takes it over by saying so, and nothing of the data
+    // changes.
     let released = scene.control.delete("t", &request("uid-1")).await.unwrap();
     assert_eq!(released.verdict, Outcome::Applied);
     assert_eq!(scene.observe("t").await.owner, None);
@@ -137,7 +139,8 @@ async fn a_topic_has_one_owner_until_it_is_released_or_handed_over() {
     assert_eq!(gone.verdict, Outcome::Unchanged);
 }
 
-/// Deletion with `Delete` is a lowering to the end: it waits for readers, over a restart too, and then happens.
+/// Deletion with `Delete` is a lowering to the end: it waits for readers, over a restart too, and then
+/// happens.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deletion_waits_for_its_readers_over_a_restart() {
     let mut scene = Scene::new().await;
@@ -181,8 +184,8 @@ async fn a_deletion_waits_for_its_readers_over_a_restart() {
     assert!(scene.engine.observe("t").is_err());
 }
 
-/// While the operator does not reach the engine, a Topic whose deletion is pending can be set to keep its data: the deletion happens only in
-/// answer to a request made after no reader blocks it any more.
+/// While the operator does not reach the engine, a Topic whose deletion is pending can be set to keep its
+/// data: the deletion happens only in answer to a request made after no reader blocks it any more.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_topic_set_to_retain_while_its_deletion_is_pending_keeps_its_data() {
     let mut scene = Scene::read_to("g", 40, &Desired::new()).await;

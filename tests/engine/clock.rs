@@ -1,4 +1,5 @@
-//! The clock guard: a wall clock that cannot be trusted deletes nothing, and no lowering is applied meanwhile.
+//! The clock guard: a wall clock that cannot be trusted deletes nothing, and no lowering is applied
+//! meanwhile.
 use std::time::Duration;
 
 use tidemark::resource::contract::{OnLoss, Outcome, PassReport, ReaderList};
@@ -134,8 +135,8 @@ async fn an_engine_that_was_off_for_long_goes_on_after_a_while() {
     assert_eq!((report.held, report.records_deleted), (None, 100));
 }
 
-/// A process that is restarted knows how long it was off for as long as the machine is not rebooted: no error of the clock is too small
-/// to be detected, and no absence too long.
+/// A process that is restarted knows how long it was off for as long as the machine is not rebooted: no error
+/// of the clock is too small to be detected, and no absence too long.
 #[tokio::test(flavor = "multi_thread")]
 async fn within_one_boot_a_wrong_clock_is_seen_at_start_and_a_long_absence_is_none() {
     let mut scene = Scene::new().await;
@@ -158,7 +159,8 @@ async fn within_one_boot_a_wrong_clock_is_seen_at_start_and_a_long_absence_is_no
     assert_eq!((report.held, report.records_deleted), (None, 100));
 }
 
-/// It is unknown which time is right, and a lowering that is harmless at the one takes unread records at the other.
+/// It is unknown which time is right, and a lowering that is harmless at the one takes unread records at the
+/// other.
 #[tokio::test(flavor = "multi_thread")]
 async fn while_the_clock_is_in_doubt_a_lowering_has_to_be_safe_at_either_time() {
     let mut scene = Scene::new().await;
@@ -172,7 +174,8 @@ async fn while_the_clock_is_in_doubt_a_lowering_has_to_be_safe_at_either_time() 
     let verdict = scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
     assert!(verdict.pending);
     assert_eq!(scene.in_force("t", "retention.ms").await, (30 * DAY).to_string());
-    // Once it is known which, the change is checked again: the reader keeps what it has not read, and no more.
+    // Once it is known which, the change is checked again: the reader keeps what it has not read, and no
+    // more.
     scene.clock.advance_ms(HOUR);
     eventually("the clamp to go in", async || {
         let observed = scene.observe("t").await;
@@ -225,7 +228,8 @@ async fn an_engine_that_starts_in_the_past_lets_no_lowering_in_that_the_present_
     assert_eq!(scene.log_start("t", 0).await, 100);
 }
 
-/// The reason for a refusal can be that a segment has just become too old: a clock that is set back makes it young again.
+/// The reason for a refusal can be that a segment has just become too old: a clock that is set back makes it
+/// young again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clock_that_is_set_back_has_what_waits_judged_again() {
     let mut scene = Scene::new().await;

@@ -1,5 +1,5 @@
-//! The process dies at named points of a change. Whatever the point: at the next start a topic is whole or not there, settings
-//! are the old or the new ones entirely, and nothing beyond the rule in force is gone.
+//! The process dies at named points of a change. Whatever the point: at the next start a topic is whole or
+//! not there, settings are the old or the new ones entirely, and nothing beyond the rule in force is gone.
 use serde_json::{Value, json};
 use tidemark::wire::client::{Client, ClientRecord};
 
@@ -189,8 +189,8 @@ fn a_topic_whose_deletion_is_cut_short_is_whole_or_gone() {
     assert_eq!(engine.get("/v1/topics/bystander")["partitions"][0]["logEnd"], 100);
 }
 
-/// A change that is applied: at every point the settings after the restart are the old or the new ones, and a pass takes what
-/// they say and no more.
+/// A change that is applied: at every point the settings after the restart are the old or the new ones, and a
+/// pass takes what they say and no more.
 #[test]
 fn settings_are_the_old_or_the_new_ones_entirely() {
     for point in [
@@ -272,7 +272,8 @@ fn a_loss_that_was_accepted_is_counted_whatever_comes_after_it() {
     }
 }
 
-/// A disk may take a write and fail all the same: then no client is told that a topic takes records which the next start removes.
+/// A disk may take a write and fail all the same: then no client is told that a topic takes records which the
+/// next start removes.
 #[test]
 fn a_deletion_whose_write_fails_late_leaves_no_topic_that_takes_records() {
     for failures in [1, 2] {
@@ -301,8 +302,8 @@ fn a_deletion_whose_write_fails_late_leaves_no_topic_that_takes_records() {
     }
 }
 
-/// A pending change: whatever the point at which the process dies, while it is blocked or while it goes in, the reader
-/// loses nothing, and once it has caught up the change is in force.
+/// A pending change: whatever the point at which the process dies, while it is blocked or while it goes in,
+/// the reader loses nothing, and once it has caught up the change is in force.
 #[test]
 fn a_change_that_waits_is_neither_lost_nor_let_through() {
     for (point, hits) in [

@@ -1,5 +1,5 @@
-//! Volumes that are full, read-only, broken, lost or another engine's. Records are refused with a code that clients retry; reading,
-//! administration and retention go on; it recovers by itself.
+//! Volumes that are full, read-only, broken, lost or another engine's. Records are refused with a code that
+//! clients retry; reading, administration and retention go on; it recovers by itself.
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -249,7 +249,8 @@ async fn a_partition_whose_disk_fails_takes_no_other_with_it() {
     scene.ready(200, "Healthy").await;
 }
 
-/// A log that is reopened may lack what clients have read, so its epoch grows. Clients ignore a broker that names an older one than they know.
+/// A log that is reopened may lack what clients have read, so its epoch grows. Clients ignore a broker that
+/// names an older one than they know.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_leader_epoch_of_a_log_that_was_opened_anew_never_goes_back() {
     let (files, read_only, platform) = breakable();
@@ -409,8 +410,8 @@ async fn what_is_not_ours_is_left_alone() {
     }
 }
 
-/// A second engine on a directory reports who has it and goes; F15: a volume of another identity is explained, not touched, and can be
-/// taken over.
+/// A second engine on a directory reports who has it and goes; F15: a volume of another identity is
+/// explained, not touched, and can be taken over.
 #[test]
 fn a_directory_in_use_and_one_of_another_identity_are_refused_in_words() {
     let home = TempDir::new("identity");

@@ -1,5 +1,5 @@
-//! A6: timestamps of the future keep segments from expiring, and a setting lets retention pass over them. Turning it on takes records, so
-//! the guard checks every path through which it can come.
+//! A6: timestamps of the future keep segments from expiring, and a setting lets retention pass over them.
+//! Turning it on takes records, so the guard checks every path through which it can come.
 use tidemark::resource::contract::{OnLoss, Outcome, Verdict};
 use tidemark::wire::client::ClientRecord;
 
@@ -25,8 +25,9 @@ async fn write(scene: &mut Scene, topic: &str, partition: i32, count: usize, tim
     scene.kafka.produce(topic, partition, &records).await.unwrap();
 }
 
-/// Partition 0 holds 50 records that are nine days old and 50 that are five years ahead, partition 1 a hundred of the latter in a file that is
-/// eight days old; both a fresh active segment at 100. A reader is at 40 of partition 0.
+/// Partition 0 holds 50 records that are nine days old and 50 that are five years ahead, partition 1 a
+/// hundred of the latter in a file that is eight days old; both a fresh active segment at 100. A reader is at
+/// 40 of partition 0.
 async fn stuck(scene: &mut Scene, topic: &str, desired: &Desired) {
     scene.apply(topic, desired).await;
     write(scene, topic, 1, 100, FUTURE).await;

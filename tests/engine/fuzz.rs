@@ -1,14 +1,15 @@
 //! The entry points of `fuzz/` on a bounded number of mutated inputs.
 //!
-//! The seed is fixed, or taken from `TIDEMARK_SEED`; a failure names the input that caused it. `TIDEMARK_LONG=1` runs twenty times as many.
-//! Memory is watched as address space: a reservation that a length in the input asked for shows there even if it is never touched.
+//! The seed is fixed, or taken from `TIDEMARK_SEED`; a failure names the input that caused it.
+//! `TIDEMARK_LONG=1` runs twenty times as many. Memory is watched as address space: a reservation that a
+//! length in the input asked for shows there even if it is never touched.
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use crate::entry_points;
 
-/// How much the address space may grow while one target runs. Threads of tests beside this one reserve some gigabytes for their stacks
-/// and arenas; 2^31 elements of anything are more than this.
+/// How much the address space may grow while one target runs. Threads of tests beside this one reserve some
+/// gigabytes for their stacks and arenas; 2^31 elements of anything are more than this.
 const MOST_GROWTH: u64 = 8 << 30;
 
 struct Random(u64);
@@ -168,7 +169,8 @@ fn corpus(name: &str) -> Vec<Vec<u8>> {
     paths.iter().map(|path| std::fs::read(path).unwrap()).collect()
 }
 
-/// A directory of one sound segment, with its indexes as a close leaves them, in the form the entry point takes.
+/// A directory of one sound segment, with its indexes as a close leaves them, in the form the entry point
+/// takes.
 fn sound_directories() -> Vec<Vec<u8>> {
     let batches = sound_batches();
     let mut one = vec![0];

@@ -1,4 +1,5 @@
-//! Consumer groups over the protocol: rebalances, static members, the newer protocol, commits over restarts, expiry.
+//! Consumer groups over the protocol: rebalances, static members, the newer protocol, commits over restarts,
+//! expiry.
 use std::future::Future;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -23,7 +24,8 @@ fn address(scene: &Scene) -> SocketAddr {
 /// Lets the time of the first rebalance pass until the answer is there.
 pub async fn in_time<T>(scene: &Scene, answer: impl Future<Output = T>) -> T {
     let mut answer = std::pin::pin!(answer);
-    // More than the delay of the first rebalance, less than any session: however long the engine takes to notice, none ends.
+    // More than the delay of the first rebalance, less than any session: however long the engine takes to
+    // notice, none ends.
     let mut left_ms = 20_000;
     eventually("the rebalance to end", async || {
         let polled = std::future::poll_fn(|context| std::task::Poll::Ready(answer.as_mut().poll(context)));
@@ -362,7 +364,8 @@ async fn a_member_without_a_commit_holds_a_lowering_back() {
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// A deletion that waited for a commit waits for the member's way out too, however long that takes on a busy machine.
+/// A deletion that waited for a commit waits for the member's way out too, however long that takes on a busy
+/// machine.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_topic_outlives_the_member_whose_commit_its_deletion_waited_for() {
     let mut scene = scene().await;
@@ -411,7 +414,8 @@ async fn a_topic_created_after_a_group_left_counts_for_the_pattern_it_had() {
     }
 }
 
-/// A group whose members are gone, because its pods restart or died, comes back to where it was: without a commit, to the log start.
+/// A group whose members are gone, because its pods restart or died, comes back to where it was: without a
+/// commit, to the log start.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_that_leaves_without_a_commit_holds_a_lowering_back_as_before() {
     for way in ["left", "killed", "pattern"] {

@@ -4,7 +4,8 @@ use tidemark::wire::client::ClientRecord;
 
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T, eventually};
 
-/// D1: refused with the numbers, nothing deleted, in by itself once the reader has caught up, deleted to exactly there.
+/// D1: refused with the numbers, nothing deleted, in by itself once the reader has caught up, deleted to
+/// exactly there.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_reader_holds_a_lowering_back_until_it_has_caught_up() {
     let base = Desired::new().set("retention.ms", 30 * DAY);
@@ -312,7 +313,8 @@ async fn clamp_goes_as_low_as_is_safe_and_steps_down_with_the_reader() {
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// A limit that is as low as is safe now is too low a moment later: it gives way, but never beyond what was before.
+/// A limit that is as low as is safe now is too low a moment later: it gives way, but never beyond what was
+/// before.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clamp_takes_nothing_from_a_reader_that_stands_still() {
     let base = Desired::new().set("retention.ms", 30 * DAY).readers(|readers| {
@@ -478,7 +480,8 @@ async fn an_append_ends_a_refusal_whose_reason_was_the_active_segment() {
     assert_eq!(scene.log_start("t", 0).await, 0);
 }
 
-/// What is reported of a reader that moves without being out of the way is where it is now, and the reason is that of now.
+/// What is reported of a reader that moves without being out of the way is where it is now, and the reason is
+/// that of now.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_verdict_that_waits_follows_the_reader() {
     let mut scene = Scene::new().await;

@@ -1,5 +1,5 @@
-//! Commits forwards and backwards, appends, passes and edits at the same time, and the process dies between check, persist and
-//! apply, again and again.
+//! Commits forwards and backwards, appends, passes and edits at the same time, and the process dies between
+//! check, persist and apply, again and again.
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -66,8 +66,8 @@ struct Stand {
     /// The last position acknowledged, and the last one asked for.
     acked: i64,
     asked: i64,
-    /// Whether the log must not start beyond the position: the settings in force kept it once it was acknowledged. A reader that
-    /// goes back to what is expired already loses it by its own doing.
+    /// Whether the log must not start beyond the position: the settings in force kept it once it was
+    /// acknowledged. A reader that goes back to what is expired already loses it by its own doing.
     guarded: bool,
     /// Steps back after which it was.
     guarded_steps_back: u32,

@@ -80,8 +80,8 @@ async fn ten_thousand_idle_connections_cost_little_and_keep_no_one_out() {
     is_served(&engine).await;
     let before = resident_kib(&mut engine);
     let mut connections = Vec::with_capacity(wanted);
-    // Every one has said something once. No more come at a time than wait to be accepted, however slow the machine is: the kernel lets those
-    // beyond that try again, for as long as it sees fit.
+    // Every one has said something once. No more come at a time than wait to be accepted, however slow the
+    // machine is: the kernel lets those beyond that try again, for as long as it sees fit.
     while connections.len() < wanted {
         let mut some: Vec<TcpStream> = (0..100).map(|_| connect(&engine)).collect();
         for connection in &mut some {
@@ -104,8 +104,9 @@ async fn ten_thousand_idle_connections_cost_little_and_keep_no_one_out() {
         .find_map(|line| line.strip_prefix("tidemark_connections "));
     assert!(open.unwrap().parse::<usize>().unwrap() >= wanted, "{open:?}");
     is_served(&engine).await;
-    // Quiet connections give their buffers back; what is left is their sockets and a few KiB each. About 8 in a development build, twice that
-    // with what the allocator holds on to; one buffer kept by each would be far beyond it.
+    // Quiet connections give their buffers back; what is left is their sockets and a few KiB each. About 8 in
+    // a development build, twice that with what the allocator holds on to; one buffer kept by each would be
+    // far beyond it.
     let bound = before + (wanted as u64) * 16;
     eventually("quiet connections to give their buffers back", DEADLINE, || {
         let now = resident_kib(&mut engine);
@@ -174,7 +175,8 @@ async fn claims_of_gigabytes_take_no_memory() {
     let mut held = Vec::new();
     for at in 0..400_u32 {
         let mut connection = connect(&engine);
-        // Two in four claim more than any frame may have; the others claim 100 MiB and 1.9 MiB, and send a little of it.
+        // Two in four claim more than any frame may have; the others claim 100 MiB and 1.9 MiB, and send a
+        // little of it.
         let (length, body) = match at % 4 {
             0 => (i32::MAX, 0),
             1 => (-1, 0),

@@ -1,4 +1,5 @@
-//! kill -9 while a size limit is clamped, a producer goes on and passes never stop: no reader loses a record to the change.
+//! kill -9 while a size limit is clamped, a producer goes on and passes never stop: no reader loses a record
+//! to the change.
 //!
 //! 40 kills in the normal run, 10,000 with `TIDEMARK_LONG=1`. Those take minutes instead of an hour with an
 //! optimised binary (`TIDEMARK_TEST_ENGINE=$PWD/target/release/tidemark`) and `TIDEMARK_TEST_DIR` on a tmpfs:
@@ -28,8 +29,8 @@ fn body(limit: i64) -> String {
     )
 }
 
-/// Produces `most` batches, or until the engine dies; reports how many it took. Without a bound each start would have more to read again
-/// than the one before.
+/// Produces `most` batches, or until the engine dies; reports how many it took. Without a bound each start
+/// would have more to read again than the one before.
 async fn produce(bootstrap: String, most: i64, taken: Arc<AtomicI64>, stopping: Arc<AtomicBool>) {
     let Ok(mut client) = Client::connect(&bootstrap, "producer").await else {
         return;
@@ -64,7 +65,8 @@ fn kill_over_and_over(kills: u32, seed: u64) {
         let (taken, stopping) = (Arc::new(AtomicI64::new(0)), Arc::new(AtomicBool::new(false)));
         // More than any limit holds, so that the change stays clamped however fast the engine is.
         let more = i64::try_from(random.below(20)).unwrap() + 20;
-        // Never near the end, and never so far from it that most of the time goes into reading a long log again.
+        // Never near the end, and never so far from it that most of the time goes into reading a long log
+        // again.
         let next = match random.below(4) {
             0 => position,
             _ => position + i64::try_from(random.below((log_end - position).max(1).unsigned_abs())).unwrap(),

@@ -1,4 +1,5 @@
-//! kill -9 under load, over and over: what was acknowledged is there afterwards, once, and nothing that was trimmed comes back.
+//! kill -9 under load, over and over: what was acknowledged is there afterwards, once, and nothing that was
+//! trimmed comes back.
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
@@ -256,7 +257,8 @@ fn what_was_acknowledged_survives_a_hundred_kills_under_load() {
         let observed = engine.get("/v1/topics/t");
         let log_start = observed["partitions"][0]["logStart"].as_i64().unwrap();
         let wanted = acknowledged.log_start.load(Ordering::SeqCst);
-        // A trim that was sent and not answered may have got through; one that was answered never comes undone.
+        // A trim that was sent and not answered may have got through; one that was answered never comes
+        // undone.
         assert!(
             log_start >= wanted,
             "kill {kill}: trimmed to {wanted}, starts at {log_start}"

@@ -1,4 +1,5 @@
-//! KIP-320: a client that has read an end of the log which a power loss took notices, although its offsets are reused.
+//! KIP-320: a client that has read an end of the log which a power loss took notices, although its offsets
+//! are reused.
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -33,7 +34,8 @@ pub async fn announced(client: &mut Client) -> i32 {
     response.topics[0].partitions[0].leader_epoch
 }
 
-/// Fetches from `offset` as a client that believes in epoch `current` and has last read a record of epoch `last`.
+/// Fetches from `offset` as a client that believes in epoch `current` and has last read a record of epoch
+/// `last`.
 async fn fetch(client: &mut Client, offset: i64, current: i32, last: i32) -> PartitionData {
     let partition = FetchPartition::default()
         .with_fetch_offset(offset)

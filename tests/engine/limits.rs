@@ -1,4 +1,5 @@
-//! What one client can make a running engine hold: memory below a limit of 1 GiB, files below the limit of the process.
+//! What one client can make a running engine hold: memory below a limit of 1 GiB, files below the limit of
+//! the process.
 use std::io::Write;
 use std::net::TcpStream;
 use std::time::Duration;
@@ -248,7 +249,8 @@ async fn half_frames_are_not_kept_without_room_for_them() {
     assert!(grown < 100, "{grown} MiB for {} half frames", held.len());
 }
 
-/// With 1,024 files at the most, as many connections as can be had and ever new segments, partitions go on taking records.
+/// With 1,024 files at the most, as many connections as can be had and ever new segments, partitions go on
+/// taking records.
 #[tokio::test]
 async fn partitions_take_records_however_few_files_a_process_may_have() {
     const PARTITIONS: i32 = 60;
@@ -308,7 +310,8 @@ fn idle_connections_do_not_close_the_control_api() {
     drop(idle);
 }
 
-/// An address is refused while there are partitions left for clients elsewhere, over a restart too; declared topics have theirs always.
+/// An address is refused while there are partitions left for clients elsewhere, over a restart too; declared
+/// topics have theirs always.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_address_leaves_partitions_for_the_others() {
     let mut scene = Scene::with(|config| config.max_partitions = 80).await;

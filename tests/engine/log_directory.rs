@@ -1,5 +1,5 @@
-//! A whole log directory: its lock, its marker of a clean stop, one bad partition among good ones. The numbers are those of the
-//! scenarios in the log's tests.
+//! A whole log directory: its lock, its marker of a clean stop, one bad partition among good ones. The
+//! numbers are those of the scenarios in the log's tests.
 use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::scene::run;

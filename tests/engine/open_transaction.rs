@@ -32,7 +32,8 @@ fn batch(base_offset: i64, count: i32, timestamp: i64, producer: Option<i64>) ->
     encode(&header, &writer.into_bytes())
 }
 
-/// Offsets 0 to 199 are ten days old; those from 200 to 1662 are an hour old and belong to a transaction that is still open.
+/// Offsets 0 to 199 are ten days old; those from 200 to 1662 are an hour old and belong to a transaction that
+/// is still open.
 fn leave_in_the_middle(data: &Path) {
     let logs = data.join("logs");
     std::fs::remove_file(logs.join(".kafka_cleanshutdown")).unwrap();
@@ -50,8 +51,8 @@ fn leave_in_the_middle(data: &Path) {
     put(200, batch(200, 1_463, T - HOUR, Some(7)));
 }
 
-/// D4: lag is not the test. A reader that an open transaction holds back is not in the way of what it has read, and where it
-/// is in the way, the message names what blocks it.
+/// D4: lag is not the test. A reader that an open transaction holds back is not in the way of what it has
+/// read, and where it is in the way, the message names what blocks it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_held_by_an_open_transaction_is_judged_by_its_position_and_told_apart() {
     let mut scene = Scene::new().await;
@@ -93,7 +94,8 @@ async fn a_reader_held_by_an_open_transaction_is_judged_by_its_position_and_told
     let detail = held.detail.as_deref().unwrap_or_default();
     assert!(detail.contains("open transaction"), "{detail:?}");
     assert!(verdict.message.contains(detail), "{}", verdict.message);
-    // One that reads uncommitted records is past the beginning of the transaction: that is no transaction's doing.
+    // One that reads uncommitted records is past the beginning of the transaction: that is no transaction's
+    // doing.
     assert_eq!(
         (
             free.name.as_str(),

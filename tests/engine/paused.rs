@@ -53,7 +53,8 @@ async fn what_waits_stays_waiting_over_a_restart_and_goes_in_when_the_pause_ends
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// Raising, a key that the guard has nothing to do with, and a loss that is allowed: all wait, and are checked when it goes on.
+/// Raising, a key that the guard has nothing to do with, and a loss that is allowed: all wait, and are
+/// checked when it goes on.
 #[tokio::test(flavor = "multi_thread")]
 async fn whatever_is_asked_for_under_pause_waits() {
     let mut scene = Scene::new().await;
@@ -88,7 +89,8 @@ async fn whatever_is_asked_for_under_pause_waits() {
     assert!(scene.observe("t").await.pending.is_none());
 }
 
-/// What is in force in part goes no further down, and gives way as ever where it has become too low for a reader.
+/// What is in force in part goes no further down, and gives way as ever where it has become too low for a
+/// reader.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clamp_stands_still_under_pause_and_takes_nothing_from_its_reader() {
     let mut scene = Scene::new().await;
@@ -127,7 +129,8 @@ async fn a_clamp_stands_still_under_pause_and_takes_nothing_from_its_reader() {
     assert_eq!(scene.log_start("t", 0).await, 100);
 }
 
-/// A pending deletion is dropped by asking for what is in force, as any other change, and does not come back by itself.
+/// A pending deletion is dropped by asking for what is in force, as any other change, and does not come back
+/// by itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deletion_that_waited_before_the_pause_does_not_happen_in_it() {
     let mut scene = Scene::new().await;

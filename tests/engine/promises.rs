@@ -21,8 +21,9 @@ fn produce(scene: &Scene, partitions: i32, stop: &Arc<AtomicBool>) -> tokio::tas
     })
 }
 
-/// A size limit that is clamped to what a reader has read is computed from the size of a moment, and the pass comes later. Records that
-/// arrive in between make the limit too low; the pass leaves what is unread all the same.
+/// A size limit that is clamped to what a reader has read is computed from the size of a moment, and the pass
+/// comes later. Records that arrive in between make the limit too low; the pass leaves what is unread all the
+/// same.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_clamped_size_limit_never_passes_a_reader_while_records_arrive() {
     const PARTITIONS: i32 = 3;
@@ -61,8 +62,9 @@ async fn a_clamped_size_limit_never_passes_a_reader_while_records_arrive() {
     assert!(scene.log_start("t", 0).await >= 40, "what was read goes");
 }
 
-/// A lowering that costs no reader anything by the figures of the moment, and then records arrive faster than projected: within the
-/// headroom nothing that was unread at the check goes, over a restart too; after it the limit holds.
+/// A lowering that costs no reader anything by the figures of the moment, and then records arrive faster than
+/// projected: within the headroom nothing that was unread at the check goes, over a restart too; after it the
+/// limit holds.
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_unread_at_the_check_goes_within_the_headroom() {
     let mut scene = Scene::read_to("billing", 95, &Desired::new()).await;

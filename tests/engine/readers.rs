@@ -142,8 +142,8 @@ async fn an_old_commit_counts_until_it_is_ignored_by_name() {
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// D20: positions are the committed ones. A consumer that still reads below what its own group has committed blocks nothing, and is
-/// observed in a metric when that goes wrong.
+/// D20: positions are the committed ones. A consumer that still reads below what its own group has committed
+/// blocks nothing, and is observed in a metric when that goes wrong.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_below_its_own_commit_holds_nothing_back_and_shows() {
     let mut scene = Scene::read_to("g", 60, &Desired::new()).await;
@@ -218,7 +218,8 @@ async fn headroom_is_told_and_warned_of_before_the_loss() {
     assert!(size > 0);
 }
 
-/// `ignored: "*"` beside a required group leaves that group in: for the guard, the list of readers, the status and the metrics alike.
+/// `ignored: "*"` beside a required group leaves that group in: for the guard, the list of readers, the
+/// status and the metrics alike.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_required_group_counts_everywhere_whatever_pattern_ignores_it() {
     let base = Desired::new().set("retention.ms", 30 * DAY).readers(|readers| {
@@ -259,7 +260,8 @@ async fn a_required_group_counts_everywhere_whatever_pattern_ignores_it() {
     );
 }
 
-/// Who commits without being a member has said what it reads of the partitions there were, and nothing of those that came later.
+/// Who commits without being a member has said what it reads of the partitions there were, and nothing of
+/// those that came later.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partition_that_is_new_to_a_group_counts_from_its_log_start() {
     let mut scene = Scene::read_to("g", 100, &Desired::new()).await;
@@ -323,8 +325,8 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// After the logs were put back from an older copy, a position beyond their end is no position: what the log holds there later are other
-/// records, which the group has not read.
+/// After the logs were put back from an older copy, a position beyond their end is no position: what the log
+/// holds there later are other records, which the group has not read.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_position_beyond_a_log_that_lost_its_end_is_unknown_until_the_next_commit() {
     let mut scene = Scene::new().await;

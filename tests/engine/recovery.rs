@@ -1,4 +1,5 @@
-//! An engine that does not serve is not called ready: not while it reads its logs again after a crash, and not while it hangs.
+//! An engine that does not serve is not called ready: not while it reads its logs again after a crash, and
+//! not while it hangs.
 use std::path::Path;
 use std::sync::Arc;
 

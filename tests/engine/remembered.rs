@@ -1,5 +1,5 @@
-//! What the engine remembers beside the logs: a record of it that cannot be read, is gone or is older than the topic it names takes
-//! nothing that a reader has not read.
+//! What the engine remembers beside the logs: a record of it that cannot be read, is gone or is older than
+//! the topic it names takes nothing that a reader has not read.
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteTopicsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -79,7 +79,8 @@ async fn a_change_that_waits_and_cannot_be_read_any_more_is_not_in_force_in_part
     }
 }
 
-/// What time it was last is not known any more: a clock that may be wrong by any amount is not believed at once.
+/// What time it was last is not known any more: a clock that may be wrong by any amount is not believed at
+/// once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_time_last_seen_that_cannot_be_read_or_is_gone_is_no_reason_to_believe_the_clock() {
     let changes: [fn(&mut Batch); 2] = [
@@ -113,8 +114,8 @@ async fn a_time_last_seen_that_cannot_be_read_or_is_gone_is_no_reason_to_believe
     }
 }
 
-/// Kafka's checkpoint of log starts names topics, not their ids. A topic that was recreated has its own log start, also where the process
-/// dies before the checkpoint is written again.
+/// Kafka's checkpoint of log starts names topics, not their ids. A topic that was recreated has its own log
+/// start, also where the process dies before the checkpoint is written again.
 #[test]
 fn a_topic_made_anew_does_not_begin_where_the_one_before_it_was_cut() {
     let home = TempDir::new("made-anew");

@@ -27,7 +27,8 @@ const SEGMENT_BYTES: usize = 6_000;
 
 /// Longer than any clock here is moved on: a pass runs when the scene says so, and at no other time.
 const NO_PASS_BY_ITSELF: Duration = Duration::from_secs(1_000 * 365 * 24 * 3_600);
-/// What a reader must survive where nothing else is said: the time between two passes of an engine as it comes.
+/// What a reader must survive where nothing else is said: the time between two passes of an engine as it
+/// comes.
 const HEADROOM_MS: i64 = 5 * MINUTE;
 
 /// A running engine with a client.
@@ -47,7 +48,8 @@ impl Scene {
         Self::with(|_| {}).await
     }
 
-    /// A topic `t` under `desired` with [ten days](Self::ten_days) of records, which `group` has read up to `position`.
+    /// A topic `t` under `desired` with [ten days](Self::ten_days) of records, which `group` has read up to
+    /// `position`.
     pub async fn read_to(group: &str, position: i64, desired: &Desired) -> Self {
         let mut scene = Self::new().await;
         scene.apply("t", desired).await;
@@ -166,7 +168,8 @@ impl Scene {
             .unwrap()
     }
 
-    /// Waits until no reader blocks the pending deletion of a topic. The topic stays until it is asked for again.
+    /// Waits until no reader blocks the pending deletion of a topic. The topic stays until it is asked for
+    /// again.
     pub async fn unblocked_deletion(&self, topic: &str) {
         eventually("the deletion to be unblocked", async || {
             let pending = self.observe(topic).await.pending.unwrap();

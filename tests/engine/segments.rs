@@ -1,4 +1,5 @@
-//! Every record exactly once, across many small segments, several partitions in one fetch, and whatever the limits of the fetch are.
+//! Every record exactly once, across many small segments, several partitions in one fetch, and whatever the
+//! limits of the fetch are.
 //!
 //! A fetch never crosses a segment boundary and may end inside a batch; both must go unnoticed.
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
-//! A state store that is gone, or older than the one that was last used here: the readers are unknown, so nothing is lowered until a user
-//! confirms that.
+//! A state store that is gone, or older than the one that was last used here: the readers are unknown, so
+//! nothing is lowered until a user confirms that.
 use std::path::Path;
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! What is answered only where it is asked for, and what a creation leaves to the broker: the same as Kafka's.
+//! What is answered only where it is asked for, and what a creation leaves to the broker: the same as
+//! Kafka's.
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
@@ -112,7 +113,8 @@ async fn settings(client: &mut Client, documentation: bool) -> Vec<(String, i8, 
         .collect()
 }
 
-/// A topic whose creator leaves the number of partitions to the broker, one that comes by being asked for, and two groups.
+/// A topic whose creator leaves the number of partitions to the broker, one that comes by being asked for,
+/// and two groups.
 async fn fill(client: &mut Client) -> (i32, usize) {
     let topic = CreatableTopic::default()
         .with_name(TopicName(text("made")))

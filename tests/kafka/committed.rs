@@ -1,5 +1,6 @@
-//! A directory with committed, aborted and open transactions that a real broker wrote, served by the engine: every Fetch and ListOffsets
-//! is answered as the broker itself answered it, and consumers of both isolation levels see the same records.
+//! A directory with committed, aborted and open transactions that a real broker wrote, served by the engine:
+//! every Fetch and ListOffsets is answered as the broker itself answered it, and consumers of both isolation
+//! levels see the same records.
 use std::collections::BTreeMap;
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -31,7 +32,8 @@ fn names() -> Vec<&'static str> {
     TOPICS.iter().map(|(name, _)| *name).collect()
 }
 
-/// Transactions of several producers that overlap, with records of none in between; on all topics but `settled` one stays open.
+/// Transactions of several producers that overlap, with records of none in between; on all topics but
+/// `settled` one stays open.
 fn lines(now: i64) -> Vec<Value> {
     let mut random = Random(20_261_130);
     let mut lines = Vec::new();
@@ -83,8 +85,8 @@ fn lines(now: i64) -> Vec<Value> {
 
 /// Error, high watermark, last stable offset, log start, aborted transactions, records.
 ///
-/// Of the aborted transactions those that begin within the records: both name some that begin later and that no consumer comes to, Kafka as far
-/// as its offset index is coarse, we to the end of the segment.
+/// Of the aborted transactions those that begin within the records: both name some that begin later and that
+/// no consumer comes to, Kafka as far as its offset index is coarse, we to the end of the segment.
 type Answer = (i16, i64, i64, i64, Option<Vec<(i64, i64)>>, Vec<u8>);
 
 async fn fetch(

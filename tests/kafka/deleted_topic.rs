@@ -1,5 +1,6 @@
-//! A topic goes while a member reads it: what commit, heartbeat, fetch, metadata and leaving are answered then must be what
-//! Apache Kafka answers, or a client that is about to close waits for something that never comes.
+//! A topic goes while a member reads it: what commit, heartbeat, fetch, metadata and leaving are answered
+//! then must be what Apache Kafka answers, or a client that is about to close waits for something that never
+//! comes.
 use std::time::Instant;
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -166,8 +167,8 @@ async fn the_end(bootstrap: &str) -> Vec<String> {
     seen
 }
 
-/// The same on a topic whose fetches were parked when it went. One that came too late is told so by its answer, that the topic's id is not
-/// known, and everything is done once more.
+/// The same on a topic whose fetches were parked when it went. One that came too late is told so by its
+/// answer, that the topic's id is not known, and everything is done once more.
 async fn the_end_of_parked_fetches(bootstrap: &str) -> Vec<String> {
     let mut seen = Vec::new();
     for _ in 0..10 {

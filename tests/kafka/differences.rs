@@ -1,6 +1,8 @@
-//! Where our answers to a script are meant to differ from Apache Kafka's, each with its reason. Everything else must be equal.
+//! Where our answers to a script are meant to differ from Apache Kafka's, each with its reason. Everything
+//! else must be equal.
 //!
-//! Not asked at all: former leader epochs, since a single node that is restarted elects a new leader twice in Kafka and none here.
+//! Not asked at all: former leader epochs, since a single node that is restarted elects a new leader twice in
+//! Kafka and none here.
 use crate::script::Step;
 
 /// A wanted difference.
@@ -36,8 +38,9 @@ const WANTED: &[Wanted] = &[
     },
 ];
 
-/// Kafka's passes come by themselves, ours when they are asked for: before a pass, what ours would take from the front may be gone
-/// there. Only segments below a log start that DeleteRecords moved can be; the log starts themselves are compared.
+/// Kafka's passes come by themselves, ours when they are asked for: before a pass, what ours would take from
+/// the front may be gone there. Only segments below a log start that DeleteRecords moved can be; the log
+/// starts themselves are compared.
 pub fn drop_what_passes_took(kafka: &[(i64, u64)], ours: &mut Vec<(i64, u64)>) {
     if let Some((first, _)) = kafka.first() {
         ours.retain(|(base, _)| base >= first);

@@ -1,4 +1,5 @@
-//! What the tests of both directions share: the Python client, records as both sides report them, and logs opened on any directory.
+//! What the tests of both directions share: the Python client, records as both sides report them, and logs
+//! opened on any directory.
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -182,7 +183,8 @@ impl LogStarts for Forgotten {
     }
 }
 
-/// Opens `<logs>/<topic>-0` under the checkpoints and the clean-stop marker that lie in `logs`. The marker stays.
+/// Opens `<logs>/<topic>-0` under the checkpoints and the clean-stop marker that lie in `logs`. The marker
+/// stays.
 pub fn open(logs: &Path, topic: &str, settings: &TopicSettings, clock: &Arc<dyn Clock>) -> PartitionLog {
     let checkpointed = |file: &str| {
         let offsets = checkpoints::read_offsets(&DiskFiles, &logs.join(file)).expect("a checkpoint");
@@ -244,7 +246,8 @@ pub fn set_offsets(logs: &Path, file: &str, entries: &[(String, Option<i64>)]) {
     checkpoints::write_offsets(&DiskFiles, &path, &offsets).expect("a checkpoint");
 }
 
-/// Copies a directory of directories of files. Modification times stay, for they decide about records without timestamps.
+/// Copies a directory of directories of files. Modification times stay, for they decide about records without
+/// timestamps.
 pub fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap_or_else(|e| panic!("cannot make {}: {e}", to.display()));
     for entry in fs::read_dir(from).expect("a directory") {
@@ -265,7 +268,8 @@ pub fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Kafka's own dump tool over every segment file of these partition directories; panics if it finds anything wrong.
+/// Kafka's own dump tool over every segment file of these partition directories; panics if it finds anything
+/// wrong.
 pub fn dump_tool_finds_no_error(directories: &[std::path::PathBuf]) {
     let mut files = Vec::new();
     for directory in directories {
@@ -314,8 +318,9 @@ pub fn dump(files: &[String]) -> String {
     text
 }
 
-/// The tool takes -1 for the offset before any segment's first record, and complains of that for every segment but the one at 0. It says so of
-/// files that only its own broker has touched, too: `from_kafka.rs` holds that.
+/// The tool takes -1 for the offset before any segment's first record, and complains of that for every
+/// segment but the one at 0. It says so of files that only its own broker has touched, too: `from_kafka.rs`
+/// holds that.
 fn is_complaint(line: &str) -> bool {
     if line.starts_with("Non-consecutive offsets in ") {
         return false;

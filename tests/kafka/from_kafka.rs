@@ -1,5 +1,5 @@
-//! Directories that a real broker wrote, opened here: the same records, offsets, timestamps and log starts, whatever wrote them and however it
-//! stopped.
+//! Directories that a real broker wrote, opened here: the same records, offsets, timestamps and log starts,
+//! whatever wrote them and however it stopped.
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -279,7 +279,8 @@ fn it_goes_on(log: &PartitionLog, topic: &str) {
     assert_eq!(appended.base_offset, end, "{topic}");
 }
 
-/// Several codecs, idempotent and transactional producers, a deleted prefix, deleted segments; a clean stop, then a kill -9.
+/// Several codecs, idempotent and transactional producers, a deleted prefix, deleted segments; a clean stop,
+/// then a kill -9.
 #[test]
 fn directories_of_a_broker_that_stopped_or_was_killed() {
     // Periodic checkpoints would make what a kill leaves a matter of chance.
@@ -311,7 +312,8 @@ fn directories_of_a_broker_that_stopped_or_was_killed() {
     kafka.kill();
     let killed = TempDir::new("killed-kafka");
     copy(kafka.logs(), killed.path());
-    // What such a directory holds is what its own broker makes of it: Kafka may lose an acknowledged DeleteRecords, for one.
+    // What such a directory holds is what its own broker makes of it: Kafka may lose an acknowledged
+    // DeleteRecords, for one.
     kafka.start_again();
     let unclean = expected(&client);
     assert_ne!(unclean.offsets, clean.offsets);
@@ -342,7 +344,8 @@ fn the_dump_tool_complains_of_its_own_brokers_segments(logs: &Path) {
     assert_eq!(complaints, later);
 }
 
-/// Waits until no retention pass has anything left to delete in `deleted-segments`, and answers its log start.
+/// Waits until no retention pass has anything left to delete in `deleted-segments`, and answers its log
+/// start.
 fn settled(kafka: &Kafka, client: &Client<'_>) -> i64 {
     let limit: u64 = 4000;
     eventually("the retention pass", PATIENCE, || {
@@ -359,7 +362,8 @@ fn settled(kafka: &Kafka, client: &Client<'_>) -> i64 {
     })
 }
 
-/// The base offsets of a partition's segments and their sizes in bytes, without those that wait for their unlink.
+/// The base offsets of a partition's segments and their sizes in bytes, without those that wait for their
+/// unlink.
 fn segments(directory: &Path) -> BTreeMap<i64, u64> {
     std::fs::read_dir(directory)
         .expect("the broker's directory")

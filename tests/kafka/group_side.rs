@@ -161,7 +161,8 @@ impl Side {
         }
     }
 
-    /// Keeps the session of the member that [`Self::newer`] made: it lasts 45 s, and the client does not choose that.
+    /// Keeps the session of the member that [`Self::newer`] made: it lasts 45 s, and the client does not
+    /// choose that.
     pub async fn alive(&mut self) {
         let (id, epoch) = self.members["newer"].clone();
         let request = ConsumerGroupHeartbeatRequest::default()

@@ -1,6 +1,8 @@
-//! The same group requests, right and wrong ones, to Apache Kafka and to us: the answers must be equal, before and after a restart.
+//! The same group requests, right and wrong ones, to Apache Kafka and to us: the answers must be equal,
+//! before and after a restart.
 //!
-//! Member ids are the only thing that differs by nature; each side's are replaced by the role of their member.
+//! Member ids are the only thing that differs by nature; each side's are replaced by the role of their
+//! member.
 use crate::group_side::Side;
 use crate::pair::Random;
 use crate::support::kafka::Kafka;
@@ -146,7 +148,8 @@ fn any_step(random: &mut Random) -> Step {
             topic: random.of(&["t", "t", "t", "missing"]),
             partition: random.of(&[0, 1, 2, 2, 3, -1]),
             offset: random.of(&[0, 1, 7, 1_000_000, -1, -7]),
-            // A commit that is refused for its note may make a group, which Kafka shows only after its next write.
+            // A commit that is refused for its note may make a group, which Kafka shows only after its next
+            // write.
             note: match who {
                 Who::Member(role, _) if role == group => {
                     random.of(&[None, Some(0), Some(4_096), Some(4_097)])
@@ -259,7 +262,8 @@ fn look() -> Vec<Step> {
     steps
 }
 
-/// A group with members keeps its protocol; one without is taken over by the first who comes, with its commits.
+/// A group with members keeps its protocol; one without is taken over by the first who comes, with its
+/// commits.
 fn changes_of_protocol() -> Vec<Step> {
     let list = || Step::List {
         version: 5,
@@ -341,12 +345,14 @@ fn groups_answer_as_kafka_does() {
         .map(|_| any_step(&mut random))
         .filter(|step| match step {
             Step::Delete { group, .. } => EXPENDABLE.contains(group) || *group != "dynamic",
-            // Kafka lets classic members into a group of the newer protocol whatever its policy says; we refuse them.
+            // Kafka lets classic members into a group of the newer protocol whatever its policy says; we
+            // refuse them.
             Step::Join { group, .. } => *group != "newer",
             _ => true,
         })
         .collect();
-    // Kafka finds a group without commits again after a restart if its log still holds some that were deleted.
+    // Kafka finds a group without commits again after a restart if its log still holds some that were
+    // deleted.
     let commit_for = |group| Step::Commit {
         version: 8,
         group,

@@ -1,8 +1,8 @@
-//! Random pairs of a directory and settings: a script that builds a partition's directory with our log, and the settings that a retention
-//! pass is then checked under.
+//! Random pairs of a directory and settings: a script that builds a partition's directory with our log, and
+//! the settings that a retention pass is then checked under.
 //!
-//! Ages lie at least five minutes from every limit, before a time that is a little ahead, so that the time a run takes decides nothing. Sizes are
-//! exact to the byte.
+//! Ages lie at least five minutes from every limit, before a time that is a little ahead, so that the time a
+//! run takes decides nothing. Sizes are exact to the byte.
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -41,7 +41,8 @@ impl Random {
         choices[self.below(choices.len() as u64) as usize]
     }
 
-    /// Minutes before now, an odd multiple of five; negative ones lie ahead, by less than the hour that is allowed.
+    /// Minutes before now, an odd multiple of five; negative ones lie ahead, by less than the hour that is
+    /// allowed.
     fn age(&mut self) -> i64 {
         if self.below(40) == 0 {
             return -15 - 10 * self.below(4) as i64;
@@ -193,7 +194,8 @@ pub struct Built {
     pub seen: Vec<Seen>,
 }
 
-/// Builds the directory `<logs>/<topic>-0`; it must be there and hold nothing of a log. `now` is wall time in ms.
+/// Builds the directory `<logs>/<topic>-0`; it must be there and hold nothing of a log. `now` is wall time in
+/// ms.
 pub fn build(pair: &Pair, logs: &Path, topic: &str, now: i64) -> Built {
     let settings = TopicSettings::resolve(&[&pair.build]).expect("settings");
     let clock = Arc::new(ManualClock::at(now));

@@ -1,4 +1,5 @@
-//! Batches whose checksum is right and whose records are not: what Apache Kafka refuses must not get in here, or it stops every consumer.
+//! Batches whose checksum is right and whose records are not: what Apache Kafka refuses must not get in here,
+//! or it stops every consumer.
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{CreateTopicsRequest, ProduceRequest, TopicName};

@@ -1,7 +1,8 @@
 //! What a random script does to its topic. Scripts know nothing of the brokers: the same one is run on both.
 //!
-//! Ages are in minutes before the run's base time, odd multiples of five, and every limit is a multiple of ten. The base lies a little ahead of
-//! the begin, so that the time a run takes decides nothing for nine minutes. Times that the brokers take themselves are shown as `now`.
+//! Ages are in minutes before the run's base time, odd multiples of five, and every limit is a multiple of
+//! ten. The base lies a little ahead of the begin, so that the time a run takes decides nothing for nine
+//! minutes. Times that the brokers take themselves are shown as `now`.
 use tidemark::log::batch::{BatchHeader, attributes, encode};
 use tidemark::log::compression::{Codec, compress};
 use tidemark::log::records::RecordWriter;
@@ -9,7 +10,8 @@ use tidemark::log::records::RecordWriter;
 use crate::pair::Random;
 
 pub const MINUTE: i64 = 60_000;
-/// How far the base time of a run lies ahead of its begin: no age comes to a limit until it is as long past and five minutes more.
+/// How far the base time of a run lies ahead of its begin: no age comes to a limit until it is as long past
+/// and five minutes more.
 pub const AHEAD: i64 = 4 * MINUTE;
 /// Settings with their values.
 pub type Settings = Vec<(&'static str, &'static str)>;
@@ -189,7 +191,8 @@ impl Step {
     }
 }
 
-/// Actions of one phase: those in which nothing is deleted, those that make things to delete, and the limits of the pass that follows.
+/// Actions of one phase: those in which nothing is deleted, those that make things to delete, and the limits
+/// of the pass that follows.
 #[derive(Debug, Clone)]
 pub struct Phase {
     pub steps: Vec<Step>,
@@ -321,8 +324,8 @@ struct Writer<'a> {
     /// The next sequence of each producer on each partition.
     sequences: [[i32; 2]; 3],
     last: Vec<(i32, Batch)>,
-    /// Whether the log start may have been moved. A segment below it goes with Kafka's next pass once it is no longer active, and what
-    /// is found by time depends on that.
+    /// Whether the log start may have been moved. A segment below it goes with Kafka's next pass once it is
+    /// no longer active, and what is found by time depends on that.
     moved: bool,
 }
 
@@ -515,7 +518,8 @@ impl Script {
             .map(|_| {
                 let steps = (0..10 + writer.random.below(12)).map(|_| writer.step()).collect();
                 let mut changes: Vec<Step> = (0..writer.random.below(4)).map(|_| writer.change()).collect();
-                // What DeleteRecords answers depends on settings that Kafka's broker learns of a little later.
+                // What DeleteRecords answers depends on settings that Kafka's broker learns of a little
+                // later.
                 let moves = |step: &Step| matches!(step, Step::DeleteRecords { .. });
                 writer.moved |= changes.iter().any(moves);
                 changes.sort_by_key(|step| !moves(step));

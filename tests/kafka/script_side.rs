@@ -1,5 +1,5 @@
-//! One of the two that scripts are run on, and how its answers are written down: leader epochs only as known or not, times in minutes
-//! from the run's base time.
+//! One of the two that scripts are run on, and how its answers are written down: leader epochs only as known
+//! or not, times in minutes from the run's base time.
 use std::path::{Path, PathBuf};
 
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;

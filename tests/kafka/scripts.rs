@@ -1,9 +1,11 @@
-//! The same random scripts on Apache Kafka and on us: log starts and ends, segments on disk, list-offset answers, config answers and error
-//! codes must be equal, over passes and restarts. What may differ is in `differences.rs`.
+//! The same random scripts on Apache Kafka and on us: log starts and ends, segments on disk, list-offset
+//! answers, config answers and error codes must be equal, over passes and restarts. What may differ is in
+//! `differences.rs`.
 //!
-//! All scripts go in step, each on a topic of its own. Kafka's passes come by themselves: a phase first does what no pass can disturb, then makes
-//! what is to be deleted, and canaries tell when whole passes have gone over everything. `TIDEMARK_SEED` and `TIDEMARK_SCRIPTS` say which and how many,
-//! `TIDEMARK_SCRIPT` runs one of them alone.
+//! All scripts go in step, each on a topic of its own. Kafka's passes come by themselves: a phase first does
+//! what no pass can disturb, then makes what is to be deleted, and canaries tell when whole passes have gone
+//! over everything. `TIDEMARK_SEED` and `TIDEMARK_SCRIPTS` say which and how many, `TIDEMARK_SCRIPT` runs one
+//! of them alone.
 use crate::differences::{self, is_wanted};
 use crate::pair::Random;
 use crate::script::{AHEAD, Batch, Phase, Script, Step};

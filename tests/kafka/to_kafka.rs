@@ -1,8 +1,10 @@
-//! Directories written here, opened by a real broker: every record is consumed from them with the same bytes, the broker's dump tool finds no
-//! error, the broker appends on, and its own retention pass moves each log start to the offset that our plan had named.
+//! Directories written here, opened by a real broker: every record is consumed from them with the same bytes,
+//! the broker's dump tool finds no error, the broker appends on, and its own retention pass moves each log
+//! start to the offset that our plan had named.
 //!
-//! `TIDEMARK_PAIRS` sets how many random pairs of directory and settings are checked (110), `TIDEMARK_SEED` the seed that a failure prints. All pairs
-//! of a round are topics of one broker. A difference is made smaller, step by step, in further rounds, and the smallest script is printed.
+//! `TIDEMARK_PAIRS` sets how many random pairs of directory and settings are checked (110), `TIDEMARK_SEED`
+//! the seed that a failure prints. All pairs of a round are topics of one broker. A difference is made
+//! smaller, step by step, in further rounds, and the smallest script is printed.
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -98,8 +100,8 @@ struct Case<'a> {
     files: BTreeMap<String, Vec<u8>>,
 }
 
-/// Checks every pair; answers whether its pass moved the log start, or the difference. `clean`: the broker believes our close, else it reads
-/// every directory from its beginning.
+/// Checks every pair; answers whether its pass moved the log start, or the difference. `clean`: the broker
+/// believes our close, else it reads every directory from its beginning.
 fn judge(pairs: &[Pair], clean: bool) -> Vec<Result<bool, String>> {
     let mut kafka = Kafka::start(&[("log.index.size.max.bytes", "65536")]);
     let bootstrap = kafka.bootstrap().to_owned();
@@ -246,7 +248,8 @@ fn broker_reads(client: &Client<'_>, cases: &[Case<'_>]) -> Vec<Result<(), Strin
     cases.iter().map(judge).collect()
 }
 
-/// The broker has left every byte of ours as it was; it may have deleted what lay below the log start, and appended to the last segment.
+/// The broker has left every byte of ours as it was; it may have deleted what lay below the log start, and
+/// appended to the last segment.
 fn bytes_are_the_same(case: &Case<'_>, logs: &Path) -> Result<(), String> {
     let now = logs_in(&logs.join(format!("{}-0", case.topic)));
     for (name, ours) in &case.files {
@@ -337,10 +340,12 @@ fn look(directory: &Path) -> PartitionReport {
     report.partitions.into_iter().next().expect("one partition")
 }
 
-/// Waits until two whole retention passes have gone over all topics, and answers where the log starts are then.
+/// Waits until two whole retention passes have gone over all topics, and answers where the log starts are
+/// then.
 ///
-/// A pass takes the topics in an order of its own. Once a canary whose limit is set after the settings has been deleted a pass has begun under them, and
-/// once a second one has, whose limit was set after that, the first such pass has ended.
+/// A pass takes the topics in an order of its own. Once a canary whose limit is set after the settings has
+/// been deleted a pass has begun under them, and once a second one has, whose limit was set after that, the
+/// first such pass has ended.
 fn after_whole_passes(client: &Client<'_>, cases: &[Case<'_>]) -> BTreeMap<String, i64> {
     for canary in CANARIES {
         let limit = BTreeMap::from([("retention.bytes".to_owned(), "0".to_owned())]);

@@ -1,4 +1,5 @@
-//! What a client that never asks may send: the versions that Apache Kafka 4.4 speaks, and the answers to the first question of all.
+//! What a client that never asks may send: the versions that Apache Kafka 4.4 speaks, and the answers to the
+//! first question of all.
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -267,7 +267,8 @@ impl Bench {
     }
 }
 
-/// A temporary directory, in memory where the system has such a place: most tests here fsync a lot and prove nothing about it.
+/// A temporary directory, in memory where the system has such a place: most tests here fsync a lot and prove
+/// nothing about it.
 pub fn scratch() -> TempDir {
     tempfile::tempdir_in("/dev/shm").unwrap_or_else(|_| tempfile::tempdir().unwrap())
 }

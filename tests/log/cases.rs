@@ -1,4 +1,5 @@
-//! Real cases of kinds A, B, C, D, E and F that one partition can show; what needs a whole engine is tested there.
+//! Real cases of kinds A, B, C, D, E and F that one partition can show; what needs a whole engine is tested
+//! there.
 use std::sync::Arc;
 
 use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
@@ -116,7 +117,8 @@ fn a6_timestamps_of_the_future_can_be_ignored() {
     }
 }
 
-/// The time index does not tell what came behind a timestamp of the future; what came there must not go with what came before.
+/// The time index does not tell what came behind a timestamp of the future; what came there must not go with
+/// what came before.
 #[test]
 fn a6_what_was_written_behind_a_timestamp_of_the_future_is_kept() {
     for way in 0..3 {
@@ -395,8 +397,8 @@ fn at(base_offset: i64, mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// A valid batch whose checksum is 0. A CRC is linear over bits: flipping some bits of the value changes it by the sum of what each of
-/// them changes, so four bytes can be solved for.
+/// A valid batch whose checksum is 0. A CRC is linear over bits: flipping some bits of the value changes it
+/// by the sum of what each of them changes, so four bytes can be solved for.
 fn checksum_zero(base_offset: i64) -> Vec<u8> {
     let mut bytes = at(base_offset, one(NOW));
     let place = bytes.len() - 8;

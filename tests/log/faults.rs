@@ -1,8 +1,9 @@
 //! Every file operation of a life failing once, in every way.
 //!
-//! A script appends, rolls, deletes, flushes, closes and opens again. It runs once to count the calls, and then once for each call and each
-//! kind of failure. Afterwards, whatever failed: the log opens, everything acknowledged above the log start is there byte for byte, the
-//! acknowledged log start holds, nothing was made up, and appending goes on.
+//! A script appends, rolls, deletes, flushes, closes and opens again. It runs once to count the calls, and
+//! then once for each call and each kind of failure. Afterwards, whatever failed: the log opens, everything
+//! acknowledged above the log start is there byte for byte, the acknowledged log start holds, nothing was
+//! made up, and appending goes on.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -240,7 +241,8 @@ fn torn_and_flipped_bytes_at_every_position_of_the_last_batches() {
         // Leader epoch is the one field that neither checksum nor structure covers.
         let harmless = (12..16).contains(&in_batch);
         let expected = if harmless { 3 } else { position as i64 / BATCH };
-        // A changed base offset that still rises is a gap, which is legal; it cannot be distinguished from one.
+        // A changed base offset that still rises is a gap, which is legal; it cannot be distinguished from
+        // one.
         let moved = (0..8).contains(&in_batch);
         if !moved {
             assert_eq!(bench.log().log_end(), expected, "flipped byte {position}");

@@ -1,5 +1,5 @@
-//! Offsets that are missing where nothing looks damaged: a power loss took whole batches, or compaction did; and offsets that are further
-//! apart than an index can represent.
+//! Offsets that are missing where nothing looks damaged: a power loss took whole batches, or compaction did;
+//! and offsets that are further apart than an index can represent.
 use std::sync::Arc;
 
 use tidemark::log::checkpoints::{self, Offsets};
@@ -148,7 +148,8 @@ fn a_gap_that_a_log_cleaner_has_been_over_is_read_over() {
 /// The first offset that no index entry of a segment at 0 can represent.
 const WIDE: i64 = 1 << 31;
 
-/// One record at the base, and one that is further above it than an index can represent; forty days between them.
+/// One record at the base, and one that is further above it than an index can represent; forty days between
+/// them.
 fn wide_segment() -> Vec<Vec<u8>> {
     let at = |base_offset: i64, timestamp: i64| {
         let maker = Maker {

@@ -1,4 +1,5 @@
-//! `tidemark inspect` as people run it: the binary, on a directory whose every byte is known. What it prints is compared whole.
+//! `tidemark inspect` as people run it: the binary, on a directory whose every byte is known. What it prints
+//! is compared whole.
 use std::mem::MaybeUninit;
 use std::path::Path;
 use std::process::{Command, Output};
@@ -11,8 +12,8 @@ use tidemark::log::partition::PartitionLog;
 
 use crate::bench::*;
 
-/// `orders-3` in a log directory, stopped cleanly: three batches in two segments, and an empty active one. Their newest records are three days and an
-/// hour, 23 hours and no time old.
+/// `orders-3` in a log directory, stopped cleanly: three batches in two segments, and an empty active one.
+/// Their newest records are three days and an hour, 23 hours and no time old.
 fn orders() -> Bench {
     let mut bench = Bench::unopened(DiskFiles::shared(), &[("internal.segment.bytes", "1000000")]);
     let directory = bench.file("orders-3");

@@ -1,9 +1,10 @@
 //! A real process killed with SIGKILL at random points, again and again on the same directory.
 //!
-//! The child is this test binary, run for its [`child`] alone: it appends, rolls, deletes, flushes, checkpoints, closes and opens, and writes a
-//! line before and after each step. A line that was written after a step is an acknowledgement: whatever the moment of the kill, the
-//! parent must find it kept. What was begun and not acknowledged may have happened or not, but nothing in between, and nothing else may
-//! have changed.
+//! The child is this test binary, run for its [`child`] alone: it appends, rolls, deletes, flushes,
+//! checkpoints, closes and opens, and writes a line before and after each step. A line that was written after
+//! a step is an acknowledgement: whatever the moment of the kill, the parent must find it kept. What was
+//! begun and not acknowledged may have happened or not, but nothing in between, and nothing else may have
+//! changed.
 //!
 //! `TIDEMARK_KILLS` sets the number of kills (200), `TIDEMARK_SEED` the seed that a failure prints.
 use std::collections::BTreeMap;
@@ -221,7 +222,8 @@ struct Known {
     batches: BTreeMap<i64, (i64, u32)>,
     log_start: i64,
     log_end: i64,
-    /// What was begun and not acknowledged: records and checksum of an append, or where the log start was to go.
+    /// What was begun and not acknowledged: records and checksum of an append, or where the log start was to
+    /// go.
     begun_append: Option<(i64, u32)>,
     begun_start: Option<i64>,
 }
@@ -390,7 +392,8 @@ fn acknowledged_records_survive_being_killed_at_any_moment() {
     );
 }
 
-/// Lets a child work until it has written some number of lines, kills it there, and takes in all that it said.
+/// Lets a child work until it has written some number of lines, kills it there, and takes in all that it
+/// said.
 fn run_until_killed(root: &Path, random: &mut Random, known: &mut Known) {
     let mut child = Command::new(std::env::current_exe().unwrap())
         .args([

@@ -1,9 +1,10 @@
 //! The log against a model that does everything the plain way: vectors, loops, no files.
 //!
-//! Random appends, rolls, passes, deletions, reads, lookups, changes of settings, clean restarts and crashes; after each step both must agree on
-//! log start, log end, segments, every readable record and every lookup by time. What must always hold is checked too: a second pass
-//! with the same clock deletes nothing, the log start never goes back, never passes the high watermark, and cuts through a segment
-//! only where DeleteRecords put it.
+//! Random appends, rolls, passes, deletions, reads, lookups, changes of settings, clean restarts and crashes;
+//! after each step both must agree on log start, log end, segments, every readable record and every lookup by
+//! time. What must always hold is checked too: a second pass with the same clock deletes nothing, the log
+//! start never goes back, never passes the high watermark, and cuts through a segment only where
+//! DeleteRecords put it.
 use proptest::prelude::*;
 use tidemark::log::batch;
 use tidemark::log::read::Isolation;

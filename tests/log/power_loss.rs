@@ -1,9 +1,9 @@
-//! Power losses at random moments of random histories: what was acknowledged under the promised durability is there, byte for byte; nothing
-//! was made up; an acknowledged DeleteRecords holds.
+//! Power losses at random moments of random histories: what was acknowledged under the promised durability is
+//! there, byte for byte; nothing was made up; an acknowledged DeleteRecords holds.
 //!
-//! Under `Durability::Ack` every acknowledged append is promised, under `Durability::PageCache` what an acknowledged flush covers.
-//! `TIDEMARK_HISTORIES` sets how many histories run (150). A failure prints the seed of its history: `TIDEMARK_HISTORIES=1 TIDEMARK_SEED=…` runs
-//! that one alone.
+//! Under `Durability::Ack` every acknowledged append is promised, under `Durability::PageCache` what an
+//! acknowledged flush covers. `TIDEMARK_HISTORIES` sets how many histories run (150). A failure prints the
+//! seed of its history: `TIDEMARK_HISTORIES=1 TIDEMARK_SEED=…` runs that one alone.
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -205,7 +205,8 @@ impl History {
         self.files.heal();
     }
 
-    /// Bytes of a closed segment that no flush had covered may be lost in the middle of the log, and stay lost.
+    /// Bytes of a closed segment that no flush had covered may be lost in the middle of the log, and stay
+    /// lost.
     fn lose(&mut self, from: i64, to: i64) {
         let broken = (from..to.min(self.promised)).find(|offset| !self.lost.contains(offset));
         assert_eq!(

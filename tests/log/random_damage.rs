@@ -7,7 +7,8 @@ use crate::bench::*;
 proptest::proptest! {
     #![proptest_config(proptest::prelude::ProptestConfig { cases: 200, failure_persistence: None, ..Default::default() })]
 
-    /// Whatever is damaged in closed segments, what lies outside of the damage is served, and nothing wrong is.
+    /// Whatever is damaged in closed segments, what lies outside of the damage is served, and nothing wrong
+    /// is.
     #[test]
     fn random_damage_in_closed_segments_costs_itself_only(
         damage in proptest::collection::vec((0..1_500_usize, 1..60_usize, proptest::prelude::any::<u8>()), 1..5),
@@ -41,7 +42,8 @@ proptest::proptest! {
                         proptest::prop_assert_eq!(&read[..], expected);
                     }
                 }
-                // The bytes before the checksummed part (offset, leader epoch) may change and still make a legal batch.
+                // The bytes before the checksummed part (offset, leader epoch) may change and still make a
+                // legal batch.
                 Ok(slice) => {
                     let read = slice.to_vec().unwrap();
                     batch::BatchHeader::parse(&read).unwrap().check_crc(&read).unwrap();
@@ -58,8 +60,9 @@ proptest::proptest! {
 proptest::proptest! {
     #![proptest_config(proptest::prelude::ProptestConfig { cases: 150, failure_persistence: None, ..Default::default() })]
 
-    /// Any bytes in any file, cut anywhere: opening and reading end, with a result or an error, and never with a panic; whatever is
-    /// read are whole batches with right checksums as far as the log itself was left alone.
+    /// Any bytes in any file, cut anywhere: opening and reading end, with a result or an error, and never
+    /// with a panic; whatever is read are whole batches with right checksums as far as the log itself was
+    /// left alone.
     #[test]
     fn any_bytes_in_any_file_never_panic(
         damage in proptest::collection::vec((0..100_usize, 0..600_usize, proptest::collection::vec(proptest::prelude::any::<u8>(), 0..40)), 1..4),

@@ -280,7 +280,8 @@ fn leader_epochs_end_where_the_next_begins() {
     assert_eq!(epochs, [1, 1, 1, 2, 2]);
 }
 
-/// Headers of an old directory that say more than their records hold cost a bounded number of decompressions, and no reader a record.
+/// Headers of an old directory that say more than their records hold cost a bounded number of decompressions,
+/// and no reader a record.
 #[test]
 fn headers_that_lie_about_time_end_a_search_early_and_never_too_late() {
     let batches: Vec<Vec<u8>> = (0..200)

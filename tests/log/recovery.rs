@@ -65,8 +65,8 @@ fn s108_a_clean_start_reads_no_segment_from_end_to_end() {
     bench.open(true, 0).unwrap();
     assert_eq!((bench.log().log_end(), bench.log().recovery_point()), (100, 100));
     assert_eq!(bench.log().load_report().recovered_segments, 0);
-    // One stat and one time index entry for each of twenty segments, the tail of the last, the checkpoints: and no more with more
-    // bytes in the segments.
+    // One stat and one time index entry for each of twenty segments, the tail of the last, the checkpoints:
+    // and no more with more bytes in the segments.
     let small = files.total();
     let mut larger = Bench::new(&[
         ("internal.segment.bytes", "50000"),

@@ -143,7 +143,8 @@ fn changed_limits_apply_to_the_open_segment_from_the_next_append_on() {
 
 #[test]
 fn a_full_offset_index_begins_a_new_segment() {
-    // Space for four entries of the time index and six of the offset index; equal timestamps fill the offset index only.
+    // Space for four entries of the time index and six of the offset index; equal timestamps fill the offset
+    // index only.
     let bench = Bench::new(&[
         LARGE,
         ("segment.index.bytes", "48"),

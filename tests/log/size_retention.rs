@@ -151,7 +151,8 @@ fn s035_the_size_pass_and_then_the_time_pass() {
 
 #[test]
 fn s036_three_full_segments_and_a_half_over_a_cap_of_two() {
-    // One to a mebibyte, instead of one to a gibibyte: the arithmetic is the same and the planner's own test has the large one.
+    // One to a mebibyte, instead of one to a gibibyte: the arithmetic is the same and the planner's own test
+    // has the large one.
     let bench = Bench::new(&[
         ("internal.segment.bytes", "1048576"),
         ("retention.bytes", "2097152"),

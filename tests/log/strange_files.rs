@@ -60,7 +60,8 @@ fn names_that_no_segment_can_have_are_left_alone_and_reported() {
     }
 }
 
-/// Thousands of empty segments open and close like any others, without an fsync for each, and every record around them is served.
+/// Thousands of empty segments open and close like any others, without an fsync for each, and every record
+/// around them is served.
 #[test]
 fn thousands_of_empty_segments_hide_no_record() {
     for clean in [true, false] {

@@ -1,8 +1,9 @@
 //! A file system in memory that a power loss can strike.
 //!
-//! It keeps two versions of everything: what programs see, and what an fsync has made durable. A power loss throws the first away and makes the
-//! second up from the rules that a disk goes by: of bytes that were not synced each sector is there or not (zeros where the file was shorter), the
-//! length lies anywhere between the two, and of the changes to a directory that were not synced some first part has happened.
+//! It keeps two versions of everything: what programs see, and what an fsync has made durable. A power loss
+//! throws the first away and makes the second up from the rules that a disk goes by: of bytes that were not
+//! synced each sector is there or not (zeros where the file was shorter), the length lies anywhere between
+//! the two, and of the changes to a directory that were not synced some first part has happened.
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;

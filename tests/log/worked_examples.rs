@@ -32,7 +32,8 @@ fn a_three_segments_and_a_limit_of_three_days() {
     assert_eq!(bench.all_offsets(), (5..12).collect::<Vec<_>>());
 }
 
-/// A segment of this many bytes that takes no space on the disk: a hole, and one batch at its end that the index leads to.
+/// A segment of this many bytes that takes no space on the disk: a hole, and one batch at its end that the
+/// index leads to.
 fn sparse_segment(bench: &Bench, base_offset: i64, size: i64) {
     let name = |extension: &str| bench.file(&format!("{base_offset:020}.{extension}"));
     let last_offset = base_offset + 999;

@@ -15,7 +15,8 @@ pub fn next() -> String {
     format!("{}.{}.0", numbers[0], numbers[1] + 1)
 }
 
-/// Builds the images of this release and of the next one. The profile is `TIDEMARK_NODE_PROFILE`, `dev` where that is not set.
+/// Builds the images of this release and of the next one. The profile is `TIDEMARK_NODE_PROFILE`, `dev` where
+/// that is not set.
 pub fn build(folder: &Path) {
     write_next_release();
     image_of(&peers::source(""), &folder.join("this.tar"));
@@ -57,7 +58,8 @@ fn write_next_release() {
 
 fn image_of(tree: &Path, archive: &Path) {
     let profile = std::env::var("TIDEMARK_NODE_PROFILE").unwrap_or_else(|_| "dev".to_owned());
-    // A folder of its own: a static build shares nothing with that of the tests. It stays, so only the first run is slow.
+    // A folder of its own: a static build shares nothing with that of the tests. It stays, so only the first
+    // run is slow.
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("static");
     Start::new("deploy/image/build", tree.join("deploy/image/build"))
         .env("CARGO_TARGET_DIR", target)

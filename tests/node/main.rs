@@ -1,4 +1,5 @@
-//! Tidemark on a whole Kubernetes node, by the commands that the documentation gives. Needs root and the peers: `tests/run node`.
+//! Tidemark on a whole Kubernetes node, by the commands that the documentation gives. Needs root and the
+//! peers: `tests/run node`.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

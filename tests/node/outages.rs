@@ -22,7 +22,8 @@ pub fn kill_the_pod(node: &Node) {
     topics_are_ready(node);
 }
 
-/// The operator may not list Topics and never becomes ready. Clients do not notice, and a drain does not wait for it.
+/// The operator may not list Topics and never becomes ready. Clients do not notice, and a drain does not wait
+/// for it.
 pub fn take_a_right_of_the_operator(node: &Node, client: &mut Client, kept: &[String]) {
     node.shell("kubectl -n tidemark patch role tidemark --type=json -p '[{\"op\": \"remove\", \"path\": \"/rules/0\"}]'");
     node.kill_process("/tidemark operator");

@@ -3,7 +3,8 @@ use crate::client::Client;
 use crate::support::node::Node;
 use crate::{DAY_MS, metrics, now_ms, records, topics_are_ready};
 
-/// A Topic with 1,000 records that its reader has not read, and an edit of its retention from three days to one that would take them.
+/// A Topic with 1,000 records that its reader has not read, and an edit of its retention from three days to
+/// one that would take them.
 #[derive(Debug)]
 pub struct HeldEdit {
     topic: &'static str,
@@ -55,7 +56,8 @@ impl HeldEdit {
             .run()
     }
 
-    /// It is blocked as it was from the first: the settings before it are in force, the reader is where it was, every record is there.
+    /// It is blocked as it was from the first: the settings before it are in force, the reader is where it
+    /// was, every record is there.
     pub fn waits(&self, node: &Node) {
         let (topic, reader) = (self.topic, self.reader);
         let row = [topic, "1", "3d", "unlimited", "False", "SlowReader", reader];

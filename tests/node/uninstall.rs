@@ -5,7 +5,8 @@ use crate::support::node::{NODE_PATIENCE, Node};
 use crate::support::wait::eventually;
 use crate::{claim_uid, now_ms, records, topic_id, topics_are_ready};
 
-/// The Topics first, then all but the namespace: the claim stays, and what is installed again goes on with it.
+/// The Topics first, then all but the namespace: the claim stays, and what is installed again goes on with
+/// it.
 pub fn all_but_the_namespace(node: &Node) {
     let before = (claim_uid(node), topic_id(node, "orders"));
     topics_and_the_rest(node);
@@ -13,7 +14,8 @@ pub fn all_but_the_namespace(node: &Node) {
     assert_eq!((claim_uid(node), topic_id(node, "orders")), before);
 }
 
-/// The same, and then the namespace. Nothing holds it; what is on the volume is kept, and taken up by a new installation.
+/// The same, and then the namespace. Nothing holds it; what is on the volume is kept, and taken up by a new
+/// installation.
 pub fn the_namespace_last(node: &Node) {
     let before = topic_id(node, "orders");
     let kept = data_of(node, "Orders.v1");
@@ -89,7 +91,8 @@ pub fn a_foreground_deletion_ends(node: &Node) {
     }
 }
 
-/// The way that the documentation warns of: the namespace goes with the operator in it, while a Topic waits for a reader.
+/// The way that the documentation warns of: the namespace goes with the operator in it, while a Topic waits
+/// for a reader.
 pub fn the_namespace_with_everything_in_it(node: &Node, client: &mut Client) {
     node.apply(
         "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: payments, namespace: tidemark}\n\

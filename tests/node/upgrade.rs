@@ -15,7 +15,8 @@ pub fn there_and_back(node: &Node, client: &mut Client) {
     replace(node, client, &peers::source(""), THIS, held);
 }
 
-/// An image that does not exist. The way back is the command that the documentation gives, and no pod is deleted by hand.
+/// An image that does not exist. The way back is the command that the documentation gives, and no pod is
+/// deleted by hand.
 pub fn to_an_image_that_is_not_there(node: &Node) {
     let before = pod_uid(node);
     node.shell("kubectl -n tidemark set image statefulset/tidemark '*=tidemark:none'");
@@ -32,8 +33,8 @@ pub fn to_an_image_that_is_not_there(node: &Node) {
     topics_are_ready(node);
 }
 
-/// The release in `tree` takes the place of the one that runs. A pending change stays pending, and goes in when its time has come;
-/// nothing else changes.
+/// The release in `tree` takes the place of the one that runs. A pending change stays pending, and goes in
+/// when its time has come; nothing else changes.
 fn replace(node: &Node, client: &mut Client, tree: &Path, version: &str, held: HeldEdit) {
     let before = (claim_uid(node), topic_ids(node));
     let pod = pod_uid(node);

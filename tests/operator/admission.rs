@@ -1,4 +1,5 @@
-//! What a user sees at `kubectl apply`: the webhook of `deploy/admission`, asked by a real API server, and the rules of `deploy/policies`.
+//! What a user sees at `kubectl apply`: the webhook of `deploy/admission`, asked by a real API server, and
+//! the rules of `deploy/policies`.
 use std::net::UdpSocket;
 use std::process::Output;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,10 +19,12 @@ use crate::support::tidemark::{BINARY, Tidemark};
 use crate::support::wait::{eventually, until};
 use crate::with_engine::{fill, read, spec};
 
-/// The first warning of the scene: a reader at 100 of 400 records, and a limit that keeps the last segment only.
+/// The first warning of the scene: a reader at 100 of 400 records, and a limit that keeps the last segment
+/// only.
 const BLOCKED: &str = "blocked: billing would lose ";
 
-/// A cluster whose API server finds the webhook as in a real one: by the Service, and the certificate by the Service's name.
+/// A cluster whose API server finds the webhook as in a real one: by the Service, and the certificate by the
+/// Service's name.
 pub struct Scene {
     pub kube: KubeApi,
     pub port: u16,
@@ -262,7 +265,8 @@ fn kubectl_has_a_plugin(kube: &KubeApi) {
     assert_eq!(completed, "orders\n:4\n");
 }
 
-/// With `deny` a blocked change is refused. The certificate is replaced meanwhile, and no change slips through.
+/// With `deny` a blocked change is refused. The certificate is replaced meanwhile, and no change slips
+/// through.
 fn denied(scene: &Scene, engine: &Tidemark) {
     patch(
         &scene.kube,

@@ -108,7 +108,8 @@ fn each_alert_has_its_page() {
     }
 }
 
-/// The overlay of the page watches its own engine, and Prometheus takes what it says of the OpenTelemetry Collector.
+/// The overlay of the page watches its own engine, and Prometheus takes what it says of the OpenTelemetry
+/// Collector.
 #[test]
 fn the_page_on_monitoring_works_as_written() {
     let built = build_overlay(&overlay("watched/kustomization.yaml"));

@@ -1,4 +1,5 @@
-//! The API server itself: that it is the version we think it is, and that it stands where the other tests need it to.
+//! The API server itself: that it is the version we think it is, and that it stands where the other tests
+//! need it to.
 use crate::support::kube::KubeApi;
 use crate::support::wait::PATIENCE;
 

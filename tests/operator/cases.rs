@@ -1,4 +1,5 @@
-//! Real cases of names, ownership, deletion and GitOps, on a real engine with real data: kubectl on one side, the data directory on the other.
+//! Real cases of names, ownership, deletion and GitOps, on a real engine with real data: kubectl on one side,
+//! the data directory on the other.
 use serde_json::{Value, json};
 use tidemark::wire::client::{Client, ClientRecord};
 
@@ -148,7 +149,8 @@ fn real_cases_on_a_real_engine() {
     scene.operator.stop();
 }
 
-/// H7: the engine holds two topics with data, and there is no resource; then only one of them has one. Failing lists are in `faults.rs`.
+/// H7: the engine holds two topics with data, and there is no resource; then only one of them has one.
+/// Failing lists are in `faults.rs`.
 fn no_resource_is_no_reason_to_delete(scene: &mut Scene) {
     for name in ["a", "b"] {
         scene.fill(name, 0, 50);
@@ -193,7 +195,8 @@ fn a_name_that_kubernetes_does_not_allow(scene: &Scene) {
     );
 }
 
-/// G2: two names that a metric could not tell apart. The second is blocked with a reason, and goes in when the first has gone.
+/// G2: two names that a metric could not tell apart. The second is blocked with a reason, and goes in when
+/// the first has gone.
 fn dot_and_underscore(scene: &Scene) {
     apply(&scene.kube, "x1", "{topicName: a.b_c, deletionPolicy: Delete}");
     let first = ready(&scene.kube, "x1", "True/Applied");
@@ -279,7 +282,8 @@ fn fewer_partitions(scene: &Scene) {
     ready(&scene.kube, "three", "True/Applied");
 }
 
-/// H4: the owner goes, and the one that waited takes over, with the data, once it says so; its lower limit passes the guard like any edit.
+/// H4: the owner goes, and the one that waited takes over, with the data, once it says so; its lower limit
+/// passes the guard like any edit.
 fn handed_over(scene: &Scene) {
     let spec =
         |config: &str| format!("{{topicName: orders, config: {{{config}}}, readers: {{headroom: 0}}}}");
@@ -346,8 +350,8 @@ fn removed_behind_our_back(scene: &Scene) {
     assert_eq!(scene.partition("removed", 0)["logStart"], 0, "H8");
 }
 
-/// I5: a resource without a policy leaves its data, and the next one of its name says that it found them. With `Delete` a reader
-/// behind is named, with its count.
+/// I5: a resource without a policy leaves its data, and the next one of its name says that it found them.
+/// With `Delete` a reader behind is named, with its count.
 fn deleted_by_accident(scene: &Scene) {
     apply(&scene.kube, "kept", "{}");
     let before = ready(&scene.kube, "kept", "True/Applied");
@@ -396,7 +400,8 @@ fn deletion_of_what_nobody_has(scene: &mut Scene) {
     assert!(!scene.known("nowhere"), "I6: not made again on the way out");
 }
 
-/// J5: what the user wrote is what there is, also after drift was repaired; ours are the status and one finalizer.
+/// J5: what the user wrote is what there is, also after drift was repaired; ours are the status and one
+/// finalizer.
 fn the_spec_is_the_users(scene: &Scene) {
     apply(&scene.kube, "minimal", "{partitions: 1}");
     apply(&scene.kube, "bound", "{partitions: 1, deletionPolicy: Delete}");
@@ -466,8 +471,8 @@ fn in_force(scene: &Scene, topic: &str) -> Value {
     scene.engine.get(&format!("/v1/topics/{topic}"))["inForce"]["config"]["retention.ms"]["value"].clone()
 }
 
-/// J10: 7 days and 70 are told apart at a glance, and to the millisecond where one looks closer. Both forms at once are one key twice,
-/// of which kubectl sends the last; a manifest in a directory is refused for it.
+/// J10: 7 days and 70 are told apart at a glance, and to the millisecond where one looks closer. Both forms
+/// at once are one key twice, of which kubectl sends the last; a manifest in a directory is refused for it.
 fn one_digit_apart(scene: &Scene) {
     let values = [("week", "604800000", "7d"), ("weeks", "6048000000", "70d")];
     for (name, ms, shown) in values {

@@ -84,7 +84,8 @@ fn runtime() -> tokio::runtime::Runtime {
         .expect("a runtime")
 }
 
-/// F11: ten minutes without an engine are reported once. What was known keeps its time, the edit is not observed, and nothing is decided.
+/// F11: ten minutes without an engine are reported once. What was known keeps its time, the edit is not
+/// observed, and nothing is decided.
 #[test]
 fn ten_minutes_without_an_engine_are_told_once() {
     const MINUTE_MS: i64 = 60_000;

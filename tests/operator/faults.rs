@@ -1,5 +1,5 @@
-//! Whatever the API server does: the end state is right, nothing is deleted that a correct run would keep, and a refused
-//! write is never a blip in the status.
+//! Whatever the API server does: the end state is right, nothing is deleted that a correct run would keep,
+//! and a refused write is never a blip in the status.
 use std::time::Duration;
 
 use axum::http::Method;
@@ -40,7 +40,8 @@ impl Scene {
         }
     }
 
-    /// What a fault has left to do gets done; then every Topic is reconciled once more and nothing is written at all.
+    /// What a fault has left to do gets done; then every Topic is reconciled once more and nothing is written
+    /// at all.
     #[track_caller]
     pub fn settles(&self) {
         let Self {
@@ -108,7 +109,8 @@ fn the_api_server_fails_in_every_way() {
     );
 }
 
-/// H14: 409 on the first two status writes and a label changed in between: the status is never anything but right.
+/// H14: 409 on the first two status writes and a label changed in between: the status is never anything but
+/// right.
 fn conflicts_are_no_blip(scene: &Scene) {
     let Scene {
         kube, stub, proxy, ..
@@ -163,7 +165,8 @@ fn statuses_fail(scene: &Scene) {
     proxy.heal();
 }
 
-/// H16: whatever ends a watch, and wherever, an edit after it is observed; where versions have grown too old, it is listed again and counted.
+/// H16: whatever ends a watch, and wherever, an edit after it is observed; where versions have grown too old,
+/// it is listed again and counted.
 fn watches_end(scene: &Scene) {
     let Scene {
         kube,
@@ -209,7 +212,8 @@ fn watches_end(scene: &Scene) {
     proxy.heal();
 }
 
-/// H7: an operator that cannot list, from its start or later, or lists nothing, deletes nothing. The same with data: `cases.rs`.
+/// H7: an operator that cannot list, from its start or later, or lists nothing, deletes nothing. The same
+/// with data: `cases.rs`.
 fn lists_fail_and_nothing_is_deleted(scene: &mut Scene) {
     let Scene {
         kube,
@@ -253,8 +257,8 @@ fn lists_fail_and_nothing_is_deleted(scene: &mut Scene) {
     proxy.heal();
 }
 
-/// H19: the list of finalizers changes between our read and our patch. Finalizers of others stay, ours is there exactly once, and
-/// goes alone.
+/// H19: the list of finalizers changes between our read and our patch. Finalizers of others stay, ours is
+/// there exactly once, and goes alone.
 fn finalizers_of_others(scene: &Scene) {
     let Scene { kube, proxy, .. } = scene;
     let (ours, others) = ("tidemark.dev/topic-data", "example.com/other");
@@ -283,7 +287,8 @@ fn finalizers_of_others(scene: &Scene) {
     }
 }
 
-/// While the watch reports nothing, every reconciliation sees a Topic as it was before the operator's own writes.
+/// While the watch reports nothing, every reconciliation sees a Topic as it was before the operator's own
+/// writes.
 fn a_cache_behind_our_own_writes(scene: &Scene) {
     let Scene {
         kube,
@@ -334,7 +339,8 @@ fn a_cache_behind_our_own_writes(scene: &Scene) {
     proxy.thaw();
     scene.settles();
 
-    // A resource that was deleted and made again under its name: the reconciliation of the old one changes nothing of the new.
+    // A resource that was deleted and made again under its name: the reconciliation of the old one changes
+    // nothing of the new.
     proxy.freeze();
     kubectl(kube, ["delete", "topic", "anew"]).run();
     apply(
@@ -438,7 +444,8 @@ fn the_server_is_away(scene: &mut Scene) {
     until("the lease to be held again", PATIENCE, leads);
 }
 
-/// etcd forgets the versions that the operator knows, and so does an API server that restarts: it has to be listed again.
+/// etcd forgets the versions that the operator knows, and so does an API server that restarts: it has to be
+/// listed again.
 fn compaction(scene: &mut Scene) {
     let Scene {
         kube,
@@ -446,7 +453,8 @@ fn compaction(scene: &mut Scene) {
         operator,
         ..
     } = scene;
-    // It watches again, so that the lists counted from here on are those that the compaction is the reason of.
+    // It watches again, so that the lists counted from here on are those that the compaction is the reason
+    // of.
     apply(kube, "orders", "{config: {retention.ms: 29d}}");
     ready(kube, "orders", "True/Applied");
     let relists = operator.metric("tidemark_operator_relists_total");

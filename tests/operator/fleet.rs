@@ -1,4 +1,5 @@
-//! Many Topics: what one costs the API server until it is ready, and that a settled operator costs it nothing.
+//! Many Topics: what one costs the API server until it is ready, and that a settled operator costs it
+//! nothing.
 use std::time::{Duration, Instant};
 
 use crate::proxy::Proxy;
@@ -28,8 +29,8 @@ pub struct Figures {
     pub topics: usize,
     /// Requests to the API server for each Topic from apply to Ready, lists and the lease aside.
     pub requests_per_topic: f64,
-    /// From a Topic's creation to its Ready, in whole seconds as the API server keeps times: median and 99th percentile. How long
-    /// kubectl takes to create them all is no part of it.
+    /// From a Topic's creation to its Ready, in whole seconds as the API server keeps times: median and 99th
+    /// percentile. How long kubectl takes to create them all is no part of it.
     pub ready_after_s: (i64, i64),
     /// Resident memory of the operator when all are settled, bytes.
     pub resident_bytes: u64,
@@ -122,7 +123,8 @@ impl Fleet {
         }
     }
 
-    /// One reconciliation for one wake-up: neither what a reconciliation writes nor anything else wakes a Topic, and none of them changes.
+    /// One reconciliation for one wake-up: neither what a reconciliation writes nor anything else wakes a
+    /// Topic, and none of them changes.
     #[track_caller]
     pub fn wakes_only_when_told(&self) {
         let versions = || {
@@ -149,7 +151,8 @@ impl Fleet {
         assert_eq!(versions(), before);
     }
 
-    /// The time from an engine's hanging to the moment when every Topic reports it. Afterwards it answers again.
+    /// The time from an engine's hanging to the moment when every Topic reports it. Afterwards it answers
+    /// again.
     #[track_caller]
     pub fn hang_is_reported_after(&self) -> Duration {
         let hanging = self.stub.engine();

@@ -103,7 +103,8 @@ impl Cluster {
         });
     }
 
-    /// Has the reader `billing` at this offset. The group's coordinator comes into being with the first question for it.
+    /// Has the reader `billing` at this offset. The group's coordinator comes into being with the first
+    /// question for it.
     #[track_caller]
     fn commit(&self, position: i64) {
         let groups = BTreeSet::from([Arc::from("billing")]);
@@ -173,7 +174,8 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     let admission = ["--admission", &format!("0.0.0.0:{}", scene.port)];
     let mut operator = Operator::start_with(kube, &stub.control(), rights, "operator", &admission);
 
-    // Observed: reported what would be, and nothing done. One that is away holds up neither this one nor the engine.
+    // Observed: reported what would be, and nothing done. One that is away holds up neither this one nor the
+    // engine.
     apply(kube, "orders", &orders("7d"));
     apply(kube, "lost", "{clusterRef: {name: away}}");
     apply(kube, "clicks", "{config: {retention.ms: 7d}}");
@@ -308,7 +310,8 @@ fn a_changed_password_is_picked_up(kube: &KubeApi) {
     ready(kube, "orders", "True/Applied");
 }
 
-/// The change is in force and no process checks its readers, one of which is reset meanwhile: the next process sets it back.
+/// The change is in force and no process checks its readers, one of which is reset meanwhile: the next
+/// process sets it back.
 fn killed_before_a_change_is_verified(kube: &KubeApi, operator: &mut Operator, cluster: &Cluster) {
     operator.arm("cluster::altered");
     apply(kube, "orders", &orders("12h"));

@@ -1,4 +1,5 @@
-//! `deploy/monitoring` against the definitions of the Prometheus operator, and everything that speaks of metrics against a real scrape.
+//! `deploy/monitoring` against the definitions of the Prometheus operator, and everything that speaks of
+//! metrics against a real scrape.
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -102,7 +103,8 @@ fn the_service_is_found(kube: &KubeApi) {
     assert_eq!(jobs.len(), endpoints.len());
 }
 
-/// Whatever has a series only once it has happened: losses, a blocked change, records from the future, a request that is not served.
+/// Whatever has a series only once it has happened: losses, a blocked change, records from the future, a
+/// request that is not served.
 fn everything_happens_once(kube: &KubeApi, engine: &Tidemark) {
     let (now, runtime) = (
         jiff::Timestamp::now().as_millisecond(),

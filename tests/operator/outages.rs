@@ -1,4 +1,5 @@
-//! The engine is away or loses its answers, the operator is killed or has a second beside it, the kind comes later and goes.
+//! The engine is away or loses its answers, the operator is killed or has a second beside it, the kind comes
+//! later and goes.
 use axum::http::Method;
 
 use crate::faults::Scene;
@@ -43,7 +44,8 @@ fn replies_are_lost(scene: &Scene) {
     assert!(asked <= 2, "looked before it asked again: {asked}");
 }
 
-/// Within a minute the status reports so, the last known facts stay, the generation is not observed, and it heals by itself.
+/// Within a minute the status reports so, the last known facts stay, the generation is not observed, and it
+/// heals by itself.
 fn the_engine_is_away(scene: &Scene) {
     let Scene { kube, stub, .. } = scene;
     apply(kube, "away", "{config: {retention.ms: 7d}}");

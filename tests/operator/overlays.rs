@@ -123,7 +123,8 @@ fn engines_share_a_namespace_and_installations_a_cluster() {
     assert!(columns("first") > 4, "{shown}");
 }
 
-/// Clients of one engine are never led to another, and the advertised address is the name of the Service that they came by.
+/// Clients of one engine are never led to another, and the advertised address is the name of the Service that
+/// they came by.
 fn each_service_leads_to_one_engine(kube: &KubeApi) {
     for (namespace, count) in [(NAMESPACE, 2), ("shop", 1), ("platform", 1)] {
         let engines = list(kube, "statefulsets", namespace);

@@ -88,7 +88,8 @@ fn each_right_is_used_and_nothing_more_is_asked_for() {
     install(&kube);
     let stub = Stub::start();
     let mut operator = Operator::start(&kube, &stub.control());
-    // The whole of what an operator does: finalizers, statuses, events and their series, owners that are looked up, the lease.
+    // The whole of what an operator does: finalizers, statuses, events and their series, owners that are
+    // looked up, the lease.
     apply(
         &kube,
         "orders",
@@ -122,8 +123,9 @@ fn each_right_is_used_and_nothing_more_is_asked_for() {
     assert_eq!(used(&text), wanted);
 }
 
-/// The component of `deploy/all-namespaces` beside the base, as its comment says it is used. What it allows everywhere is what the Role
-/// allows in one namespace, each right of which is used; but for the lease, the namespace itself and its Secrets.
+/// The component of `deploy/all-namespaces` beside the base, as its comment says it is used. What it allows
+/// everywhere is what the Role allows in one namespace, each right of which is used; but for the lease, the
+/// namespace itself and its Secrets.
 #[test]
 fn the_component_for_all_namespaces_gives_the_rights_that_it_takes() {
     let mut everywhere = allowed("deploy/rbac.yaml", "tidemark");

@@ -1,5 +1,5 @@
-//! A proxy between the operator and the API server that injects faults: answers instead of the server, cut watches, events of
-//! a watch that has grown too old, requests held until the test says so.
+//! A proxy between the operator and the API server that injects faults: answers instead of the server, cut
+//! watches, events of a watch that has grown too old, requests held until the test says so.
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use axum::Router;

@@ -204,7 +204,8 @@ impl Operator {
             .sum()
     }
 
-    /// What there is left to do gets done; then every Topic is reconciled once more and nothing is written at all.
+    /// What there is left to do gets done; then every Topic is reconciled once more and nothing is written at
+    /// all.
     #[track_caller]
     pub fn settles(&self, kube: &KubeApi) {
         let mut look = 0;

@@ -182,7 +182,8 @@ fn forms_are_kept(kube: &KubeApi, stub: &Stub) {
     }
 }
 
-/// H11: an edit that changes nothing in the engine is observed, without a call for a change and without a transition.
+/// H11: an edit that changes nothing in the engine is observed, without a call for a change and without a
+/// transition.
 fn edits_without_effect(kube: &KubeApi, stub: &Stub) {
     let orders = [
         "{config: {retention.ms: 604800000}, partitionConfig: [{partition: 0}, {partition: 1}], readers: {required: [a, b]}}",
@@ -365,7 +366,8 @@ fn settled_is_silent(kube: &KubeApi, stub: &Stub, operator: &Operator) {
     let each = "jsonpath={range .items[*]}{.metadata.name}={.metadata.resourceVersion} {end}";
     let versions = || kubectl(kube, ["get", "topics", "-o", each]).run();
     let writes = || operator.metric("tidemark_operator_api_requests_total{request=\"status\",result=\"ok\"}");
-    // Every Topic is reconciled once more, and nothing is written for it; what a scene before has left to do gets done first.
+    // Every Topic is reconciled once more, and nothing is written for it; what a scene before has left to do
+    // gets done first.
     eventually("a round of every Topic without a write", PATIENCE, || {
         let (before, written, rounds) = (versions(), writes(), operator.rounds());
         let topics = before.split_whitespace().count();
@@ -411,7 +413,8 @@ fn examples(kube: &KubeApi) {
         .to_string();
     kubectl(kube, ["apply", "-f", &folder]).run();
     for name in ["orders", "clicks", "audit"] {
-        // Some have been there before under other names and settings; what the examples say is in force or refused by name.
+        // Some have been there before under other names and settings; what the examples say is in force or
+        // refused by name.
         let topic = topic(kube, name);
         assert_ne!(topic["spec"], serde_json::Value::Null);
     }
@@ -451,7 +454,8 @@ fn more_namespaces_by_label(kube: &KubeApi, first: &Stub) {
         known("tidemark.blue-one") && known("shop.blue-one")
     });
     assert!(!known("tidemark.plain-one") && !known("shop.plain-one"));
-    // The first operator has no selector: a Topic of its namespace is one engine's or the other's by label, set by its flags.
+    // The first operator has no selector: a Topic of its namespace is one engine's or the other's by label,
+    // set by its flags.
     until("the first engine", PATIENCE, || {
         first.engine().topics.contains_key("tidemark.plain-one")
     });

@@ -313,8 +313,8 @@ fn accepted(kube: &KubeApi) {
     }
 }
 
-/// J1: what a template makes of a large number is taken as exactly that integer or refused with the text as written. An unquoted number is
-/// what `kubectl` makes of it before anybody else sees it.
+/// J1: what a template makes of a large number is taken as exactly that integer or refused with the text as
+/// written. An unquoted number is what `kubectl` makes of it before anybody else sees it.
 fn numbers_with_an_exponent(kube: &KubeApi) {
     for (written, exact) in [
         ("6.048e+08", Some(604_800_000)),
@@ -425,8 +425,8 @@ fn round_trip(kube: &KubeApi, file: &str) {
     assert!(diff.status.success(), "{}", String::from_utf8_lossy(&diff.stdout));
 }
 
-/// Objects stored under an older schema, which knew fewer rules, stay valid: they can be labelled, and edited in all but
-/// the field that a new rule refuses.
+/// Objects stored under an older schema, which knew fewer rules, stay valid: they can be labelled, and edited
+/// in all but the field that a new rule refuses.
 fn upgrade(kube: &KubeApi, file: &str) {
     let mut old: Value = serde_json::to_value(crd::definition()).expect("JSON");
     let schema = &mut old["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
@@ -480,7 +480,8 @@ fn upgrade(kube: &KubeApi, file: &str) {
     assert_eq!(stored, "[\"v1alpha1\"]");
 }
 
-/// J11: the way from one stored version to the next, by the commands of the documentation: the old one cannot be dropped before it.
+/// J11: the way from one stored version to the next, by the commands of the documentation: the old one cannot
+/// be dropped before it.
 fn a_version_is_followed_by_the_next(kube: &KubeApi) {
     let mut both: Value = serde_json::to_value(crd::definition()).expect("JSON");
     let versions = both["spec"]["versions"].as_array_mut().expect("a list");

@@ -92,7 +92,8 @@ impl Scraped {
     }
 }
 
-/// Has Prometheus evaluate each query over these jobs; panics with those that are no query, or give no series.
+/// Has Prometheus evaluate each query over these jobs; panics with those that are no query, or give no
+/// series.
 #[track_caller]
 pub fn each_gives_series(jobs: &[(&str, &Scraped)], queries: &[String]) {
     let input: Vec<Value> = jobs.iter().flat_map(|(job, page)| page.input(job)).collect();

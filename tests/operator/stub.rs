@@ -1,7 +1,8 @@
-//! A control API that can be away, lie, refuse or lose replies: what a real engine does on demand only rarely.
+//! A control API that can be away, lie, refuse or lose replies: what a real engine does on demand only
+//! rarely.
 //!
-//! It keeps topics in memory and guards them by one rule: while a reader is set, lowering `retention.ms` waits. The scenes with
-//! a real engine are in `scene.rs`.
+//! It keeps topics in memory and guards them by one rule: while a reader is set, lowering `retention.ms`
+//! waits. The scenes with a real engine are in `scene.rs`.
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! What is removed with an installation, and with the definition of Topics: no data, and nothing of another installation.
+//! What is removed with an installation, and with the definition of Topics: no data, and nothing of another
+//! installation.
 use crate::running::{
     NAMESPACE, Operator, PATIENCE, apply, delete, event, gone, install, kubectl, manifest, ready, topic,
 };
@@ -24,7 +25,8 @@ fn the_definition_takes_no_data_along_and_an_installation_nothing_of_another() {
         stub.engine().changes.iter().filter(deletes).count()
     };
 
-    // Without the right to check the cause nothing is deleted, and that is reported; with it the deletion goes on.
+    // Without the right to check the cause nothing is deleted, and that is reported; with it the deletion
+    // goes on.
     apply(&kube, "orders", DELETE);
     ready(&kube, "orders", "True/Applied");
     kube.kubectl(["delete", "clusterrolebinding", "tidemark-definition"])

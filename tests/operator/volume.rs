@@ -1,5 +1,5 @@
-//! What the volume does, from the file system to the conditions of a Topic: a real engine on a volume of its own, the operator, and
-//! a real API server.
+//! What the volume does, from the file system to the conditions of a Topic: a real engine on a volume of its
+//! own, the operator, and a real API server.
 use serde_json::Value;
 use tidemark::wire::client::{Client, ClientRecord};
 
@@ -155,7 +155,8 @@ fn the_disk_is_full(scene: &mut Scene) {
     std::fs::remove_file(filler).expect("it is there");
 }
 
-/// C3 and F12: what a topic may come to hold is measured by what the file system reports, and again when that changes.
+/// C3 and F12: what a topic may come to hold is measured by what the file system reports, and again when that
+/// changes.
 fn the_volume_grows(scene: &Scene) {
     scene.apply("retention.ms: 60h, retention.bytes: 32Mi");
     let topic = eventually("the warning", PATIENCE, || {
@@ -329,7 +330,8 @@ fn files_of(folder: &std::path::Path) -> Vec<(std::path::PathBuf, u64, std::time
     files
 }
 
-/// F11: the engine is unreachable, and that is reported without an edit. What was known keeps its time, an edit is not observed, and nothing is decided.
+/// F11: the engine is unreachable, and that is reported without an edit. What was known keeps its time, an
+/// edit is not observed, and nothing is decided.
 fn the_engine_is_gone(scene: &mut Scene) {
     let before = topic(&scene.kube, "orders");
     scene.engine.kill();

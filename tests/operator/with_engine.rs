@@ -12,7 +12,8 @@ use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 use crate::support::wait::until;
 
-/// Keeps everything; segments of one batch of about 40 records each, so that the size rule has something to take.
+/// Keeps everything; segments of one batch of about 40 records each, so that the size rule has something to
+/// take.
 pub fn spec(retention_bytes: &str, more: &str) -> String {
     format!(
         "{{config: {{retention.ms: -1, retention.bytes: {retention_bytes}, internal.segment.bytes: 3000}}, readers: {{headroom: 0, onLoss: Refuse}}{more}}}"
@@ -176,7 +177,8 @@ fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
     operator.stop();
 }
 
-/// What the page of `SlowReader` says to a pipeline: it learns of a blocked change without waiting to a timeout.
+/// What the page of `SlowReader` says to a pipeline: it learns of a blocked change without waiting to a
+/// timeout.
 fn fails_at_once(kube: &KubeApi, topic: &Value) {
     let page = std::fs::read_to_string(crate::support::peers::source("deploy/docs/reasons/SlowReader.md"));
     let page = page.unwrap();
@@ -199,7 +201,8 @@ fn fails_at_once(kube: &KubeApi, topic: &Value) {
     assert_eq!(blocked.status.code(), Some(1), "{blocked:?}");
 }
 
-/// A pending change stays where it is while its Topic is paused, whatever its reader does, and goes in when that ends.
+/// A pending change stays where it is while its Topic is paused, whatever its reader does, and goes in when
+/// that ends.
 fn held_under_pause(kube: &KubeApi, engine: &Tidemark) {
     apply(kube, "held", &spec("-1", ""));
     ready(kube, "held", "True/Applied");

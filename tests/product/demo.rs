@@ -9,7 +9,8 @@ fn without_times(text: &str) -> String {
     time.replace_all(text, "TIME").into_owned()
 }
 
-/// The pictures line by line, and the sentences word by word: a time that is printed shorter may break lines elsewhere.
+/// The pictures line by line, and the sentences word by word: a time that is printed shorter may break lines
+/// elsewhere.
 fn paragraphs(text: &str) -> Vec<String> {
     let words = |paragraph: &str| paragraph.split_whitespace().collect::<Vec<_>>().join(" ");
     without_times(text)

@@ -1,4 +1,5 @@
-//! The embedded default, by the README's own words: run it, connect, write a Topic, lower it, be refused, read the reason.
+//! The embedded default, by the README's own words: run it, connect, write a Topic, lower it, be refused,
+//! read the reason.
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -8,8 +9,8 @@ use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// A shell in which the README's words work: `tidemark` is the binary under test, `cargo run --release --` runs it
-/// too, and the README's addresses are those of this test.
+/// A shell in which the README's words work: `tidemark` is the binary under test, `cargo run --release --`
+/// runs it too, and the README's addresses are those of this test.
 struct Reader {
     home: TempDir,
     kafka: String,

@@ -99,7 +99,8 @@ fn the_examples_in_the_help_are_taken() {
                 .split(['|', '>'])
                 .next()
                 .unwrap();
-            // An unknown flag or command is reported before anything is checked: with --help nothing else happens.
+            // An unknown flag or command is reported before anything is checked: with --help nothing else
+            // happens.
             let ended = shell(home.path(), &format!("tidemark {typed} --help")).output();
             assert!(ended.status.success(), "tidemark {typed}: {}", stderr(&ended));
         }
@@ -309,7 +310,8 @@ fn a_reader_that_goes_is_no_error_and_a_full_disk_is() {
     }
 }
 
-/// A directory that `tidemark run` has left: `orders` in force, `faulty` blocked by a reader that is not known.
+/// A directory that `tidemark run` has left: `orders` in force, `faulty` blocked by a reader that is not
+/// known.
 fn left_by_a_run(home: &Path) {
     let topics = home.join("topics");
     std::fs::create_dir_all(&topics).unwrap();
@@ -406,7 +408,8 @@ fn status_is_told_for_people_and_for_scripts() {
     assert!(stderr(&nobody).contains("no Topic order"), "{}", stderr(&nobody));
 }
 
-/// A manifest that is never completely written, there from the start: the others are read, and a signal ends the process.
+/// A manifest that is never completely written, there from the start: the others are read, and a signal ends
+/// the process.
 #[test]
 fn a_pipe_among_the_manifests_hangs_nobody() {
     let home = TempDir::new("pipe");

@@ -50,8 +50,8 @@ fn essence(output: &Output) -> Value {
     ])
 }
 
-/// Ten hours of records, ten an hour, in each of two partitions; `billing` has read 25 of partition 0 and all of the other, a consumer
-/// without a group 12 of partition 0.
+/// Ten hours of records, ten an hour, in each of two partitions; `billing` has read 25 of partition 0 and all
+/// of the other, a consumer without a group 12 of partition 0.
 async fn fill(engine: &Engine) {
     let control = ControlClient::new(&engine.control_address().unwrap().to_string(), None).unwrap();
     let config = [("retention.ms", "864000000"), ("segment.ms", "3600000")];

@@ -1,4 +1,5 @@
-//! What a running engine is asked from a command line: readers, events, statuses, completions; as `tidemark` and as a plugin of kubectl.
+//! What a running engine is asked from a command line: readers, events, statuses, completions; as `tidemark`
+//! and as a plugin of kubectl.
 use std::os::unix::fs::symlink;
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! `tests/run` leaves nothing behind, however it ends, and reports what it did.
 //!
-//! The script runs as it is, on a copy of the tree's outline, with a `cargo` that behaves as badly as tests can: it starts
-//! processes that leave its session, mounts, makes a network interface, and does not end.
+//! The script runs as it is, on a copy of the tree's outline, with a `cargo` that behaves as badly as tests
+//! can: it starts processes that leave its session, mounts, makes a network interface, and does not end.
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
@@ -65,7 +65,8 @@ impl Clone {
 
     fn start(&self) -> Start {
         let path = std::env::var("PATH").unwrap();
-        // A process that starts these tests in the background may have left the signals ignored, and a shell cannot take that back.
+        // A process that starts these tests in the background may have left the signals ignored, and a shell
+        // cannot take that back.
         Start::new("run", "env")
             .arg("--default-signal=INT,HUP,TERM")
             .arg(self.home.join("tests/run"))

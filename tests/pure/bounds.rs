@@ -1,7 +1,7 @@
 //! What the guard proves of a cluster's partition from outside, against the passes that its replicas may run.
 //!
-//! Every replica has segments of its own, settings of its own within those checked, and passes at moments of its own; records
-//! arrive in between. No reader that was proved safe may find a record gone.
+//! Every replica has segments of its own, settings of its own within those checked, and passes at moments of
+//! its own; records arrive in between. No reader that was proved safe may find a record gone.
 use tidemark::cluster::{
     ClusterLog, Lowering, Proof, ReaderCheck, ReaderVerdict, ReplicaSettings, SizeProof, TimeProof, Unread,
 };
@@ -106,8 +106,8 @@ impl Replica {
         }
     }
 
-    /// `ListOffsets` as Kafka answers it: one segment is searched, the first whose largest timestamp is not below `time`
-    /// (`UnifiedLog.searchOffsetInLocalLog`).
+    /// `ListOffsets` as Kafka answers it: one segment is searched, the first whose largest timestamp is not
+    /// below `time` (`UnifiedLog.searchOffsetInLocalLog`).
     fn first_at(&self, time: i64, high_watermark: i64) -> Option<i64> {
         let profile = self.profile();
         let found = profile.iter().position(|segment| segment.time_ms() >= time)?;
@@ -385,7 +385,8 @@ fn no_reader_that_is_proved_safe_is_below_a_log_start() {
     println!("{tally:?}");
 }
 
-/// The size rule may take the segment whose young record had stopped the time rule, which then goes on behind it.
+/// The size rule may take the segment whose young record had stopped the time rule, which then goes on behind
+/// it.
 #[test]
 fn t3_needs_a_log_that_the_size_rule_leaves_alone() {
     let mut lost = 0;

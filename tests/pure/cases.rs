@@ -1,5 +1,5 @@
-//! Public bug reports, questions and posts, cut down to the smallest form this product could meet. What is decided by
-//! planning and checking alone is here; the rest is with the engine, the wire and the operator.
+//! Public bug reports, questions and posts, cut down to the smallest form this product could meet. What is
+//! decided by planning and checking alone is here; the rest is with the engine, the wire and the operator.
 use tidemark::resource::contract::{IgnoredReader, ReadersPolicy, WhenNone};
 use tidemark::resource::reason::Reason;
 use tidemark::retention::{

@@ -100,7 +100,8 @@ impl Log {
         self.at(&self.profile(), now).plan(rules)
     }
 
-    /// Plans a pass, lets the other implementation run it, and holds the two together. Answers how many segments went.
+    /// Plans a pass, lets the other implementation run it, and holds the two together. Answers how many
+    /// segments went.
     pub fn pass(&mut self, now: i64, rules: &Rules) -> usize {
         let plan = self.plan(now, rules);
         let walked_all = self.naive.segments.len();

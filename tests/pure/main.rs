@@ -1,5 +1,6 @@
-//! The pure core of retention: no file, no socket, no clock. Everything here is checked against a second implementation
-//! that was written from the description of Kafka's behaviour, record by record, and shares no code with the first.
+//! The pure core of retention: no file, no socket, no clock. Everything here is checked against a second
+//! implementation that was written from the description of Kafka's behaviour, record by record, and shares no
+//! code with the first.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

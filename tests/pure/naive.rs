@@ -1,4 +1,5 @@
-//! Kafka's retention routine as one walks it by hand: segment by segment, three times, on a log that is changed as it goes.
+//! Kafka's retention routine as one walks it by hand: segment by segment, three times, on a log that is
+//! changed as it goes.
 //!
 //! Numbers are `i128` so that nothing can overflow and no rounding rule is needed.
 use tidemark::retention::Rules;

@@ -1,14 +1,16 @@
 //! Who would lose what, found by trying: the walk runs under both settings at every moment that could matter.
 //!
-//! This is the promise itself, written without the planner: a record is lost to a change if, at some moment between now
-//! and the end of the headroom, a pass under the new settings takes it and one under the old settings would not.
+//! This is the promise itself, written without the planner: a record is lost to a change if, at some moment
+//! between now and the end of the headroom, a pass under the new settings takes it and one under the old
+//! settings would not.
 use std::ops::Range;
 
 use tidemark::retention::Rules;
 
 use crate::naive::{Naive, Segment};
 
-/// The ranges of offsets that `new` takes sooner than `old`, one for each moment and future tried; they overlap.
+/// The ranges of offsets that `new` takes sooner than `old`, one for each moment and future tried; they
+/// overlap.
 ///
 /// `active_since` is the time from which the age of the active segment counts, where it holds a record.
 pub fn taken_sooner(
@@ -74,7 +76,8 @@ pub fn taken_sooner(
     ranges
 }
 
-/// The log after one record without size that is stamped `time`, in a segment of its own or in the active one.
+/// The log after one record without size that is stamped `time`, in a segment of its own or in the active
+/// one.
 fn appended(log: &Naive, time: i64, closes: bool) -> Naive {
     let mut log = log.clone();
     if log.high_watermark >= log.end {
@@ -95,7 +98,8 @@ fn appended(log: &Naive, time: i64, closes: bool) -> Naive {
     log
 }
 
-/// The moments between `now` and `later` at which `rules` take a segment for the first time, if at all; and `now`.
+/// The moments between `now` and `later` at which `rules` take a segment for the first time, if at all; and
+/// `now`.
 fn moments(log: &Naive, rules: &Rules, now: i64, later: i64) -> Vec<i64> {
     let mut moments = vec![now];
     if rules.delete && rules.retention_ms >= 0 {

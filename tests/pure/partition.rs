@@ -1,4 +1,5 @@
-//! A partition with real records, and the profile that the log would keep of it, kept up to date step by step.
+//! A partition with real records, and the profile that the log would keep of it, kept up to date step by
+//! step.
 use std::ops::Range;
 
 use tidemark::retention::{Rules, SegmentFacts, SegmentProfile};

@@ -35,7 +35,8 @@ impl Random {
     }
 }
 
-/// How many rounds a random test runs: `normal`, or `long` with `TIDEMARK_LONG=1`. `TIDEMARK_SEED` sets the first seed.
+/// How many rounds a random test runs: `normal`, or `long` with `TIDEMARK_LONG=1`. `TIDEMARK_SEED` sets the
+/// first seed.
 pub fn rounds(normal: u64, long: u64) -> std::ops::Range<u64> {
     let first = std::env::var("TIDEMARK_SEED")
         .ok()

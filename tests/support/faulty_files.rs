@@ -1,8 +1,8 @@
 //! A file system that fails on purpose, for tests.
 //!
-//! [`FaultyFiles`] wraps another [`Files`] and fails chosen calls: the n-th of a kind, every one of a kind, or all of them after a
-//! crash. Calls are counted, so that a test can run a scenario once to see how many there are and then once per call. The unit tests of
-//! the log use it as well as the tests in this folder.
+//! [`FaultyFiles`] wraps another [`Files`] and fails chosen calls: the n-th of a kind, every one of a kind,
+//! or all of them after a crash. Calls are counted, so that a test can run a scenario once to see how many
+//! there are and then once per call. The unit tests of the log use it as well as the tests in this folder.
 use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
@@ -90,8 +90,8 @@ pub enum Effect {
     Short(usize),
     /// So many bytes are written, then EIO.
     Torn(usize),
-    /// So many bytes are written, then this and every later call fails with EIO: the process is as good as dead. What it did before
-    /// is on disk.
+    /// So many bytes are written, then this and every later call fails with EIO: the process is as good as
+    /// dead. What it did before is on disk.
     Crash(usize),
 }
 

@@ -1,4 +1,5 @@
-//! A real Apache Kafka: one broker in KRaft mode on 127.0.0.1, or several, and its command-line tools by class.
+//! A real Apache Kafka: one broker in KRaft mode on 127.0.0.1, or several, and its command-line tools by
+//! class.
 use super::peers;
 use super::ports::free_port;
 use super::process::{ProcessGuard, Start};
@@ -9,7 +10,8 @@ use std::fmt::Write as _;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 
-/// The cluster id of every broker that the tests format, as Kafka prints it (22 characters of URL-safe base64).
+/// The cluster id of every broker that the tests format, as Kafka prints it (22 characters of URL-safe
+/// base64).
 pub const CLUSTER_ID: &str = "dGlkZW1hcmstdGVzdHMtMQ";
 /// The node id of every broker that the tests format, of the first in a cluster.
 pub const NODE_ID: i32 = 1;
@@ -56,7 +58,8 @@ impl Place {
     }
 }
 
-/// A broker. Killed when dropped; its folders go away with the temporary folder it was given, if it was given none then with it.
+/// A broker. Killed when dropped; its folders go away with the temporary folder it was given, if it was given
+/// none then with it.
 #[derive(Debug)]
 pub struct Kafka {
     process: Option<ProcessGuard>,
@@ -72,15 +75,16 @@ pub struct Kafka {
 }
 
 impl Kafka {
-    /// A broker on fresh folders. `properties` are added to, or replace, the ones of [`Kafka::properties`]; a value that begins with a
-    /// comma is put behind the one that is there.
+    /// A broker on fresh folders. `properties` are added to, or replace, the ones of [`Kafka::properties`]; a
+    /// value that begins with a comma is put behind the one that is there.
     #[track_caller]
     pub fn start(properties: &[(&str, &str)]) -> Self {
         Self::start_on(None, properties)
     }
 
-    /// A broker whose log directory is `logs` (`log.dirs`; made and formatted when it holds no `meta.properties`). The cluster's metadata
-    /// lies elsewhere and is fresh: a topic in `logs` that was not made through this broker is unknown to it.
+    /// A broker whose log directory is `logs` (`log.dirs`; made and formatted when it holds no
+    /// `meta.properties`). The cluster's metadata lies elsewhere and is fresh: a topic in `logs` that was not
+    /// made through this broker is unknown to it.
     #[track_caller]
     pub fn start_on(logs: Option<&Path>, properties: &[(&str, &str)]) -> Self {
         let mut kafka = Self::prepare(logs, properties);
@@ -97,7 +101,8 @@ impl Kafka {
         kafka
     }
 
-    /// Brokers of one cluster, with node ids from [`NODE_ID`] on. The properties of each are those of all and its own.
+    /// Brokers of one cluster, with node ids from [`NODE_ID`] on. The properties of each are those of all and
+    /// its own.
     #[track_caller]
     pub fn start_cluster<const BROKERS: usize>(
         of_all: &[(&str, &str)],
@@ -189,7 +194,8 @@ impl Kafka {
             ("share.coordinator.state.topic.num.partitions", "1".to_owned()),
             ("share.coordinator.state.topic.replication.factor", "1".to_owned()),
             ("share.coordinator.state.topic.min.isr", "1".to_owned()),
-            // A broker that stood still for a while is the same one afterwards: a fenced one leads nothing and answers errors.
+            // A broker that stood still for a while is the same one afterwards: a fenced one leads nothing
+            // and answers errors.
             ("broker.session.timeout.ms", "45000".to_owned()),
             ("broker.heartbeat.interval.ms", "500".to_owned()),
             ("initial.broker.registration.timeout.ms", "600000".to_owned()),
@@ -296,7 +302,8 @@ impl Kafka {
         self.process.as_mut().expect("the broker runs")
     }
 
-    /// A tool that takes no broker, such as `kafka.tools.StorageTool` or `org.apache.kafka.tools.DumpLogSegments`.
+    /// A tool that takes no broker, such as `kafka.tools.StorageTool` or
+    /// `org.apache.kafka.tools.DumpLogSegments`.
     #[track_caller]
     pub fn tool<'a>(&self, class: &str, args: impl IntoIterator<Item = &'a str>) -> String {
         tool(class).args(args).run()
@@ -365,7 +372,8 @@ fn java(name: &str, archive: &str, class: &str) -> Start {
         .arg(class)
 }
 
-/// A small JVM that leaves no file outside the tests' own folder; the class path and the class are still to be added.
+/// A small JVM that leaves no file outside the tests' own folder; the class path and the class are still to
+/// be added.
 pub fn jvm(name: &str) -> Start {
     let logging = peers::source("tests/peers/kafka/log4j2.properties");
     Start::new(name, "java")

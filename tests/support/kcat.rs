@@ -1,8 +1,9 @@
 //! kcat, the light client that most scenes use to write and read.
 use super::process::Start;
 
-/// Its own deadlines, which are as short as 5 s, made so long that none passes on a machine that stands still for a while: how long it
-/// waits for metadata, for other answers, and as a member for its turn; and for the acknowledgement of a write, which it would write again.
+/// Its own deadlines, which are as short as 5 s, made so long that none passes on a machine that stands still
+/// for a while: how long it waits for metadata, for other answers, and as a member for its turn; and for the
+/// acknowledgement of a write, which it would write again.
 const PATIENT: [&str; 6] = [
     "-m",
     "240",
@@ -38,7 +39,8 @@ pub fn produce(bootstrap: &str, topic: &str, partition: i32, lines: &[String]) {
     kcat(bootstrap, ["-P", "-t", topic, "-p", &partition.to_string()]).run_with(&input);
 }
 
-/// Everything from `offset` (a number, `beginning`, `end`, `-N`, `s@TIMESTAMP`) to the end of a partition, each record as `offset:value`.
+/// Everything from `offset` (a number, `beginning`, `end`, `-N`, `s@TIMESTAMP`) to the end of a partition,
+/// each record as `offset:value`.
 #[track_caller]
 pub fn consume(bootstrap: &str, topic: &str, partition: i32, offset: &str) -> Vec<String> {
     let partition = partition.to_string();

@@ -1,5 +1,5 @@
-//! A real Kubernetes API: kube-apiserver with RBAC on top of etcd. No controller manager and no node, which most tests of an operator do
-//! not need; the `node` tier has a whole one.
+//! A real Kubernetes API: kube-apiserver with RBAC on top of etcd. No controller manager and no node, which
+//! most tests of an operator do not need; the `node` tier has a whole one.
 use super::peers;
 use super::ports::free_port;
 use super::process::{ProcessGuard, Start};

@@ -1,8 +1,10 @@
-//! What every test tier shares: folders that go away, free ports, guarded processes, waiting for an event with a deadline, and the
-//! real peers (Apache Kafka, a Kubernetes API server, kcat, the `tidemark` binary itself).
+//! What every test tier shares: folders that go away, free ports, guarded processes, waiting for an event
+//! with a deadline, and the real peers (Apache Kafka, a Kubernetes API server, kcat, the `tidemark` binary
+//! itself).
 //!
-//! Used with `#[path = "../support/mod.rs"] mod support;`. Everything here panics when it cannot do its work: a peer that is missing or
-//! a process that does not come up fails the test that wanted it, with the end of that process's log in the message.
+//! Used with `#[path = "../support/mod.rs"] mod support;`. Everything here panics when it cannot do its work:
+//! a peer that is missing or a process that does not come up fails the test that wanted it, with the end of
+//! that process's log in the message.
 #![allow(dead_code, reason = "each tier uses its own part")]
 
 pub mod authority;

@@ -1,8 +1,9 @@
-//! A whole Kubernetes node: etcd, API server, controller manager, scheduler, containerd, kubelet and kube-proxy, with pods, volumes and
-//! Services. Needs root.
+//! A whole Kubernetes node: etcd, API server, controller manager, scheduler, containerd, kubelet and
+//! kube-proxy, with pods, volumes and Services. Needs root.
 //!
-//! All of it runs in namespaces of its own (processes, mounts, network) whose first process is [`SCRIPT`]: the end of that process is the
-//! end of every process, mount and interface, however the test ends. Only the empty control groups are left then, and removed here.
+//! All of it runs in namespaces of its own (processes, mounts, network) whose first process is [`SCRIPT`]:
+//! the end of that process is the end of every process, mount and interface, however the test ends. Only the
+//! empty control groups are left then, and removed here.
 use super::peers;
 use super::process::{ProcessGuard, Start};
 use super::temp::TempDir;
@@ -36,7 +37,8 @@ pub struct Node {
 }
 
 impl Node {
-    /// With the images that `images` puts as archives into the folder it is given. The node is Ready when this returns.
+    /// With the images that `images` puts as archives into the folder it is given. The node is Ready when
+    /// this returns.
     #[track_caller]
     pub fn start(images: impl FnOnce(&Path)) -> Self {
         assert!(
@@ -152,9 +154,11 @@ impl Node {
         })
     }
 
-    /// NetworkPolicies are enforced until this process is stopped. The network of the pods itself does not; most clusters' does.
+    /// NetworkPolicies are enforced until this process is stopped. The network of the pods itself does not;
+    /// most clusters' does.
     pub fn enforce_policies(&self) -> ProcessGuard {
-        // Not among the node's processes: a process that enters those stands between this process and its signals.
+        // Not among the node's processes: a process that enters those stands between this process and its
+        // signals.
         self.inside("policies", &["--mount", "--net"])
             .arg(peers::executable("policies"))
             .arg(self.home.join("kubeconfig"))

@@ -1,8 +1,9 @@
 //! Child processes that cannot outlive the test that started them.
 //!
-//! Each child leads a process group of its own, which is killed when the guard is dropped. When the whole test process is killed no
-//! destructor runs, so children also ask the kernel to be killed with their parent (`setpriv --pdeathsig`). The kernel means the parent
-//! *thread*, hence the one thread below that starts them all and lives as long as the process.
+//! Each child leads a process group of its own, which is killed when the guard is dropped. When the whole
+//! test process is killed no destructor runs, so children also ask the kernel to be killed with their parent
+//! (`setpriv --pdeathsig`). The kernel means the parent *thread*, hence the one thread below that starts them
+//! all and lives as long as the process.
 use super::wait::{PATIENCE, eventually};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use std::ffi::OsString;
@@ -109,7 +110,8 @@ impl Start {
         }
     }
 
-    /// Starts it with standard input and output as pipes to the caller, who ends it; standard error goes to the test's own.
+    /// Starts it with standard input and output as pipes to the caller, who ends it; standard error goes to
+    /// the test's own.
     #[track_caller]
     pub fn piped(&self) -> Child {
         let mut command = self.command();
@@ -220,7 +222,8 @@ impl ProcessGuard {
         self.ended().is_none()
     }
 
-    /// An error with the end of the log when the process has ended: for use in a probe that waits for it to be ready.
+    /// An error with the end of the log when the process has ended: for use in a probe that waits for it to
+    /// be ready.
     pub fn must_run(&mut self) -> Result<(), String> {
         match self.ended() {
             None => Ok(()),

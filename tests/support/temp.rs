@@ -1,8 +1,8 @@
 //! Temporary folders in one place, so that a run leaves nothing behind even when it is killed.
 use std::path::{Path, PathBuf};
 
-/// Where all temporary files of the tests go: `TIDEMARK_TEST_DIR` (set, and removed at the end, by `tests/run`), otherwise a folder of
-/// the build tree.
+/// Where all temporary files of the tests go: `TIDEMARK_TEST_DIR` (set, and removed at the end, by
+/// `tests/run`), otherwise a folder of the build tree.
 pub fn root() -> PathBuf {
     let root = std::env::var_os("TIDEMARK_TEST_DIR")
         .map_or_else(|| PathBuf::from(env!("CARGO_TARGET_TMPDIR")), PathBuf::from);

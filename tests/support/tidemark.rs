@@ -101,7 +101,8 @@ impl Tidemark {
         prepared
     }
 
-    /// How it is started from the next start on: by `program`, on the same data and ports, with these flags added.
+    /// How it is started from the next start on: by `program`, on the same data and ports, with these flags
+    /// added.
     pub fn change(&mut self, program: Start, flags: &[&str]) {
         self.start = program
             .args(["--listen", &self.bootstrap, "--control", &self.control, "--data"])

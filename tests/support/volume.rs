@@ -64,8 +64,8 @@ impl Volume {
         mount(&self.path, &["-o", &format!("remount,size={megabytes}m")]);
     }
 
-    /// A process that opens a file from now on finds the file system read-only, until [`Self::writable`]. The same directory is
-    /// mounted once more over itself: one that is written to cannot be remounted.
+    /// A process that opens a file from now on finds the file system read-only, until [`Self::writable`]. The
+    /// same directory is mounted once more over itself: one that is written to cannot be remounted.
     #[track_caller]
     pub fn read_only(&self) {
         mount(&self.path, &["--bind", &self.path.display().to_string()]);

@@ -2,7 +2,8 @@
 use std::fmt::Display;
 use std::time::{Duration, Instant};
 
-/// How long anything that should come is waited for: minutes, so that a machine which stands still for half of one fails no test.
+/// How long anything that should come is waited for: minutes, so that a machine which stands still for half
+/// of one fails no test.
 pub const PATIENCE: Duration = Duration::from_secs(240);
 
 /// Asks again and again until `probe` answers; panics with its last reason after `patience`.

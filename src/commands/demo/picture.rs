@@ -48,7 +48,8 @@ pub struct Marker {
     pub text: String,
 }
 
-/// Draws `segments`, oldest first, with `markers` below them, each on a line of its own; ten segments need 60 columns.
+/// Draws `segments`, oldest first, with `markers` below them, each on a line of its own; ten segments need 60
+/// columns.
 pub fn draw(segments: &[Segment], markers: &[Marker], columns: usize) -> String {
     let segment_width = segment_width(segments.len(), columns);
     let mut lines = [String::new(), String::new(), String::new(), String::new()];

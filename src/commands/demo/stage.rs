@@ -95,8 +95,8 @@ impl Stage {
         reconciled.context("the operator stopped unexpectedly")
     }
 
-    /// Declares `topic` with this `retention.ms` and these lines under `readers`, and waits until its status reports it as applied or
-    /// blocked.
+    /// Declares `topic` with this `retention.ms` and these lines under `readers`, and waits until its status
+    /// reports it as applied or blocked.
     ///
     /// # Errors
     /// When the status does not come to `reason`.

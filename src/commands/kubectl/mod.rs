@@ -1,7 +1,7 @@
 //! `kubectl tidemark`: the same binary under the name `kubectl-tidemark`.
 //!
-//! `status` reads Topics from the API server. Everything else asks the engine: through the read-only API of its pod, over a port that is
-//! forwarded as `kubectl port-forward` does.
+//! `status` reads Topics from the API server. Everything else asks the engine: through the read-only API of
+//! its pod, over a port that is forwarded as `kubectl port-forward` does.
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -101,7 +101,8 @@ pub struct ClusterFlags {
     token_file: Option<PathBuf>,
 }
 
-/// Runs the plugin, or answers kubectl's question for completions, where the binary was started under one of their names.
+/// Runs the plugin, or answers kubectl's question for completions, where the binary was started under one of
+/// their names.
 pub fn run(arguments: &[OsString]) -> Option<anyhow::Result<ExitStatus>> {
     let name = Path::new(arguments.first()?).file_name()?;
     if name == COMPLETER {
@@ -113,7 +114,8 @@ pub fn run(arguments: &[OsString]) -> Option<anyhow::Result<ExitStatus>> {
     })
 }
 
-/// The cluster that is named in the words that kubectl wants completed; `None` where it is not kubectl who asks.
+/// The cluster that is named in the words that kubectl wants completed; `None` where it is not kubectl who
+/// asks.
 pub fn completed_cluster() -> Option<ClusterFlags> {
     let mut words = std::env::args_os();
     let name = words.next()?;

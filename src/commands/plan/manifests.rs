@@ -117,7 +117,8 @@ fn files(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(listing.files.into_values().collect())
 }
 
-/// The text of a file that is named on the command line: it may be a pipe (`-f <(helm template .)`), but not without end.
+/// The text of a file that is named on the command line: it may be a pipe (`-f <(helm template .)`), but not
+/// without end.
 fn text(file: &Path) -> io::Result<String> {
     if file.as_os_str() == STANDARD_INPUT {
         return scan::text(io::stdin().lock());

@@ -102,16 +102,19 @@ pub struct PlanView {
     /// Accepted as in kubectl; folders are always read
     #[arg(short = 'R', long = "recursive")]
     _recursive: bool,
-    /// The manifests before the change: Topics that did not change are left out, and those that are gone are planned as deletions
+    /// The manifests before the change: Topics that did not change are left out, and those that are gone are
+    /// planned as deletions
     #[arg(long, value_name = "PATH")]
     base: Vec<PathBuf>,
-    /// Plan only Topics with these labels, as in `kubectl get -l`: those of one engine, where there are several
+    /// Plan only Topics with these labels, as in `kubectl get -l`: those of one engine, where there are
+    /// several
     #[arg(short = 'l', long, env = "TIDEMARK_SELECTOR", value_name = "LABELS")]
     pub selector: Option<TopicSelector>,
     /// Only note files that do not exist or hold no Topic
     #[arg(long)]
     ignore_missing: bool,
-    /// How to print the verdicts: table, json, markdown, github, sarif or junit, to a file with FORMAT=FILE; repeatable
+    /// How to print the verdicts: table, json, markdown, github, sarif or junit, to a file with FORMAT=FILE;
+    /// repeatable
     #[arg(short, long, default_value = "table", value_name = "FORMAT")]
     output: Vec<Output>,
 }
@@ -124,8 +127,9 @@ pub struct PlanCommand {
     view: PlanView,
     #[command(flatten)]
     engine: EngineAddress,
-    /// Read this data directory, on which no engine runs, instead of asking one; nothing in it is changed. What only a running engine knows
-    /// is not in the verdict: an unconfirmed clock jump, and that a reader waits for an open transaction
+    /// Read this data directory, on which no engine runs, instead of asking one; nothing in it is changed.
+    /// What only a running engine knows is not in the verdict: an unconfirmed clock jump, and that a reader
+    /// waits for an open transaction
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// With --data: the check interval, which is the headroom where `readers.headroom` is not set
@@ -205,7 +209,8 @@ impl PlanCommand {
 }
 
 impl PlanView {
-    /// Asks an engine about the manifests, and prints the verdicts. `namespace` is that of manifests that name none.
+    /// Asks an engine about the manifests, and prints the verdicts. `namespace` is that of manifests that
+    /// name none.
     ///
     /// # Errors
     /// A manifest is invalid, or the engine cannot be asked.

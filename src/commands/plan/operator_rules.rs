@@ -52,8 +52,8 @@ pub fn with_health(mut verdict: Verdict, health: &Health) -> Verdict {
     verdict
 }
 
-/// The topics that the Topics planned so far would own: name and manifest, by cluster and by the name as Kafka
-/// compares it.
+/// The topics that the Topics planned so far would own: name and manifest, by cluster and by the name as
+/// Kafka compares it.
 #[derive(Debug, Default)]
 pub struct ClaimedNames(BTreeMap<(Option<Key>, String), (String, String)>);
 

@@ -98,7 +98,8 @@ pub(super) mod examples {
     use crate::resource::contract::{PartitionVerdict, ReaderAtRisk, ReaderKind};
     use crate::resource::reason::Reason;
 
-    /// A lowering that is refused, one that applies, and a Topic that does not change; names that need escaping.
+    /// A lowering that is refused, one that applies, and a Topic that does not change; names that need
+    /// escaping.
     pub fn three() -> Vec<Planned> {
         let planned = |resource: &str, verdict, reason, message: &str| Planned {
             resource: resource.to_owned(),

@@ -1,4 +1,5 @@
-//! Which Topics of a change belong to the engine that is asked. It would take those of another engine for new.
+//! Which Topics of a change belong to the engine that is asked. It would take those of another engine for
+//! new.
 use std::str::FromStr;
 
 use anyhow::bail;

@@ -53,7 +53,8 @@ pub struct Run {
     /// The directory of Topic manifests, or one file of them, watched for changes
     #[arg(long, env = "TIDEMARK_TOPICS", default_value = "./topics", value_name = "DIR")]
     topics: PathBuf,
-    /// Apply the manifests to an Apache Kafka cluster instead of running an engine: its bootstrap servers, separated by commas
+    /// Apply the manifests to an Apache Kafka cluster instead of running an engine: its bootstrap servers,
+    /// separated by commas
     #[arg(long, value_name = "HOST:PORT")]
     kafka: Option<String>,
     #[command(flatten)]

@@ -1,6 +1,7 @@
 //! `tidemark status`: what `kubectl get topics` shows, without a cluster.
 //!
-//! It reads the statuses that `tidemark run` writes to the data directory, also when that does not run; or it asks an engine.
+//! It reads the statuses that `tidemark run` writes to the data directory, also when that does not run; or it
+//! asks an engine.
 use std::time::Duration;
 
 use anyhow::bail;
@@ -77,7 +78,8 @@ impl Status {
     /// Prints the statuses on standard output.
     ///
     /// # Errors
-    /// When there is no status directory, a status cannot be read, the engine does not answer, or the named Topic is not there.
+    /// When there is no status directory, a status cannot be read, the engine does not answer, or the named
+    /// Topic is not there.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         match self.control {
             None => StatusDirectory::new(&self.data.data, &self.view).show()?,

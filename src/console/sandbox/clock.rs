@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::telemetry::clock::{Clock, SystemClock, Uptime};
 
-/// Does not advance between two clicks. Wall and monotonic time move together, so the engine sees no clock jump.
+/// Does not advance between two clicks. Wall and monotonic time move together, so the engine sees no clock
+/// jump.
 #[derive(Debug)]
 pub(super) struct SandboxClock(AtomicI64);
 

@@ -7,7 +7,8 @@ use super::Control;
 use super::problem::Failure;
 use crate::wire::web;
 
-/// Lets a request through that carries the token, if one is configured. On loopback no page of a web site may ask.
+/// Lets a request through that carries the token, if one is configured. On loopback no page of a web site may
+/// ask.
 pub(super) async fn require_token(State(control): State<Control>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let foreign = web::foreign(request.method(), headers, &[]).filter(|_| control.shared.is_loopback);

@@ -1,4 +1,5 @@
-//! `GET /v1/events`: server-sent events, from the one after `Last-Event-ID` on, or from now on; `GET /v1/events/history`: those that are kept.
+//! `GET /v1/events`: server-sent events, from the one after `Last-Event-ID` on, or from now on;
+//! `GET /v1/events/history`: those that are kept.
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::time::Duration;
@@ -57,15 +58,16 @@ pub(super) async fn stream(
         };
         match next {
             Ok(event) => Some((Ok(encode(&event)), (past, live, control, turn))),
-            // A listener that fell behind finds the stream ended: it connects again and observes the state instead.
+            // A listener that fell behind finds the stream ended: it connects again and observes the state
+            // instead.
             Err(broadcast::error::RecvError::Lagged(_) | broadcast::error::RecvError::Closed) => None,
         }
     });
     Ok(Sse::new(events))
 }
 
-/// Returns once a topic could be observed, another one at each turn. So the stream falls silent when the engine hangs,
-/// although the task that writes it still runs.
+/// Returns once a topic could be observed, another one at each turn. So the stream falls silent when the
+/// engine hangs, although the task that writes it still runs.
 async fn observed(control: &Control, turn: usize) {
     let Some(engine) = control.engine() else { return };
     let observed = tokio::task::spawn_blocking(move || engine.observer.observe_by_turn(turn));

@@ -1,10 +1,12 @@
-//! The routes by which a test makes the engine fail at a failpoint, or block there as on a disk that does not answer.
+//! The routes by which a test makes the engine fail at a failpoint, or block there as on a disk that does not
+//! answer.
 use axum::extract::Path;
 use axum::http::StatusCode;
 
 use crate::telemetry::failpoints;
 
-/// `POST /v1/failpoints/{point}/{hits}`: the process aborts when it comes to `point` for the `hits`-th time from now.
+/// `POST /v1/failpoints/{point}/{hits}`: the process aborts when it comes to `point` for the `hits`-th time
+/// from now.
 pub(super) async fn arm(Path((point, hits)): Path<(String, u32)>) -> StatusCode {
     if failpoints::arm(point, hits) {
         StatusCode::NO_CONTENT

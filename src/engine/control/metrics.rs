@@ -1,4 +1,5 @@
-//! `/metrics`, and what it reports before there is an engine: whether storage serves, and how far a recovery is.
+//! `/metrics`, and what it reports before there is an engine: whether storage serves, and how far a recovery
+//! is.
 use std::fmt;
 use std::sync::Weak;
 

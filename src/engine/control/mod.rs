@@ -1,9 +1,9 @@
 //! The control API: HTTP and JSON for the operator, the command line and people with `curl`.
 //!
-//! It is up before the engine is, so that `/readyz` can report what the engine waits for, and stays up where the data directory may
-//! not be touched, so that the reason can be read from a running process instead of from one that starts over and over.
-//! Probes are open; everything else needs the bearer token where one is configured, and an address that is not
-//! loopback must have one, and TLS.
+//! It is up before the engine is, so that `/readyz` can report what the engine waits for, and stays up where
+//! the data directory may not be touched, so that the reason can be read from a running process instead of
+//! from one that starts over and over. Probes are open; everything else needs the bearer token where one is
+//! configured, and an address that is not loopback must have one, and TLS.
 mod auth;
 mod events;
 #[cfg(feature = "failpoints")]

@@ -12,9 +12,9 @@ use crate::resource::reason::Reason;
 /// How long the log directory may be gone before a restart of the process is worth trying, ms.
 const LIVENESS_LIMIT_MS: i64 = 5 * 60 * 1000;
 
-/// Alive: a process that waits for its directory is. One whose log directory is gone for minutes is not, because a new container
-/// may get the volume mounted right. A full or read-only volume is no reason: reading goes on there, a restart frees nothing,
-/// and on a read-only volume no engine starts.
+/// Alive: a process that waits for its directory is. One whose log directory is gone for minutes is not,
+/// because a new container may get the volume mounted right. A full or read-only volume is no reason: reading
+/// goes on there, a restart frees nothing, and on a read-only volume no engine starts.
 pub(super) async fn healthz(State(control): State<Control>) -> Response {
     let Some(engine) = control.engine() else {
         return answer(StatusCode::OK, &control.waiting());
@@ -29,8 +29,8 @@ pub(super) async fn healthz(State(control): State<Control>) -> Response {
     answer(StatusCode::OK, &health)
 }
 
-/// Ready: loaded, and records can be fetched. While a full volume keeps clients away, no reader can catch up, and a change that
-/// would free space stays blocked; producers get an error that they retry.
+/// Ready: loaded, and records can be fetched. While a full volume keeps clients away, no reader can catch up,
+/// and a change that would free space stays blocked; producers get an error that they retry.
 pub(super) async fn readyz(State(control): State<Control>) -> Response {
     let Some(engine) = control.engine() else {
         return answer(StatusCode::SERVICE_UNAVAILABLE, &control.waiting());

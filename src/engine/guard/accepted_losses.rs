@@ -1,4 +1,5 @@
-//! Records that readers lost to changes whose loss was accepted. The sums are durable, so that they are those of the topic and not of one process.
+//! Records that readers lost to changes whose loss was accepted. The sums are durable, so that they are those
+//! of the topic and not of one process.
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
@@ -97,8 +98,8 @@ impl LossLedger {
         Ok(Self(Mutex::new(sums)))
     }
 
-    /// Adds the new sums to the write of the change that they belong to, so that a crash leaves both or neither. The caller holds the lock on
-    /// changes until [`Self::add`].
+    /// Adds the new sums to the write of the change that they belong to, so that a crash leaves both or
+    /// neither. The caller holds the lock on changes until [`Self::add`].
     pub fn write(&self, losses: &AcceptedLosses, batch: &mut Batch) {
         for (label, sum) in &losses.added_to(&self.0.lock()) {
             batch.put(Table::AcceptedLosses, key(label), sum.to_string());

@@ -36,7 +36,8 @@ impl Proposal<'_> {
         !matches!(self, Self::DeleteRecords { partition: only, .. } if *only != partition)
     }
 
-    /// The rules that changes of a partition are compared with, and what is proposed for it; `None` where either cannot be read.
+    /// The rules that changes of a partition are compared with, and what is proposed for it; `None` where
+    /// either cannot be read.
     fn on(&self, baseline: &Layers, partition: i32) -> Option<(Rules, Proposed)> {
         let rules = |layers: &Layers| {
             let settings = layers.settings(partition).ok()?;
@@ -85,13 +86,14 @@ impl Checker {
         policy.headroom_ms.unwrap_or_else(|| millis(self.check_interval))
     }
 
-    /// Whether changes of a topic are checked also where they come from a Kafka client: it has an owner, or may have lost it with the state
-    /// store.
+    /// Whether changes of a topic are checked also where they come from a Kafka client: it has an owner, or
+    /// may have lost it with the state store.
     pub fn is_guarded(&self, topic: &TopicState) -> bool {
         topic.record.owner.is_some() || self.state_check.doubt(topic.record.id).is_some()
     }
 
-    /// Checks a change. A caller that acts on the answer holds the commit lock from before this call until the change is in force.
+    /// Checks a change. A caller that acts on the answer holds the commit lock from before this call until
+    /// the change is in force.
     ///
     /// While the wall clock is in doubt the change has to be harmless at either of the possible times.
     pub fn check(&self, topic: &TopicState, proposal: Proposal<'_>, policy: &ReadersPolicy) -> Evaluation {

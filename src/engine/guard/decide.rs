@@ -1,4 +1,5 @@
-//! What becomes of a change. Pure: facts in, a [`Transition`] out; [`Guard`](super::Guard) reads the facts and commits the transition.
+//! What becomes of a change. Pure: facts in, a [`Transition`] out; [`Guard`](super::Guard) reads the facts
+//! and commits the transition.
 use crate::engine::guard::accepted_losses::AcceptedLosses;
 use crate::engine::guard::evaluation::Evaluation;
 use crate::engine::guard::layers;
@@ -24,7 +25,8 @@ pub(crate) enum Change {
     /// The configured defaults of the engine differ from those in force.
     EngineDefaults(Target, Layers),
     Delete(DeletedBy),
-    /// A Kafka client deletes the records of a partition up to an offset; a negative one is the high watermark.
+    /// A Kafka client deletes the records of a partition up to an offset; a negative one is the high
+    /// watermark.
     DeleteRecords {
         partition: i32,
         /// The first offset to keep.
@@ -54,13 +56,14 @@ pub(crate) struct DeclaredTopic {
 /// Who deletes a topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum DeletedBy {
-    /// Its resource, by a request with this id. The deletion becomes pending while a reader would lose records.
+    /// Its resource, by a request with this id. The deletion becomes pending while a reader would lose
+    /// records.
     Resource(String),
     /// A Kafka client, which gets its answer at once.
     Client,
-    /// Its resource did; the pending deletion is checked again. It is not executed: since it was requested, the resource may have been changed
-    /// to keep the data, and the operator may not reach this engine. The operator observes the new verdict, and requests again what the resource
-    /// declares then.
+    /// Its resource did; the pending deletion is checked again. It is not executed: since it was requested,
+    /// the resource may have been changed to keep the data, and the operator may not reach this engine. The
+    /// operator observes the new verdict, and requests again what the resource declares then.
     Pending,
 }
 
@@ -69,7 +72,8 @@ pub(crate) enum DeletedBy {
 pub(crate) struct ChangeFacts<'a> {
     pub record: &'a TopicRecord,
     pub evaluation: &'a Evaluation,
-    /// Of a paused topic with part of a change in force: the check of that part against the settings from before it.
+    /// Of a paused topic with part of a change in force: the check of that part against the settings from
+    /// before it.
     pub part_in_force: Option<&'a Evaluation>,
     pub pending: Option<PendingFacts<'a>>,
     /// Wall time, ms.
@@ -189,8 +193,8 @@ pub(crate) fn release(record: &TopicRecord) -> Transition {
     transition
 }
 
-/// The settings from before a change come into force again of which part is in force and the rest cannot be read; `None` where there is no
-/// such part.
+/// The settings from before a change come into force again of which part is in force and the rest cannot be
+/// read; `None` where there is no such part.
 pub(crate) fn take_back(record: &TopicRecord, now_ms: i64) -> Option<Transition> {
     let mut restored = record.clone();
     restored.layers = restored.before.take()?;
@@ -213,8 +217,8 @@ struct Settled {
 
 /// Brings as much of `proposed` into force in `record` as the check allows.
 ///
-/// Under pause nothing does, and a part of a change that is in force goes no further; it only gives way where it has become too low for a
-/// reader.
+/// Under pause nothing does, and a part of a change that is in force goes no further; it only gives way where
+/// it has become too low for a reader.
 fn settle(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFacts<'_>) -> Settled {
     let mut verdict = facts.evaluation.verdict(facts.record);
     let baseline = facts.record.baseline();
@@ -329,7 +333,8 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     }
 }
 
-/// Notes what an applied change owes to readers. Nothing is owed where no reader was checked, or losses are accepted.
+/// Notes what an applied change owes to readers. Nothing is owed where no reader was checked, or losses are
+/// accepted.
 fn note_promise(record: &mut TopicRecord, facts: &ChangeFacts<'_>) {
     let baseline = facts.record.baseline();
     let is_owed = facts.evaluation.decision() == Decision::Apply

@@ -1,5 +1,5 @@
-//! Random histories of a topic with one partition, in which every caller of the guard changes it. An independent ledger of what each lowering
-//! owes to readers is compared with what passes delete.
+//! Random histories of a topic with one partition, in which every caller of the guard changes it. An
+//! independent ledger of what each lowering owes to readers is compared with what passes delete.
 use proptest::prelude::*;
 use uuid::Uuid;
 
@@ -135,7 +135,8 @@ impl Model {
         Rules::from(&layers.settings(0).unwrap())
     }
 
-    /// The first offset whose deletion costs the reader a record that the settings in force keep for the headroom.
+    /// The first offset whose deletion costs the reader a record that the settings in force keep for the
+    /// headroom.
     fn first_at_risk(&self) -> i64 {
         let headroom_ms = self.record.readers.headroom_ms.unwrap_or(0);
         let later = Self {

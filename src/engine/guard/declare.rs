@@ -92,8 +92,8 @@ pub(crate) fn check_partitions(target: &Target, partitions: i32) -> Result<(), R
     }
 }
 
-/// Checks that the resource that asks may change the topic: its owner, one that takes it over explicitly, or one of the name that its data was
-/// kept for.
+/// Checks that the resource that asks may change the topic: its owner, one that takes it over explicitly, or
+/// one of the name that its data was kept for.
 ///
 /// # Errors
 /// [`Refusal::Conflict`] with the owner.

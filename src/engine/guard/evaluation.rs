@@ -34,8 +34,8 @@ impl Evaluation {
         }
     }
 
-    /// The worse of two, where it is unknown which of them is right. What is safe in between is not known either: a clamp
-    /// is a refusal.
+    /// The worse of two, where it is unknown which of them is right. What is safe in between is not known
+    /// either: a clamp is a refusal.
     pub fn or_worse(self, other: Self) -> Self {
         let rank = |evaluation: &Self| match evaluation.decision() {
             Decision::Refuse => 3,

@@ -1,11 +1,13 @@
-//! The settings that the guard decides about, and the part of a blocked or clamped change that is applied. Pure.
+//! The settings that the guard decides about, and the part of a blocked or clamped change that is applied.
+//! Pure.
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::engine::topics::record::Layers;
 use crate::resource::settings::Overrides;
 use crate::retention::Rules;
 
-/// The keys that decide what a pass deletes. Changes of them are applied together or not at all, changes of other keys at once.
+/// The keys that decide what a pass deletes. Changes of them are applied together or not at all, changes of
+/// other keys at once.
 const GUARDED_KEYS: [&str; 9] = [
     "cleanup.policy",
     "internal.segment.bytes",
@@ -102,7 +104,8 @@ pub fn might_lower(old: &Rules, new: &Rules) -> bool {
         || new.segment_bytes < old.segment_bytes
 }
 
-/// Whether `new` could delete anything on any partition, now or later, that `old` would keep. Settings that cannot be read could.
+/// Whether `new` could delete anything on any partition, now or later, that `old` would keep. Settings that
+/// cannot be read could.
 pub fn might_lower_any(old: &Layers, new: &Layers) -> bool {
     let own = old.partition_config.keys().chain(new.partition_config.keys());
     // Partitions without overrides are all alike.

@@ -1,15 +1,17 @@
-//! The one way for every change that could delete records a reader has not read: settings, record deletion and topic deletion, from a Topic
-//! resource or a Kafka client.
+//! The one way for every change that could delete records a reader has not read: settings, record deletion
+//! and topic deletion, from a Topic resource or a Kafka client.
 //!
-//! Facts are read (`checker`), a pure function decides (`decide`), and `Guard` commits the whole transition. Invariants:
-//! * No commit takes effect, no pass runs and no other change is made from the check until the change is in force. A crash in between leaves
-//!   the old settings or the new ones.
+//! Facts are read (`checker`), a pure function decides (`decide`), and `Guard` commits the whole transition.
+//! Invariants:
+//! * No commit takes effect, no pass runs and no other change is made from the check until the change is in
+//!   force. A crash in between leaves the old settings or the new ones.
 //! * New settings are durable before anything is deleted under them.
-//! * A blocked change becomes pending: it is stored, checked again when something happened that could change the verdict, and applied by
-//!   itself. Requesting what is in force drops it. It stays while its topic is paused.
+//! * A blocked change becomes pending: it is stored, checked again when something happened that could change
+//!   the verdict, and applied by itself. Requesting what is in force drops it. It stays while its topic is
+//!   paused.
 //!
-//! Topics without an owner behave as in Kafka: the guard blocks no request of a Kafka client on them. Changes through the control API are
-//! always checked.
+//! Topics without an owner behave as in Kafka: the guard blocks no request of a Kafka client on them. Changes
+//! through the control API are always checked.
 mod accepted_losses;
 pub(crate) mod checker;
 pub(crate) mod decide;
@@ -155,7 +157,8 @@ impl Guard {
     /// Applies the whole desired state of a topic. Blocks.
     ///
     /// # Errors
-    /// An invalid state, a topic of another owner, or nothing can be stored. A reader in the way is a verdict and no error.
+    /// An invalid state, a topic of another owner, or nothing can be stored. A reader in the way is a verdict
+    /// and no error.
     pub fn apply(&self, name: &str, desired: &DesiredTopic) -> Result<Verdict, Refusal> {
         self.declare(name, desired, None)
     }
@@ -201,7 +204,8 @@ impl Guard {
         let lock = self.topics.lock()?;
         let target = declare::target(desired)?;
         let Some(topic) = self.topics.catalog.by_name(name) else {
-            // What is declared is the same on every engine: `num.partitions` is for topics that clients create.
+            // What is declared is the same on every engine: `num.partitions` is for topics that clients
+            // create.
             let partitions = desired.partitions.unwrap_or(1);
             self.topics.check_new(name, partitions)?;
             declare::check_partitions(&target, partitions)?;
@@ -246,7 +250,8 @@ impl Guard {
         Ok(verdict)
     }
 
-    /// Brings a topic to the declared number of partitions; a number that it cannot have is answered beside the verdict on the rest.
+    /// Brings a topic to the declared number of partitions; a number that it cannot have is answered beside
+    /// the verdict on the rest.
     fn grow(
         &self,
         lock: &TopicLock<'_>,
@@ -285,8 +290,9 @@ impl Guard {
         Ok(self.report(topic, committed))
     }
 
-    /// The only place where a change of an existing topic takes effect: the record, the pending change and accepted losses in one write, then the
-    /// settings in force. The caller holds the commit lock, and emits the events after releasing it.
+    /// The only place where a change of an existing topic takes effect: the record, the pending change and
+    /// accepted losses in one write, then the settings in force. The caller holds the commit lock, and emits
+    /// the events after releasing it.
     fn commit(
         &self,
         lock: &TopicLock<'_>,
@@ -370,8 +376,8 @@ impl Guard {
         committed.verdict
     }
 
-    /// The resource of a topic is deleted. With `Retain` the topic stays, without an owner; with `Delete` it is deleted once no reader is behind.
-    /// Blocks.
+    /// The resource of a topic is deleted. With `Retain` the topic stays, without an owner; with `Delete` it
+    /// is deleted once no reader is behind. Blocks.
     ///
     /// # Errors
     /// The topic belongs to another resource, or nothing can be stored.
@@ -411,7 +417,8 @@ impl Guard {
         }
     }
 
-    /// `AlterConfigs` and `IncrementalAlterConfigs`. The client gets its answer at once: nothing becomes pending. Blocks.
+    /// `AlterConfigs` and `IncrementalAlterConfigs`. The client gets its answer at once: nothing becomes
+    /// pending. Blocks.
     ///
     /// # Errors
     /// Invalid settings; a reader would lose records.

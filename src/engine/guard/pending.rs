@@ -1,7 +1,7 @@
 //! Pending changes: stored, and checked again when something happened that could change the verdict.
 //!
-//! A commit on a topic without a pending change costs one load of a counter; one on a topic with a pending change a look-up in its [`Watch`].
-//! Nothing is polled: a reader that moves wakes the thread that checks.
+//! A commit on a topic without a pending change costs one load of a counter; one on a topic with a pending
+//! change a look-up in its [`Watch`]. Nothing is polled: a reader that moves wakes the thread that checks.
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -22,8 +22,9 @@ use crate::resource::settings::Overrides;
 use crate::retention::Watch;
 use crate::wire::principal::Principal;
 
-/// How long a topic whose deletion was blocked outlives the commit that releases it. A consumer leaves its group only after its last commit,
-/// and librdkafka for one may wait for ever for a partition that is deleted in between.
+/// How long a topic whose deletion was blocked outlives the commit that releases it. A consumer leaves its
+/// group only after its last commit, and librdkafka for one may wait for ever for a partition that is deleted
+/// in between.
 const GRACE: Duration = Duration::from_millis(500);
 /// How long at most, while members of groups still read it.
 const MOST_GRACE: Duration = Duration::from_secs(10);
@@ -38,11 +39,13 @@ pub enum Outdated {
     Readers,
 }
 
-/// How often a pending change is checked again although nothing else calls for it: time and new records raise what it would delete.
+/// How often a pending change is checked again although nothing else calls for it: time and new records raise
+/// what it would delete.
 const CHECK_INTERVAL_MS: i64 = 60_000;
 
 impl Outdated {
-    /// How old the verdict is when the change is checked again for it: a status should be true soon, and commits wait for the check.
+    /// How old the verdict is when the change is checked again for it: a status should be true soon, and
+    /// commits wait for the check.
     fn checked_after(self) -> Option<Duration> {
         match self {
             Self::Nothing => None,
@@ -330,7 +333,8 @@ impl PendingChanges {
             .collect()
     }
 
-    /// Has the change of a topic checked again if time, or what its partitions are now, could change the verdict.
+    /// Has the change of a topic checked again if time, or what its partitions are now, could change the
+    /// verdict.
     pub fn wake_if_due(&self, topic: &str, now_ms: i64, partitions: &[PartitionState]) {
         let mut state = self.state.lock();
         if state
@@ -423,7 +427,8 @@ impl PendingChanges {
         true
     }
 
-    /// Waits for a topic whose change is to be checked again, and the grace period of a deletion; `None` once closed.
+    /// Waits for a topic whose change is to be checked again, and the grace period of a deletion; `None` once
+    /// closed.
     pub fn next(&self) -> Option<(String, Option<GracePeriod>)> {
         let mut state = self.state.lock();
         loop {

@@ -1,4 +1,5 @@
-//! Applies pending changes as soon as they are safe: checks them again when woken, before passes and at start.
+//! Applies pending changes as soon as they are safe: checks them again when woken, before passes and at
+//! start.
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -56,7 +57,8 @@ impl PendingRunner {
         Ok(())
     }
 
-    /// Part of a change is in force whose rest is not pending any more: the change is unknown, so no part of it stays in force.
+    /// Part of a change is in force whose rest is not pending any more: the change is unknown, so no part of
+    /// it stays in force.
     fn take_back(&self, lock: &TopicLock<'_>, topic: &Arc<TopicState>) -> Result<(), Refusal> {
         if let Some(transition) = decide::take_back(&topic.record, self.guard.config.clock.wall_ms()) {
             self.guard.commit_unchecked(lock, topic, transition)?;
@@ -101,8 +103,8 @@ impl PendingRunner {
         }
     }
 
-    /// Before a pass: checks changes again of which part is in force, so that no limit that has become too low is executed. Answers the topics
-    /// where that failed; the pass must leave them alone.
+    /// Before a pass: checks changes again of which part is in force, so that no limit that has become too
+    /// low is executed. Answers the topics where that failed; the pass must leave them alone.
     pub fn recheck_parts_in_force(&self) -> BTreeSet<String> {
         let mut unchecked = BTreeSet::new();
         for topic in self.guard.topics.catalog.snapshot().iter() {
@@ -117,8 +119,9 @@ impl PendingRunner {
         unchecked
     }
 
-    /// At start: restores pending changes, and passes changed engine defaults through the guard. Topics without an owner get the new defaults at
-    /// once; on the others the old ones stay in force until no reader loses records by the change.
+    /// At start: restores pending changes, and passes changed engine defaults through the guard. Topics
+    /// without an owner get the new defaults at once; on the others the old ones stay in force until no
+    /// reader loses records by the change.
     ///
     /// # Errors
     /// The store cannot be read.

@@ -10,8 +10,8 @@ use crate::resource::contract::{DesiredTopic, Outcome, Owner, SafeLimit, Verdict
 use crate::resource::reason::Reason;
 use crate::retention::Decision;
 
-/// The desired state as the resource itself would request it. Without an owner the question is what the settings would do, regardless of who owns the
-/// topic.
+/// The desired state as the resource itself would request it. Without an owner the question is what the
+/// settings would do, regardless of who owns the topic.
 pub(crate) fn as_requested(record: Option<&TopicRecord>, desired: &DesiredTopic) -> DesiredTopic {
     let mut desired = desired.clone();
     let known = record.and_then(|record| record.owner.as_ref());
@@ -29,7 +29,8 @@ pub(crate) fn as_requested(record: Option<&TopicRecord>, desired: &DesiredTopic)
     desired
 }
 
-/// The verdict on a resource that owns another topic instead of the one that it names now: a topic is not renamed.
+/// The verdict on a resource that owns another topic instead of the one that it names now: a topic is not
+/// renamed.
 pub(crate) fn renamed<'a>(
     records: impl Iterator<Item = &'a TopicRecord>,
     name: &str,

@@ -24,7 +24,8 @@ impl TopicReaders {
     }
 }
 
-/// How long a reader may stop on a partition before it loses a record; `None` where it does not read the partition, or its position is unknown.
+/// How long a reader may stop on a partition before it loses a record; `None` where it does not read the
+/// partition, or its position is unknown.
 pub(crate) fn headroom_of(
     topic: &TopicState,
     partition: i32,

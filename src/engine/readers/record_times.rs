@@ -1,5 +1,5 @@
-//! Timestamps of single records, for metrics. Each comes from a log, which may be on a cold disk, so it is read once and kept for as long
-//! as a scrape asks for it.
+//! Timestamps of single records, for metrics. Each comes from a log, which may be on a cold disk, so it is
+//! read once and kept for as long as a scrape asks for it.
 use std::collections::HashMap;
 
 use parking_lot::Mutex;
@@ -39,7 +39,8 @@ impl RecordTimes {
 }
 
 impl Lookup<'_> {
-    /// The timestamp of the first record from `offset` on, ms; `None` where there is none, or where it has not been read yet.
+    /// The timestamp of the first record from `offset` on, ms; `None` where there is none, or where it has
+    /// not been read yet.
     pub fn at(&mut self, topic: &TopicState, partition: i32, offset: i64) -> Option<i64> {
         let place = (topic.record.id, partition, offset);
         let known = self.now.get(&place).or_else(|| self.before.get(&place)).copied();

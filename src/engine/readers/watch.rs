@@ -1,4 +1,5 @@
-//! Readers that ordinary retention is about to overtake are reported in time, and records that it deleted before they were read are counted.
+//! Readers that ordinary retention is about to overtake are reported in time, and records that it deleted
+//! before they were read are counted.
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -79,7 +80,8 @@ impl ReaderWatch {
                 let Some(limit_ms) = Rules::from(&*log.settings()).age_limit_ms() else {
                     continue;
                 };
-                // Under a short retention every reader is always close to the log start: a quarter of it is close.
+                // Under a short retention every reader is always close to the log start: a quarter of it is
+                // close.
                 let alert_ms = millis(self.alert_below).min(limit_ms / 4);
                 for CountedReader { reader, .. } in &readers {
                     let left_ms = headroom_of(topic, partition, reader, now_ms).and_then(|left| left.ms);

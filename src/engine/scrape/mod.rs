@@ -1,8 +1,9 @@
 //! Figures that the engine keeps anyway, read at each scrape.
 //!
-//! A series that names a topic, partition or reader costs memory wherever it is stored, so each name has at most [`MOST_SERIES`] of them, and
-//! `tidemark_series_left_out` reports for each name how many are missing. What matters most comes first: each guarded reader, on each topic, by
-//! the partition where it is closest to a loss. None of those is ever left out.
+//! A series that names a topic, partition or reader costs memory wherever it is stored, so each name has at
+//! most [`MOST_SERIES`] of them, and `tidemark_series_left_out` reports for each name how many are missing.
+//! What matters most comes first: each guarded reader, on each topic, by the partition where it is closest to
+//! a loss. None of those is ever left out.
 //!
 //! [`MOST_SERIES`]: crate::telemetry::metrics::MOST_SERIES
 mod partitions;

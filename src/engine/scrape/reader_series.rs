@@ -36,8 +36,8 @@ pub(crate) struct ReaderSeries {
 /// What a scrape reports about the readers that count.
 #[derive(Debug, Default)]
 pub(crate) struct ReadersScraped {
-    /// For each reader and each of its topics the partition where it is closest to a loss. Those that are guarded come first and are all
-    /// there; among them those closest to a loss.
+    /// For each reader and each of its topics the partition where it is closest to a loss. Those that are
+    /// guarded come first and are all there; among them those closest to a loss.
     pub closest: Vec<ReaderSeries>,
     /// Their other partitions, as far as there may be more series.
     pub others: Vec<ReaderSeries>,

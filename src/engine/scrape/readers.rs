@@ -83,8 +83,8 @@ fn behind_ms(engine: &Engine, one: &ReaderSeries, times: &mut Lookup<'_>, now_ms
     Some(now_ms.saturating_sub(next_ms).max(0))
 }
 
-/// What readers lost, by retention and by changes that were allowed to. A reader has its series from the moment it is known, at 0: an alert on the
-/// increase needs the figure from before the first loss.
+/// What readers lost, by retention and by changes that were allowed to. A reader has its series from the
+/// moment it is known, at 0: an alert on the increase needs the figure from before the first loss.
 pub(super) fn lost(
     engine: &Engine,
     readers: &ReadersScraped,

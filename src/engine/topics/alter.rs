@@ -1,11 +1,12 @@
-//! What a change asked for over the wire makes of a topic's overrides. Pure; the result passes the guard like any other.
+//! What a change asked for over the wire makes of a topic's overrides. Pure; the result passes the guard like
+//! any other.
 use crate::engine::refusal::Refusal;
 use crate::resource::keys::{self, ConfigType};
 use crate::resource::settings::{self, Overrides};
 use crate::wire::broker::{ConfigChange, ConfigOperation};
 
-/// The whole resulting set of overrides, in canonical form. As in Kafka the whole set is checked, so that an older override
-/// which has become invalid has to be corrected first.
+/// The whole resulting set of overrides, in canonical form. As in Kafka the whole set is checked, so that an
+/// older override which has become invalid has to be corrected first.
 ///
 /// # Errors
 /// Unknown keys, values out of range, null values, list operations on what is no list.
@@ -42,8 +43,8 @@ pub fn apply(current: &Overrides, change: &ConfigChange) -> Result<Overrides, Re
     check(&overrides, "config")
 }
 
-/// Checks a layer by Kafka's rules and by what this engine can do; answers it in canonical form. `field` is where the layer
-/// was written, for error messages.
+/// Checks a layer by Kafka's rules and by what this engine can do; answers it in canonical form. `field` is
+/// where the layer was written, for error messages.
 ///
 /// # Errors
 /// [`Refusal::InvalidConfig`].

@@ -85,8 +85,9 @@ impl Checkpoints {
         }
     }
 
-    /// Removes a topic that is about to be created from Kafka's checkpoint files: they name topics and not their ids, and at the next start the
-    /// offsets of an earlier topic of this name would be taken for those of the new one.
+    /// Removes a topic that is about to be created from Kafka's checkpoint files: they name topics and not
+    /// their ids, and at the next start the offsets of an earlier topic of this name would be taken for those
+    /// of the new one.
     ///
     /// # Errors
     /// A file cannot be written; the topic must not be created.

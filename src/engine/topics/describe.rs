@@ -1,4 +1,5 @@
-//! What `DescribeConfigs` returns for a topic and for this broker: value, source and synonyms as a real broker gives them.
+//! What `DescribeConfigs` returns for a topic and for this broker: value, source and synonyms as a real
+//! broker gives them.
 use crate::engine::config::EngineConfig;
 use crate::engine::listener_config::ListenerConfig;
 use crate::engine::topics::record::Layers;
@@ -44,7 +45,8 @@ macro_rules! settings {
     };
 }
 
-/// The settings of this broker that a client can make use of. They are given at start and cannot be changed over the wire.
+/// The settings of this broker that a client can make use of. They are given at start and cannot be changed
+/// over the wire.
 pub fn broker(config: &EngineConfig, listeners: &[ListenerConfig]) -> Vec<ConfigEntry> {
     let of_topics = TOPIC_KEYS.iter().filter_map(|key| {
         let name = key.broker_names.first()?.name;
@@ -96,8 +98,8 @@ fn entry(name: &str, value: String, source: ConfigSource, kind: ConfigType, doc:
     }
 }
 
-/// The values below the topic's own. Kafka names the default under the broker setting, and has none under that name
-/// where several settings compete (`log.retention.ms`, `.minutes`, `.hours`).
+/// The values below the topic's own. Kafka names the default under the broker setting, and has none under
+/// that name where several settings compete (`log.retention.ms`, `.minutes`, `.hours`).
 fn broker_synonyms(key: &TopicKey, engine_default: Option<&String>) -> Vec<ConfigSynonym> {
     let Some(name) = key.broker_names.first().map(|broker| broker.name) else {
         return Vec::new();

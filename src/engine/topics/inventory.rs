@@ -1,8 +1,10 @@
-//! What a start makes of what is remembered and what is on disk. Pure: records and directory names in, decisions out.
+//! What a start makes of what is remembered and what is on disk. Pure: records and directory names in,
+//! decisions out.
 //!
-//! Two rules keep data safe. A directory is removed only under a deletion that was recorded, for the topic id that was
-//! recorded; a suffix alone proves nothing. And a directory that should be there and is not was lost: the partition stays
-//! offline and is reported, instead of starting again at offset 0 as if nothing had ever been in it.
+//! Two rules keep data safe. A directory is removed only under a deletion that was recorded, for the topic id
+//! that was recorded; a suffix alone proves nothing. And a directory that should be there and is not was
+//! lost: the partition stays offline and is reported, instead of starting again at offset 0 as if nothing had
+//! ever been in it.
 use std::collections::BTreeMap;
 
 use uuid::Uuid;
@@ -164,8 +166,8 @@ fn deletion_of(deletions: &[DeletionRecord], directory: &FoundDirectory) -> Opti
     }
 }
 
-/// A record for directories of which nothing is remembered. Their settings did not come with them, so the topic keeps
-/// everything until its retention is configured.
+/// A record for directories of which nothing is remembered. Their settings did not come with them, so the
+/// topic keeps everything until its retention is configured.
 fn adopt(name: &str, directories: &[LiveDirectory<'_>], now_ms: i64) -> Option<TopicRecord> {
     let last = directories.iter().map(|live| live.partition).max()?;
     let mut ids: Vec<(i32, Uuid)> = directories
@@ -204,7 +206,8 @@ fn open(mut record: TopicRecord, adopted: bool, directories: &[LiveDirectory<'_>
         .map(|live| live.partition)
         .max()
         .unwrap_or(-1);
-    // Directories of this very topic beyond the recorded count: the record is older than the disk, and data wins.
+    // Directories of this very topic beyond the recorded count: the record is older than the disk, and data
+    // wins.
     record.partitions = record.partitions.max(last.saturating_add(1));
     let partitions = (0..record.partitions)
         .map(|partition| {

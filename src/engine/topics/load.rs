@@ -1,7 +1,7 @@
 //! Start: from the state store and the log directory to topics that are served.
 //!
-//! A partition that cannot be opened stays offline with its reason; no other one is affected. Logs are opened by several threads, because
-//! after a crash each one reads its tail again.
+//! A partition that cannot be opened stays offline with its reason; no other one is affected. Logs are opened
+//! by several threads, because after a crash each one reads its tail again.
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,7 +61,8 @@ impl TopicScan {
         })
     }
 
-    /// Notes whether the last stop was a clean one. Its marker goes, so that a crash while loading counts as one.
+    /// Notes whether the last stop was a clean one. Its marker goes, so that a crash while loading counts as
+    /// one.
     pub fn take_marker(&mut self, files: &dyn Files, logs: &Path) -> Result<(), EngineError> {
         self.clean = match checkpoints::take_clean_shutdown(files, &logs.join(names::CLEAN_SHUTDOWN)) {
             Ok(clean) => clean,
@@ -178,7 +179,8 @@ impl TopicScan {
         registry.catalog.put_all(topics);
     }
 
-    /// Renames and queues what stored deletions left on disk, and drops the records of those that left nothing.
+    /// Renames and queues what stored deletions left on disk, and drops the records of those that left
+    /// nothing.
     fn finish_deletions(&self, registry: &TopicRegistry) {
         let opener = &registry.opener;
         let now = registry.config.clock.monotonic();

@@ -30,9 +30,10 @@ pub(crate) struct LastStop {
 
 /// Whether the logs of a topic continue where clients know them.
 ///
-/// After an unclean stop the end of a log may be lost that clients have read, and its offsets are assigned again. Under a new leader epoch
-/// clients detect it (KIP-320): their next request is fenced, they ask where the old epoch ended, and find that they were further. A clean stop has
-/// flushed everything, so nothing can be lost and no client needs to ask; Kafka, whose restart is always an election, has them ask all the same.
+/// After an unclean stop the end of a log may be lost that clients have read, and its offsets are assigned
+/// again. Under a new leader epoch clients detect it (KIP-320): their next request is fenced, they ask where
+/// the old epoch ended, and find that they were further. A clean stop has flushed everything, so nothing can
+/// be lost and no client needs to ask; Kafka, whose restart is always an election, has them ask all the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Term {
     /// Under the same leader epoch.

@@ -1,7 +1,8 @@
-//! What an applied lowering owes to readers: no record that was unread at the check is deleted within the headroom.
+//! What an applied lowering owes to readers: no record that was unread at the check is deleted within the
+//! headroom.
 //!
-//! A verdict predicts what passes delete, and cannot predict how fast records arrive. So the promise is stored beside the settings, survives
-//! restarts, and binds every pass (see [`crate::retention::PassView`]).
+//! A verdict predicts what passes delete, and cannot predict how fast records arrive. So the promise is
+//! stored beside the settings, survives restarts, and binds every pass (see [`crate::retention::PassView`]).
 use serde::{Deserialize, Serialize};
 
 use crate::engine::topics::record::Layers;

@@ -26,8 +26,8 @@ const ALWAYS_SHOWN: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms"
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Layers {
-    /// The engine's defaults as they are in force on this topic. They differ from the configured ones while a changed default
-    /// waits for a reader.
+    /// The engine's defaults as they are in force on this topic. They differ from the configured ones while a
+    /// changed default waits for a reader.
     pub engine_defaults: Overrides,
     pub config: Overrides,
     pub partition_config: BTreeMap<i32, Overrides>,
@@ -45,7 +45,8 @@ impl Layers {
         }
     }
 
-    /// What is in force, with the source of each value: every key that a layer sets, and those a status always shows.
+    /// What is in force, with the source of each value: every key that a layer sets, and those a status
+    /// always shows.
     pub fn in_force(&self) -> InForce {
         let values = settings::in_force(&[
             (ValueSource::EngineDefault, &self.engine_defaults),
@@ -75,7 +76,8 @@ impl Layers {
         }
     }
 
-    /// The effective settings that differ in `other`: those of the topic, then those of partitions with overrides.
+    /// The effective settings that differ in `other`: those of the topic, then those of partitions with
+    /// overrides.
     pub fn changes_to(&self, other: &Self) -> Vec<SettingChange> {
         let own = self.partition_config.keys().chain(other.partition_config.keys());
         let partitions: BTreeSet<i32> = own.copied().collect();
@@ -142,15 +144,16 @@ pub struct TopicRecord {
     pub id: Uuid,
     pub name: String,
     pub partitions: i32,
-    /// How many of them had their directory made. The rest is made at the next start; one below this number whose directory
-    /// is missing was lost, and is never replaced by an empty one.
+    /// How many of them had their directory made. The rest is made at the next start; one below this number
+    /// whose directory is missing was lost, and is never replaced by an empty one.
     pub directories: i32,
     /// The highest leader epoch that its partitions were ever led under.
     #[serde(default)]
     pub leader_epoch: i32,
     #[serde(default)]
     pub owner: Option<Owner>,
-    /// The resource that it was kept for when that was deleted. Only one of the same name gets it back without asking for it.
+    /// The resource that it was kept for when that was deleted. Only one of the same name gets it back
+    /// without asking for it.
     #[serde(default)]
     pub retained_for: Option<Owner>,
     /// Whose share its partitions use; `None` for one that a resource declared.
@@ -169,8 +172,9 @@ pub struct TopicRecord {
     pub paused: bool,
     /// The settings in force.
     pub layers: Layers,
-    /// Where a pending change is in force in part: the settings before it. Until all of it is, no record is deleted that these keep and
-    /// a reader has not read. Written together with the settings in force, because neither is right without the other.
+    /// Where a pending change is in force in part: the settings before it. Until all of it is, no record is
+    /// deleted that these keep and a reader has not read. Written together with the settings in force,
+    /// because neither is right without the other.
     #[serde(default)]
     pub before: Option<Layers>,
     /// Records that recent reductions still keep for readers.
@@ -215,14 +219,15 @@ impl TopicRecord {
         }
     }
 
-    /// The settings that a change is compared with: those in force, or those before a change that is in force only in part. Compared
-    /// with a limit that is as low as is safe now, each reconciliation would delete a little more.
+    /// The settings that a change is compared with: those in force, or those before a change that is in force
+    /// only in part. Compared with a limit that is as low as is safe now, each reconciliation would delete a
+    /// little more.
     pub fn baseline(&self) -> &Layers {
         self.before.as_ref().unwrap_or(&self.layers)
     }
 
-    /// The promises on a partition at `now_ms`. While part of a change is in force, the records that the settings before it keep are promised
-    /// without end.
+    /// The promises on a partition at `now_ms`. While part of a change is in force, the records that the
+    /// settings before it keep are promised without end.
     pub fn promises_on(&self, partition: i32, now_ms: i64) -> Vec<Promise> {
         let part_in_force = self.before.as_ref().map(|before| Promise {
             before: promises::rules(before, partition),
@@ -244,8 +249,8 @@ impl TopicRecord {
         promise.add(&mut self.promises, now_ms);
     }
 
-    /// The answer to an earlier request that is repeated after a newer one. The newest is not among them: it is evaluated
-    /// again, which finds everything done or repairs what another client changed since.
+    /// The answer to an earlier request that is repeated after a newer one. The newest is not among them: it
+    /// is evaluated again, which finds everything done or repairs what another client changed since.
     pub fn stale_answer(&self, request_id: &str) -> Option<&Verdict> {
         let newest = self.requests.len().checked_sub(1)?;
         self.requests

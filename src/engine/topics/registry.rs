@@ -1,8 +1,10 @@
-//! The topics of the engine: created, grown, changed and deleted so that a crash at any point leaves the old state or the new one.
+//! The topics of the engine: created, grown, changed and deleted so that a crash at any point leaves the old
+//! state or the new one.
 //!
-//! A new topic is recorded first, then its directories are created, then the record notes that they all were; a client is answered after
-//! that. A deletion is recorded first too: from then on the topic is never served again. Its directories are renamed, and removed after
-//! `file.delete.delay.ms`; a start continues where a crash stopped.
+//! A new topic is recorded first, then its directories are created, then the record notes that they all were;
+//! a client is answered after that. A deletion is recorded first too: from then on the topic is never served
+//! again. Its directories are renamed, and removed after `file.delete.delay.ms`; a start continues where a
+//! crash stopped.
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -119,8 +121,9 @@ impl TopicRegistry {
         Ok(())
     }
 
-    /// Checks that `added` partitions leave enough for declared topics, and for other clients than `made_by`: topics without a Topic
-    /// resource have three quarters of all partitions, and of these one creator has as many as [`connection_limit::may_take`] lets it.
+    /// Checks that `added` partitions leave enough for declared topics, and for other clients than `made_by`:
+    /// topics without a Topic resource have three quarters of all partitions, and of these one creator has as
+    /// many as [`connection_limit::may_take`] lets it.
     ///
     /// # Errors
     /// They do not.
@@ -368,7 +371,8 @@ impl TopicRegistry {
             .put_json(Table::Deletions, record.id.as_bytes().to_vec(), &deletion);
         self.opener.log_starts.forget(&record.name, &mut batch);
         if let Err(error) = self.store.write_blocking(batch) {
-            // Where it failed late the topic is deleted all the same. Serving it on would acknowledge what the next start removes.
+            // Where it failed late the topic is deleted all the same. Serving it on would acknowledge what
+            // the next start removes.
             let found = self.store.get(Table::Topics, record.name.as_bytes());
             if !matches!(found, Ok(None)) {
                 return Err(error.into());
@@ -493,8 +497,9 @@ impl TopicRegistry {
         drop(self.groups.mark_beyond_end(&*state));
     }
 
-    /// Whether the leader epochs that clients know are stored; stores those that are not yet. Clients ignore a broker that names an older one
-    /// than they know, and would be answered for ever that theirs is unknown.
+    /// Whether the leader epochs that clients know are stored; stores those that are not yet. Clients ignore
+    /// a broker that names an older one than they know, and would be answered for ever that theirs is
+    /// unknown.
     pub fn store_leader_epochs(&self) -> bool {
         let mut batch = Batch::new();
         for topic in self.catalog.snapshot().iter() {

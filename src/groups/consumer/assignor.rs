@@ -1,4 +1,5 @@
-//! Kafka's server-side assignors `uniform` and `range`, which distribute partitions over the members of a group.
+//! Kafka's server-side assignors `uniform` and `range`, which distribute partitions over the members of a
+//! group.
 //!
 //! Both depend on nothing but their input, so that a repeated computation moves nothing. Every partition of a
 //! subscribed topic is assigned to exactly one member that subscribes to it.

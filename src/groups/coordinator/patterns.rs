@@ -1,6 +1,8 @@
-//! Groups that subscribed by a regular expression (KIP-848) and left: matching topics that are created while they are away count for them.
+//! Groups that subscribed by a regular expression (KIP-848) and left: matching topics that are created while
+//! they are away count for them.
 //!
-//! The pattern is kept as an [`Interest`](crate::groups::record::Interest), under a name that no topic can have.
+//! The pattern is kept as an [`Interest`](crate::groups::record::Interest), under a name that no topic can
+//! have.
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -35,8 +37,8 @@ impl Coordinator {
         self.offsets.topics_from(PATTERN).cloned().collect()
     }
 
-    /// Records the interest in matching topics of the groups that left a pattern, as of when they left it. It is derived again at each
-    /// start, and not written.
+    /// Records the interest in matching topics of the groups that left a pattern, as of when they left it. It
+    /// is derived again at each start, and not written.
     pub fn set_matching(&mut self, matching: &MatchingTopics) {
         for (pattern, topics) in matching.iter().filter(|(_, topics)| !topics.is_empty()) {
             let left = |group: &Arc<str>| {

@@ -152,7 +152,8 @@ impl Coordinator {
         }
     }
 
-    /// Topics that members of the group are known to subscribe to, and [`interest_name`] of the patterns by which they do.
+    /// Topics that members of the group are known to subscribe to, and [`interest_name`] of the patterns by
+    /// which they do.
     pub(super) fn subscribed(&self, id: &str) -> BTreeSet<String> {
         let group = self.groups.get(id);
         let mut subscribed = group.map(Group::subscribed).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! A verdict in the words that `kubectl apply` prints: warnings, the verdict first.
 //!
-//! Kubernetes asks for at most 120 characters a warning; the API server cuts one at 256, and drops what is above 4,096 in all.
+//! Kubernetes asks for at most 120 characters a warning; the API server cuts one at 256, and drops what is
+//! above 4,096 in all.
 use crate::operator::storage::StorageError;
 use crate::resource::contract::{Outcome, ProblemCode, ReaderAtRisk, Verdict};
 use crate::resource::desired::Violation;
@@ -49,7 +50,8 @@ impl Answer {
         }
     }
 
-    /// The change is safe and is applied when the pause ends. It is never denied: edits are what a pause is for.
+    /// The change is safe and is applied when the pause ends. It is never denied: edits are what a pause is
+    /// for.
     pub fn paused() -> Self {
         Self {
             check: Check::Notable,
@@ -119,7 +121,8 @@ impl From<Result<Verdict, StorageError>> for Answer {
     }
 }
 
-/// `blocked: billing would lose 350 records (partition 0); tidemark explain SlowReader`. Only the name is cut.
+/// `blocked: billing would lose 350 records (partition 0); tidemark explain SlowReader`. Only the name is
+/// cut.
 fn first_of_reader(lead: &str, reader: &ReaderAtRisk, reason: Reason) -> String {
     let partition = reader.partition;
     let rest = match reader.position {

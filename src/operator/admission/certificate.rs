@@ -1,7 +1,8 @@
 //! The certificate of the webhook: made in memory, or read from files that another program renews.
 //!
-//! The private key of a certificate that is made here never leaves the process, so there is no Secret to protect or to expire. API servers
-//! trust its authority through `caBundle`, see [`registration`](super::registration).
+//! The private key of a certificate that is made here never leaves the process, so there is no Secret to
+//! protect or to expire. API servers trust its authority through `caBundle`, see
+//! [`registration`](super::registration).
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,8 +48,8 @@ pub struct Issued {
 }
 
 impl Issued {
-    /// Makes a certificate for the DNS name `host`, and an authority that signs nothing else. Both are valid for `lasts` from now on; to
-    /// the day, with a day more at each end for clocks that differ.
+    /// Makes a certificate for the DNS name `host`, and an authority that signs nothing else. Both are valid
+    /// for `lasts` from now on; to the day, with a day more at each end for clocks that differ.
     ///
     /// # Errors
     /// `host` is no DNS name, or there are no random numbers.
@@ -119,7 +120,8 @@ fn mounted(directory: &Path) -> Result<Arc<CertifiedKey>, CertificateError> {
     certified(chain.map_err(no_pem(FILES[0]))?, key)
 }
 
-/// The certificate that new connections get; it can be replaced at any time. Without one, no connection comes about.
+/// The certificate that new connections get; it can be replaced at any time. Without one, no connection comes
+/// about.
 #[derive(Debug, Clone, Default)]
 pub struct ShownCertificate(Arc<ArcSwapOption<CertifiedKey>>);
 

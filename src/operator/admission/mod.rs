@@ -1,8 +1,10 @@
-//! The verdict at `kubectl apply`: a validating admission webhook that asks the engine what a change would delete.
+//! The verdict at `kubectl apply`: a validating admission webhook that asks the engine what a change would
+//! delete.
 //!
-//! It reports and, if configured to, refuses. It protects nothing: the guard is in the engine, which checks every change when it is
-//! applied. So every failure here (no engine, no certificate, too much at once) lets the change through, with a warning if possible. An answer
-//! has no side effect, and a dry run gets the same one.
+//! It reports and, if configured to, refuses. It protects nothing: the guard is in the engine, which checks
+//! every change when it is applied. So every failure here (no engine, no certificate, too much at once) lets
+//! the change through, with a warning if possible. An answer has no side effect, and a dry run gets the same
+//! one.
 pub mod answer;
 pub mod certificate;
 pub mod registration;

@@ -1,7 +1,8 @@
 //! What only the operator knows of its webhook: the authority of its certificate, and which Topics it keeps.
 //!
-//! The holder of the lease writes these fields, and no others, into its `ValidatingWebhookConfiguration` by server-side apply. It writes
-//! them again every minute, so that a configuration that was deleted and applied again works again.
+//! The holder of the lease writes these fields, and no others, into its `ValidatingWebhookConfiguration` by
+//! server-side apply. It writes them again every minute, so that a configuration that was deleted and applied
+//! again works again.
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -51,7 +52,8 @@ impl Scope {
     }
 }
 
-/// The requirements of a label selector; the API server has refused an invalid one before, as the selector of a watch.
+/// The requirements of a label selector; the API server has refused an invalid one before, as the selector of
+/// a watch.
 fn expressions(selector: &str) -> impl Iterator<Item = Expression> {
     // A comma within parentheses separates values.
     let mut depth = 0_u32;
@@ -159,8 +161,9 @@ pub struct Rotation<I> {
 }
 
 impl<I: Fn() -> Result<Issued, CertificateError>> Rotation<I> {
-    /// Registers the webhook while `leading`, and rotates its certificate. API servers learn of a new authority some time after it was
-    /// registered. Until then they are shown the old certificate, and until the new one is shown they trust both authorities.
+    /// Registers the webhook while `leading`, and rotates its certificate. API servers learn of a new
+    /// authority some time after it was registered. Until then they are shown the old certificate, and until
+    /// the new one is shown they trust both authorities.
     pub async fn keep(
         mut self,
         registration: WebhookRegistration,

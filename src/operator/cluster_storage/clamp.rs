@@ -37,7 +37,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
                 || note.before.get(CLEANUP_POLICY) != note.after.get(CLEANUP_POLICY)
         });
         if is_due {
-            // Stored with the note of the step: after a crash the limits on the cluster are not those from before.
+            // Stored with the note of the step: after a crash the limits on the cluster are not those from
+            // before.
             let first = || ClampedLimits {
                 at_ms: 0,
                 before: limits(&note.before),

@@ -1,11 +1,11 @@
 //! Topics from a directory of manifests, watched.
 //!
-//! A missing file may be half of an edit, of a checkout or of a mount: `presence` decides which declaration of a Topic counts and when
-//! an absence is a deletion. A removed Topic gets a deletion mark, as an API server sets one, and `deletionPolicy` applies. A manifest
-//! that is missing when the process starts gets no mark: nothing is deleted for it.
+//! A missing file may be half of an edit, of a checkout or of a mount: `presence` decides which declaration
+//! of a Topic counts and when an absence is a deletion. A removed Topic gets a deletion mark, as an API
+//! server sets one, and `deletionPolicy` applies. A manifest that is missing when the process starts gets no
+//! mark: nothing is deleted for it.
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,62 +18,23 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::declared::{DeclaredTopics, uid};
+pub use super::directory_settings::DirectorySettings;
 use super::presence::{Absence, Grace, OldestPresent, Presence, effective};
 use super::scan::{self, DirectoryId, Key, Scan};
 use super::status_files::{MANIFEST_ANNOTATION, StatusFiles};
 use super::{RESTARTS_WITHIN, SourceReport};
 use crate::operator::backoff::{Backoff, spread};
 use crate::operator::events;
-use crate::operator::metrics::OperatorMetrics;
-use crate::operator::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler, Reconciliation};
+use crate::operator::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
 use crate::operator::status;
 use crate::operator::storage::{Storage, StorageError};
 use crate::resource::conditions::{READY, STORAGE_HEALTHY};
-use crate::resource::contract::{EngineEvent, EventKind, Owner, WhenNone};
+use crate::resource::contract::{EngineEvent, EventKind, Owner};
 use crate::resource::manifest::ValidationError;
 use crate::resource::reason::Reason;
 use crate::resource::status::Condition;
 use crate::resource::topic::{FINALIZER, Topic};
 use crate::telemetry::clock::{Clock, millis};
-
-#[derive(Debug, Clone)]
-pub struct DirectorySettings {
-    /// The directory of manifests, or one file.
-    pub manifests: PathBuf,
-    /// Where records are kept: `DATA/status`.
-    pub records: PathBuf,
-    /// Namespace of Topics that name none.
-    pub namespace: String,
-    /// What applies where `spec.readers.whenNone` is left out; the default of the resource when `None`.
-    pub when_none: Option<WhenNone>,
-    /// How long a directory must not change before it is read.
-    pub quiet: Duration,
-    /// How long a Topic must be missing before it counts as removed.
-    pub removal_after: Duration,
-    /// How often each Topic is reconciled without an event.
-    pub resync: Duration,
-    /// How often a status is written for live figures alone, at most.
-    pub figures_every: Duration,
-    /// What counts the reconciliations.
-    pub metrics: OperatorMetrics,
-}
-
-impl DirectorySettings {
-    /// The usual times.
-    pub fn new(manifests: PathBuf, records: PathBuf) -> Self {
-        Self {
-            manifests,
-            records,
-            namespace: "default".to_owned(),
-            when_none: None,
-            quiet: Duration::from_millis(150),
-            removal_after: Duration::from_secs(30),
-            resync: Duration::from_secs(300),
-            figures_every: FIGURES_EVERY,
-            metrics: OperatorMetrics::new(),
-        }
-    }
-}
 
 /// Receives all reports.
 pub type Reporter = Arc<dyn Fn(SourceReport) + Send + Sync>;
@@ -210,7 +171,8 @@ impl<S: Storage> DirectorySource<S> {
         }
     }
 
-    /// Reads the directory on a thread of its own: a file system that hangs stops neither the reconciliations nor the end of the process.
+    /// Reads the directory on a thread of its own: a file system that hangs stops neither the reconciliations
+    /// nor the end of the process.
     fn scan(&self) -> Scanning {
         let (done, scanning) = oneshot::channel();
         let (directory, namespace) = (self.settings.manifests.clone(), self.settings.namespace.clone());
@@ -358,7 +320,8 @@ impl<S: Storage> DirectorySource<S> {
         }
     }
 
-    /// Has the record of a Topic that is found for the first time in this run: what was in force, and which file it was from.
+    /// Has the record of a Topic that is found for the first time in this run: what was in force, and which
+    /// file it was from.
     fn recall(&mut self, key: &Key) {
         if self.topics.contains_key(key) {
             return;
@@ -567,7 +530,8 @@ impl Entry {
     }
 }
 
-/// Writes a record. An error, such as a full disk, is logged and does not stop the reconciliations; the next change writes it again.
+/// Writes a record. An error, such as a full disk, is logged and does not stop the reconciliations; the next
+/// change writes it again.
 fn keep(records: &StatusFiles, key: &Key, topic: &Topic) {
     if let Err(error) = records.write(key, topic) {
         tracing::warn!(topic = shown(key), %error, "cannot write status file");

@@ -71,7 +71,8 @@ impl Scene {
         fs::rename(unfinished, self.topics().join(name)).expect("renames");
     }
 
-    /// Lasts longer than the grace of an absence, and until the directory has been read after that: a Topic is edited and followed.
+    /// Lasts longer than the grace of an absence, and until the directory has been read after that: a Topic
+    /// is edited and followed.
     async fn outlast_the_grace(&mut self) {
         let began = std::time::Instant::now();
         for days in (8..).take_while(|_| began.elapsed() < Duration::from_millis(400)) {
@@ -346,8 +347,8 @@ async fn a_topic_stays_when_its_manifest_changes_its_form_and_place() {
     scene.stop().await;
 }
 
-/// A copy that sorts before the original, with another limit: it counts when the original has been gone for the grace, not before, and not
-/// because the process was restarted.
+/// A copy that sorts before the original, with another limit: it counts when the original has been gone for
+/// the grace, not before, and not because the process was restarted.
 #[tokio::test]
 async fn a_copy_does_not_take_the_topic_over() {
     let copy = ORDERS.replace("7d", "1ms");

@@ -4,6 +4,7 @@
 pub mod cluster;
 mod declared;
 pub mod directory;
+mod directory_settings;
 pub(crate) mod kafka_clusters;
 mod presence;
 mod publisher;
@@ -18,7 +19,8 @@ use super::events::TopicEvent;
 use crate::resource::manifest::ValidationError;
 use crate::resource::status::TopicStatus;
 
-/// Time within which an engine that was restarted answers again. Shorter outages are not reported in any status.
+/// Time within which an engine that was restarted answers again. Shorter outages are not reported in any
+/// status.
 const RESTARTS_WITHIN: Duration = Duration::from_millis(1_500);
 
 /// What a source reports to a terminal or a log.

@@ -1,7 +1,8 @@
 //! Which declaration of a Topic counts, and when the absence of all of them is a deletion.
 //!
-//! An editor may be replacing a missing file, a checkout may be incomplete, a volume may not be mounted. Because a deletion can delete
-//! data, an absence counts only in a directory that is otherwise unchanged, and only after a grace period that is reported with its end.
+//! An editor may be replacing a missing file, a checkout may be incomplete, a volume may not be mounted.
+//! Because a deletion can delete data, an absence counts only in a directory that is otherwise unchanged, and
+//! only after a grace period that is reported with its end.
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -145,8 +146,9 @@ pub struct Effective<'a> {
     pub errors: Vec<(String, ValidationError)>,
 }
 
-/// Picks the declaration that counts: the file that had the Topic keeps it, also when a copy sorts before it. Another file takes over
-/// once the first one has been without the Topic for the grace, or at once where that changes nothing.
+/// Picks the declaration that counts: the file that had the Topic keeps it, also when a copy sorts before it.
+/// Another file takes over once the first one has been without the Topic for the grace, or at once where that
+/// changes nothing.
 pub fn effective<'a>(
     key: &Key,
     files: &'a BTreeMap<String, Declaration>,

@@ -10,11 +10,13 @@ use crate::operator::events::TopicEvent;
 use crate::operator::metrics::OperatorMetrics;
 use crate::resource::topic::Topic;
 
-/// How long an event that is repeated is counted on the first one, as `kubectl` and the API server's own components do.
+/// How long an event that is repeated is counted on the first one, as `kubectl` and the API server's own
+/// components do.
 const SERIES: Duration = Duration::from_secs(360);
 
-/// Publishes events. One that is repeated word for word is a series; one with another text is another event, whose note has to
-/// be read: a [`Recorder`] counts it on the first and keeps that one's note, so each note has a recorder of its own.
+/// Publishes events. One that is repeated word for word is a series; one with another text is another event,
+/// whose note has to be read: a [`Recorder`] counts it on the first and keeps that one's note, so each note
+/// has a recorder of its own.
 pub(super) struct EventPublisher {
     client: Client,
     reporter: Reporter,

@@ -78,7 +78,8 @@ pub fn folder(manifests: &Path) -> &Path {
     }
 }
 
-/// The manifests of a directory, by their names relative to it, and the folders that could not be listed, with the reason.
+/// The manifests of a directory, by their names relative to it, and the folders that could not be listed,
+/// with the reason.
 #[derive(Debug, Default)]
 pub struct Listing {
     /// Names and paths, in the order of names.
@@ -89,8 +90,8 @@ pub struct Listing {
     folders: HashSet<DirectoryId>,
 }
 
-/// Lists the manifests of a directory and its folders. What is hidden, as editors and Kubernetes' mounts leave it (`..data`), passes by;
-/// links are followed, because in such a mount every file is one.
+/// Lists the manifests of a directory and its folders. What is hidden, as editors and Kubernetes' mounts
+/// leave it (`..data`), passes by; links are followed, because in such a mount every file is one.
 ///
 /// # Errors
 /// When the directory itself cannot be listed.
@@ -147,11 +148,12 @@ fn shown(name: &std::ffi::OsStr) -> String {
     text::escaped(&name.to_string_lossy())
 }
 
-/// The text of a manifest in a directory; `None` if it is gone meanwhile. Only regular files are read: a pipe would block until a
-/// writer opens it, and a device may never end.
+/// The text of a manifest in a directory; `None` if it is gone meanwhile. Only regular files are read: a pipe
+/// would block until a writer opens it, and a device may never end.
 ///
 /// # Errors
-/// When it is no regular file, too large or no text, and those of the file system. A link to nowhere is not gone.
+/// When it is no regular file, too large or no text, and those of the file system. A link to nowhere is not
+/// gone.
 pub fn read(path: &Path) -> io::Result<Option<String>> {
     let gone =
         |error: &io::Error| error.kind() == io::ErrorKind::NotFound && fs::symlink_metadata(path).is_err();

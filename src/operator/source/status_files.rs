@@ -1,7 +1,7 @@
 //! Topics of a directory with their statuses, as files: what an API server would store.
 //!
-//! A file holds what a manifest does not: generation, deletion mark, finalizer and status. It is replaced atomically by a rename.
-//! Nothing is written or removed through a link.
+//! A file holds what a manifest does not: generation, deletion mark, finalizer and status. It is replaced
+//! atomically by a rename. Nothing is written or removed through a link.
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write as _};

@@ -6,8 +6,8 @@ use kube::runtime::watcher::ExponentialBackoff;
 
 use crate::operator::backoff::doubling;
 
-/// Doubles up to [`WatchBackoff::LONGEST`], and starts over after 30 s without a failure. Success alone does not reset it,
-/// because a watch that begins and ends at once would then spin.
+/// Doubles up to [`WatchBackoff::LONGEST`], and starts over after 30 s without a failure. Success alone does
+/// not reset it, because a watch that begins and ends at once would then spin.
 pub(super) struct WatchBackoff(ResetTimerBackoff<ExponentialBackoff>);
 
 impl WatchBackoff {

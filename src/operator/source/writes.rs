@@ -1,6 +1,7 @@
 //! Writes of the operator to a resource: status and finalizer, never the spec.
 //!
-//! The cache may be behind, so each write checks that the resource was not deleted and created again under the same name.
+//! The cache may be behind, so each write checks that the resource was not deleted and created again under
+//! the same name.
 use std::fmt::Debug;
 
 use kube::api::{Api, ObjectMeta, Patch, PatchParams};
@@ -15,8 +16,9 @@ use crate::resource::topic::{FINALIZER, Topic};
 /// Name of the operator as field manager and as source of events.
 pub const MANAGER: &str = "tidemark-operator";
 
-/// Applies the whole status of the operator; returns the new version, `None` if the resource no longer exists. The API server ignores
-/// the uid here, so the write names the version that was read, and is repeated if the resource is still the same.
+/// Applies the whole status of the operator; returns the new version, `None` if the resource no longer
+/// exists. The API server ignores the uid here, so the write names the version that was read, and is repeated
+/// if the resource is still the same.
 pub async fn status<K>(
     api: &Api<K>,
     resource: &K,
@@ -55,8 +57,8 @@ where
     Ok(None)
 }
 
-/// Adds or removes our finalizer and no other; returns the new metadata, `None` if the resource no longer exists. The patch tests the
-/// list that it was made for; if that has changed, the list is read again.
+/// Adds or removes our finalizer and no other; returns the new metadata, `None` if the resource no longer
+/// exists. The patch tests the list that it was made for; if that has changed, the list is read again.
 pub async fn finalizer(
     api: &Api<Topic>,
     topic: &Topic,

@@ -1,4 +1,5 @@
-//! The desired state of a topic: body of `PUT /v1/topics/{topic}` and of `POST /v1/topics/{topic}/plan`, query of `DELETE`.
+//! The desired state of a topic: body of `PUT /v1/topics/{topic}` and of `POST /v1/topics/{topic}/plan`,
+//! query of `DELETE`.
 //!
 //! A misspelt limit that is silently dropped is how data gets lost, so unknown fields are refused here.
 use std::collections::BTreeMap;
@@ -87,7 +88,8 @@ pub struct DeclaredReader {
 pub struct ReadersPolicy {
     /// What happens to a change under which a reader would lose records.
     pub on_loss: OnLoss,
-    /// No record that is unread when a change is checked is deleted within this time, ms; `None` means the check interval.
+    /// No record that is unread when a change is checked is deleted within this time, ms; `None` means the
+    /// check interval.
     pub headroom_ms: Option<i64>,
     /// What happens to a lowering where no reader is known at all.
     pub when_none: WhenNone,
@@ -109,16 +111,17 @@ pub enum DeletionPolicy {
     Delete,
 }
 
-/// The whole desired state of a topic: body of `PUT /v1/topics/{topic}` and of `POST /v1/topics/{topic}/plan`.
+/// The whole desired state of a topic: body of `PUT /v1/topics/{topic}` and of
+/// `POST /v1/topics/{topic}/plan`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct DesiredTopic {
     /// The resource that declares it; `None` for a topic without an owner.
     pub owner: Option<Owner>,
-    /// The uid of an earlier owner that is known to be gone; lets `owner` take the topic over from it. A topic of any other
-    /// owner stays where it is (`conflict`), and so does one that was kept for another resource.
-    /// In a plan, an empty uid stands for the resource that the topic was kept for.
+    /// The uid of an earlier owner that is known to be gone; lets `owner` take the topic over from it. A
+    /// topic of any other owner stays where it is (`conflict`), and so does one that was kept for another
+    /// resource. In a plan, an empty uid stands for the resource that the topic was kept for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub takes_over: Option<String>,
     /// Repeating a request with the same id answers the same and does nothing twice. Empty means none.
@@ -147,9 +150,9 @@ fn is_false(value: &bool) -> bool {
     !*value
 }
 
-/// Query of `DELETE /v1/topics/{topic}`. The policy is that of the resource as it stood when it was deleted: `Retain` only
-/// takes the owner off the topic, `Delete` removes the topic, past the guard. A topic that is not there is success
-/// ([`Outcome::Unchanged`](super::Outcome::Unchanged)).
+/// Query of `DELETE /v1/topics/{topic}`. The policy is that of the resource as it stood when it was deleted:
+/// `Retain` only takes the owner off the topic, `Delete` removes the topic, past the guard. A topic that is
+/// not there is success ([`Outcome::Unchanged`](super::Outcome::Unchanged)).
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]

@@ -24,7 +24,8 @@ pub enum EventKind {
     DeletedBehindReader,
     /// A change of a Kafka cluster was in force for a moment and was set back.
     RolledBack,
-    /// Another client lowered the retention of a topic on a Kafka cluster, and a reader may lose records by it.
+    /// Another client lowered the retention of a topic on a Kafka cluster, and a reader may lose records by
+    /// it.
     LoweredBehindReader,
     /// A reader has little time left before it loses records.
     HeadroomLow,
@@ -36,8 +37,8 @@ pub enum EventKind {
     StorageChanged,
     /// The clock guard blocks retention passes.
     RetentionBlocked,
-    /// The summary of readers, or the verdict on a pending change, differs. Only notifies listeners: it is not stored, and has the
-    /// number of the event before it.
+    /// The summary of readers, or the verdict on a pending change, differs. Only notifies listeners: it is
+    /// not stored, and has the number of the event before it.
     ReadersChanged,
 }
 

@@ -1,8 +1,9 @@
 //! The types of the control API: desired state in, verdicts and observations out.
 //!
-//! These are plain data, the same for the embedded reconcile loop, an operator in a cluster and a person with `curl`.
-//! Field names on the wire are camelCase; offsets, sizes and times are integers (bytes, milliseconds since 1970). A reader of
-//! these types ignores fields it does not know; a writer of [`DesiredTopic`] is refused on one.
+//! These are plain data, the same for the embedded reconcile loop, an operator in a cluster and a person with
+//! `curl`. Field names on the wire are camelCase; offsets, sizes and times are integers (bytes, milliseconds
+//! since 1970). A reader of these types ignores fields it does not know; a writer of [`DesiredTopic`] is
+//! refused on one.
 mod desired;
 mod events;
 mod observed;

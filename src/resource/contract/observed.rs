@@ -55,10 +55,11 @@ pub struct SlowestReader {
 #[serde(rename_all = "camelCase", default)]
 pub struct ReadersSummary {
     pub checked: u32,
-    /// The one with most to lose by a pending change, else the one with the largest lag; absent where all keep up with what is written.
+    /// The one with most to lose by a pending change, else the one with the largest lag; absent where all
+    /// keep up with what is written.
     pub slowest: Option<SlowestReader>,
-    /// How long the reader with least headroom may stop before it loses a record under the settings in force, ms; absent = for ever. Only lists of
-    /// topics have it.
+    /// How long the reader with least headroom may stop before it loses a record under the settings in force,
+    /// ms; absent = for ever. Only lists of topics have it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub least_headroom_ms: Option<i64>,
 }
@@ -68,7 +69,8 @@ pub struct ReadersSummary {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Health {
-    /// `Healthy`, or `DiskFull`, `ReadOnly`, `IdentityMismatch`, `LockUnsupported`, `Corrupt`, `StateMissing`, `Recovering`.
+    /// `Healthy`, or `DiskFull`, `ReadOnly`, `IdentityMismatch`, `LockUnsupported`, `Corrupt`,
+    /// `StateMissing`, `Recovering`.
     pub reason: Reason,
     pub message: String,
 }
@@ -207,8 +209,8 @@ pub struct ReaderPosition {
     pub position: Option<i64>,
     /// Records between it and the high watermark; `None` where the position is not known.
     pub lag: Option<i64>,
-    /// How old the first record is that it has not read, ms, by the record's own timestamp; absent with nothing unread, or where that is not
-    /// known.
+    /// How old the first record is that it has not read, ms, by the record's own timestamp; absent with
+    /// nothing unread, or where that is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behind_ms: Option<i64>,
     /// How long it may stop before it loses a record under the settings in force, ms; `None` = for ever.

@@ -99,8 +99,9 @@ pub struct Problem {
     pub detail: String,
     /// The stable name, for programs.
     pub code: ProblemCode,
-    /// Why storage does not serve, as in the condition `StorageHealthy`: `DiskFull`, `ReadOnly`, `Corrupt`, `IdentityMismatch`,
-    /// `LockUnsupported`, `Recovering`. With `storage`, `identityMismatch`, `lockUnsupported` and `notReady` only.
+    /// Why storage does not serve, as in the condition `StorageHealthy`: `DiskFull`, `ReadOnly`, `Corrupt`,
+    /// `IdentityMismatch`, `LockUnsupported`, `Recovering`. With `storage`, `identityMismatch`,
+    /// `lockUnsupported` and `notReady` only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
     /// The field that is wrong, where one is: `config.retention.ms`.

@@ -78,7 +78,8 @@ pub enum ReaderKind {
     Fetcher,
     /// A share group, at its start offset (KIP-932).
     Share,
-    /// A reader that the resource declares because it commits nowhere, at the first record of its greatest delay.
+    /// A reader that the resource declares because it commits nowhere, at the first record of its greatest
+    /// delay.
     Declared,
 }
 
@@ -98,7 +99,8 @@ impl ReaderKind {
         }
     }
 
-    /// The label `kind` of metrics. A required group is a group, also before its first commit: its series go on.
+    /// The label `kind` of metrics. A required group is a group, also before its first commit: its series go
+    /// on.
     pub fn label(self) -> &'static str {
         match self {
             Self::Group | Self::Required => "group",
@@ -121,7 +123,8 @@ pub struct ReaderAtRisk {
     pub position: Option<i64>,
     /// Records it would not have read, an upper bound; zero is exact.
     pub records_at_risk: i64,
-    /// How old the first record is that it has not read, ms, by the record's own timestamp; absent where that is not known.
+    /// How old the first record is that it has not read, ms, by the record's own timestamp; absent where that
+    /// is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behind_ms: Option<i64>,
     /// Why it is at risk, in words, where the figures do not say it: `committed on an earlier topic`.
@@ -183,7 +186,8 @@ pub struct Verdict {
     pub pending: bool,
     #[serde(default)]
     pub created: bool,
-    /// The topic's id, 22 characters of URL-safe base64; empty where a plan names a topic that does not exist.
+    /// The topic's id, 22 characters of URL-safe base64; empty where a plan names a topic that does not
+    /// exist.
     #[serde(default)]
     pub topic_id: String,
     #[serde(default)]
@@ -191,7 +195,8 @@ pub struct Verdict {
     /// Parts that were not applied for a reason of their own: reason and sentence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_applied: Vec<NotApplied>,
-    /// In the answer to a plan: the effective settings that change, then other fields by their path below `spec`.
+    /// In the answer to a plan: the effective settings that change, then other fields by their path below
+    /// `spec`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<SettingChange>,
     /// In the answer to a plan with readers at risk: the limits that would lose nothing instead.

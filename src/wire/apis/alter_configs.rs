@@ -1,5 +1,5 @@
-//! AlterConfigs (33) and IncrementalAlterConfigs (44, KIP-339): the first replaces the whole set of overrides, the second sets and deletes
-//! single keys, or changes them as lists.
+//! AlterConfigs (33) and IncrementalAlterConfigs (44, KIP-339): the first replaces the whole set of
+//! overrides, the second sets and deletes single keys, or changes them as lists.
 use std::collections::HashSet;
 use std::sync::Arc;
 

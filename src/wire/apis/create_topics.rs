@@ -165,7 +165,8 @@ fn rejected(name: TopicName, error: ApiError) -> CreatableTopicResult {
         .with_configs(Some(Vec::new()))
 }
 
-/// The result without settings, which the memory limit of the response excludes; their own error reports that.
+/// The result without settings, which the memory limit of the response excludes; their own error reports
+/// that.
 fn without_settings(topic: CreatableTopicResult, version: i16) -> CreatableTopicResult {
     let topic = topic.with_configs(None);
     if version >= SETTINGS_SINCE {

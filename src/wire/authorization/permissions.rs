@@ -10,7 +10,8 @@ use crate::telemetry::text;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::principal::Principal;
 
-// Every operation of a resource type, a bit for each of Kafka's `AclOperation` (`AclEntry.supportedOperations`).
+// Every operation of a resource type, a bit for each of Kafka's `AclOperation`
+// (`AclEntry.supportedOperations`).
 const TOPIC_OPERATIONS: i32 = 0b0_1101_1111_1000;
 const GROUP_OPERATIONS: i32 = 0b0_1101_0100_1000;
 const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;

@@ -64,7 +64,8 @@ impl JwksSource {
         url.parse().ok().map(Self::Url)
     }
 
-    /// The document. A server must have a certificate of `authorities` or of the system's, and is sent `token`.
+    /// The document. A server must have a certificate of `authorities` or of the system's, and is sent
+    /// `token`.
     pub(super) async fn fetch(
         &self,
         authorities: Option<&Path>,

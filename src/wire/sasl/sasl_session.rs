@@ -1,7 +1,8 @@
 //! One authentication or reauthentication: request frames in, response frames out.
 //!
 //! The states and error codes are those of Kafka's `SaslServerAuthenticator`. After version 0 of
-//! SaslHandshake the messages are frames by themselves, without a header and without a way to report an error.
+//! SaslHandshake the messages are frames by themselves, without a header and without a way to report an
+//! error.
 use std::fmt;
 use std::time::Duration;
 

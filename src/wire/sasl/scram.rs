@@ -25,7 +25,8 @@ pub(super) struct ScramExchange {
 }
 
 impl ScramExchange {
-    /// Takes the client's first message and returns the challenge, the same way whether the user exists or not.
+    /// Takes the client's first message and returns the challenge, the same way whether the user exists or
+    /// not.
     pub(super) fn start(
         users: &Users,
         hash: ScramHash,

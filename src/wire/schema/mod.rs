@@ -3,13 +3,14 @@
 //! The protocol crate allocates memory for as many elements as an array *claims* to hold, so eight hostile
 //! bytes could ask for gigabytes and abort the process. [`walk`] goes over the bytes first and allocates
 //! nothing: every claimed element must be there, and their number is limited. A body that passes is decoded
-//! with memory in proportion to its size. Invariant, checked by tests and a fuzz target: the decoder reads such
-//! a body to the same byte.
+//! with memory in proportion to its size. Invariant, checked by tests and a fuzz target: the decoder reads
+//! such a body to the same byte.
 //!
 //! The schemas are those of Apache Kafka's message definitions (KIP-482 for the compact forms and tagged
 //! fields).
 
-/// Constants of these names, written like Kafka's message definitions: `name since VERSION until VERSION: KIND`.
+/// Constants of these names, written like Kafka's message definitions:
+/// `name since VERSION until VERSION: KIND`.
 macro_rules! schemas {
     ($($(#[$doc:meta])* $name:ident { $($fields:tt)* })*) => {
         $($(#[$doc])* pub const $name: $crate::wire::schema::Schema = fields!($($fields)*);)*
@@ -22,7 +23,8 @@ macro_rules! fields {
     };
 }
 
-/// A constant of this module, an array of it or of structures (either may be null), a structure, and one that may be absent.
+/// A constant of this module, an array of it or of structures (either may be null), a structure, and one that
+/// may be absent.
 macro_rules! kind {
     ($constant:ident) => { $constant };
     ([$value:ident]) => { $crate::wire::schema::always($crate::wire::schema::Kind::Values(&$value)) };

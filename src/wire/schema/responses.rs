@@ -1,6 +1,7 @@
 //! The shapes of the responses that the client of a cluster reads, each in the one version that it asks for.
 //!
-//! None has a tagged field that the protocol crate knows: its decoder does not check the size of those, and would leave the walk.
+//! None has a tagged field that the protocol crate knows: its decoder does not check the size of those, and
+//! would leave the walk.
 pub use super::newer::{DESCRIBE_LOG_DIRS, OFFSET_FETCH};
 use super::{BYTES, INT8, INT16, INT32, INT64, STRING, SchemaField, UUID};
 

@@ -27,7 +27,8 @@ impl std::fmt::Debug for ClientCertificate<'_> {
 
 /// TLS that trusts the PEM certificates of `roots`, or those of the system.
 ///
-/// `check_host` is off only where a user turned it off: then any host with a certificate of these roots passes for a broker.
+/// `check_host` is off only where a user turned it off: then any host with a certificate of these roots
+/// passes for a broker.
 ///
 /// # Errors
 /// What is wrong with the certificates or the key, without any of their bytes.

@@ -51,7 +51,8 @@ fn wait(
     looked.unwrap_or_else(|reason| Err(Outcome::Failed(reason)))
 }
 
-/// The protocol that the group speaks, as the broker lists it: some clients fall back to the classic one without a word.
+/// The protocol that the group speaks, as the broker lists it: some clients fall back to the classic one
+/// without a word.
 fn protocol_of(bench: &Bench<'_>) -> Cell<String> {
     let failed =
         |error: &dyn std::fmt::Display| Outcome::Failed(format!("the groups cannot be listed: {error}"));
@@ -89,7 +90,8 @@ fn count(states: &[Value]) -> i64 {
     states.iter().filter_map(|state| state["count"].as_i64()).sum()
 }
 
-/// One member has all partitions, two share them, the one that stays has all again; every record reaches a member.
+/// One member has all partitions, two share them, the one that stays has all again; every record reaches a
+/// member.
 pub fn rebalance(bench: &mut Bench<'_>, protocol: &str) -> Cell {
     let topic = bench.name.clone();
     bench.client.create(&topic, 4, &[])?;
@@ -127,7 +129,8 @@ pub fn rebalance(bench: &mut Bench<'_>, protocol: &str) -> Cell {
     leave(bench, "b")
 }
 
-/// A static member that goes and comes back within its session keeps its partitions, and the other member keeps its own.
+/// A static member that goes and comes back within its session keeps its partitions, and the other member
+/// keeps its own.
 pub fn static_member(bench: &mut Bench<'_>) -> Cell {
     let topic = bench.name.clone();
     bench.client.create(&topic, 4, &[])?;
@@ -135,8 +138,8 @@ pub fn static_member(bench: &mut Bench<'_>) -> Cell {
     join(bench, "b", Some("second"), "classic")?;
     let own = |states: &[Value]| states.iter().map(partitions).collect::<Vec<_>>();
     let rebalances = |state: &Value| state["rebalances"].as_i64();
-    // A leader that learns of the topic's partitions only after it has joined joins once more, and that moves everybody: it is the
-    // client's doing, and a return after it shows what the broker does.
+    // A leader that learns of the topic's partitions only after it has joined joins once more, and that moves
+    // everybody: it is the client's doing, and a return after it shows what the broker does.
     for last in [false, false, false, true] {
         let before = wait(bench, "two static members to share", &["a", "b"], shared)?;
         let other = member(bench, "b")?;

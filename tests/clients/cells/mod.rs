@@ -7,7 +7,8 @@ mod settings;
 use crate::adapter::{Adapter, Cell};
 use crate::broker::Broker;
 
-/// What a cell works with: the client under test, the broker, and a name for topics and groups that no other cell uses.
+/// What a cell works with: the client under test, the broker, and a name for topics and groups that no other
+/// cell uses.
 #[derive(Debug)]
 pub struct Bench<'a> {
     pub client: &'a mut Adapter,

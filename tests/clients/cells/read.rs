@@ -55,7 +55,8 @@ pub fn from_timestamp(bench: &mut Bench<'_>) -> Cell {
     same(&found, &expected(42, &values[42..]))
 }
 
-/// Six partitions in one reader, several segments each, a batch size and a codec of its own for each: nothing is lost, nothing comes twice.
+/// Six partitions in one reader, several segments each, a batch size and a codec of its own for each: nothing
+/// is lost, nothing comes twice.
 pub fn many_segments(bench: &mut Bench<'_>) -> Cell {
     let topic = bench.name.clone();
     bench.client.create(&topic, 6, &[("segment.bytes", "1048576")])?;
@@ -119,7 +120,8 @@ pub fn out_of_range(bench: &mut Bench<'_>, reset: &str) -> Cell {
         bench.client.close("lost")?;
         return same(&found, &expected(15, &values[15..]));
     }
-    // Where the end was when the client asked for it only the client knows: it is given one more record until it sees one.
+    // Where the end was when the client asked for it only the client knows: it is given one more record until
+    // it sees one.
     let deadline = Instant::now() + PATIENCE;
     let mut written = 0;
     while Instant::now() < deadline {

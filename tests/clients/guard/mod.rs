@@ -1,5 +1,6 @@
-//! The guard's scenes with a real client: kcat reads a part, retention is lowered, nothing goes, kcat reads on, and the change goes
-//! in by itself. That it does so at the commit is awaited as the engine's own event; no pass runs by itself meanwhile.
+//! The guard's scenes with a real client: kcat reads a part, retention is lowered, nothing goes, kcat reads
+//! on, and the change goes in by itself. That it does so at the commit is awaited as the engine's own event;
+//! no pass runs by itself meanwhile.
 mod scene;
 
 use serde_json::{Value, json};

@@ -102,7 +102,8 @@ impl Scene {
             .json(200)
     }
 
-    /// Ten segments of ten records in a partition, the oldest ten days old, each a day younger than the one before.
+    /// Ten segments of ten records in a partition, the oldest ten days old, each a day younger than the one
+    /// before.
     pub fn ten_days(&self, partition: i32) {
         let segments: Vec<(i64, usize)> = (1..=10).rev().map(|age| (age * DAY, 10)).collect();
         self.segments(partition, &segments);
@@ -158,8 +159,8 @@ impl Scene {
             .unwrap()
     }
 
-    /// The change is refused for one reader on one partition, with all numbers in its message; and nothing is changed or
-    /// deleted. Answers the would-be start.
+    /// The change is refused for one reader on one partition, with all numbers in its message; and nothing is
+    /// changed or deleted. Answers the would-be start.
     pub fn refused(&mut self, desired: Value, reason: &str, reader: &Reader<'_>) -> i64 {
         let before = self.in_force();
         let verdict = self.apply(desired);

@@ -48,7 +48,8 @@ impl Checker {
         let had_pending = self.world.pending.is_some();
         let before = self.world.clone();
         let events = self.world.act(action);
-        // A verdict is checked against the world it was given in; only the last one of an action was given in this one.
+        // A verdict is checked against the world it was given in; only the last one of an action was given in
+        // this one.
         let last = events
             .iter()
             .rposition(|event| matches!(event, Event::Judged { .. }));
@@ -139,7 +140,8 @@ impl Checker {
         }
     }
 
-    /// Records went. None of them may be one that a reader has not read and that the settings before a change would keep.
+    /// Records went. None of them may be one that a reader has not read and that the settings before a change
+    /// would keep.
     fn deleted(&mut self, index: usize, before: &Partition, start: i64, by: &Rules) -> Result<(), String> {
         let world = &self.world;
         let Some(promise) = self.promise.as_ref().filter(|promise| world.now <= promise.until) else {
@@ -163,7 +165,8 @@ impl Checker {
         Ok(())
     }
 
-    /// While a change is in force in part, however long, no pass takes an unread record that the settings before it keep.
+    /// While a change is in force in part, however long, no pass takes an unread record that the settings
+    /// before it keep.
     fn deleted_in_part(
         &mut self,
         index: usize,
@@ -265,8 +268,8 @@ impl Checker {
         Ok(())
     }
 
-    /// What was applied loses nothing, lies between the two, and nothing lower would do. Where a part was in force before, it may
-    /// have stayed: then it loses nothing now.
+    /// What was applied loses nothing, lies between the two, and nothing lower would do. Where a part was in
+    /// force before, it may have stayed: then it loses nothing now.
     fn clamped(
         world: &World,
         in_force: &[Rules],

@@ -6,8 +6,8 @@ use crate::oracle::{taken_by_delete_records, taken_sooner};
 use crate::partition::Partition;
 use crate::world::{Client, World};
 
-/// Where `client` has read to on a partition, by the words of the contract: the first offset that it has not read.
-/// `None` where it does not count.
+/// Where `client` has read to on a partition, by the words of the contract: the first offset that it has not
+/// read. `None` where it does not count.
 pub fn first_unread(
     client: &Client,
     index: usize,

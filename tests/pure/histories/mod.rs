@@ -1,9 +1,9 @@
-//! Random histories of a topic: whatever happens, in whatever order, no guarded reader loses a record to a change that
-//! the settings in force before it would have kept; every refusal names a record that would really go; none stays when
-//! its reason is gone; and a clamp is the lowest that is safe.
+//! Random histories of a topic: whatever happens, in whatever order, no guarded reader loses a record to a
+//! change that the settings in force before it would have kept; every refusal names a record that would
+//! really go; none stays when its reason is gone; and a clamp is the lowest that is safe.
 //!
-//! 20,000 histories in the normal run, a million with `TIDEMARK_LONG=1`. A failing one is cut down to the fewest actions
-//! that still fail and printed with its seed.
+//! 20,000 histories in the normal run, a million with `TIDEMARK_LONG=1`. A failing one is cut down to the
+//! fewest actions that still fail and printed with its seed.
 mod checker;
 mod draw;
 mod losses;
@@ -79,7 +79,8 @@ fn history(seed: u64) -> Seen {
     })
 }
 
-/// Found by the long run: a change that goes in between two records of one append owes nothing for the second.
+/// Found by the long run: a change that goes in between two records of one append owes nothing for the
+/// second.
 #[test]
 fn histories_that_once_failed() {
     for seed in [50_250, 52_899] {

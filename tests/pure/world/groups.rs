@@ -1,5 +1,5 @@
-//! Groups as the engine has them: the coordinator itself, with every record durable at once. Readers of the topic come from it, so a
-//! reader that it forgets is one that the guard does not ask.
+//! Groups as the engine has them: the coordinator itself, with every record durable at once. Readers of the
+//! topic come from it, so a reader that it forgets is one that the guard does not ask.
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::rc::Rc;

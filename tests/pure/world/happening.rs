@@ -41,8 +41,8 @@ pub enum Action {
         headroom: i64,
         crash: Crash,
     },
-    /// A pass; killed after that many segments, if it is. Where it comes `late`, more has happened since a change that is in force in
-    /// part was last checked.
+    /// A pass; killed after that many segments, if it is. Where it comes `late`, more has happened since a
+    /// change that is in force in part was last checked.
     Pass {
         killed_after: Option<usize>,
         late: bool,
@@ -87,7 +87,8 @@ pub enum Crash {
 /// What an action led to.
 #[derive(Debug, Clone)]
 pub enum Event {
-    /// The guard spoke. `in_force` is what was before; `in_part` says that a part of the change was in force besides.
+    /// The guard spoke. `in_force` is what was before; `in_part` says that a part of the change was in force
+    /// besides.
     Judged {
         in_force: Vec<Rules>,
         in_part: bool,

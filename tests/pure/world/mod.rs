@@ -1,6 +1,6 @@
-//! A topic in miniature: partitions with real records, readers of every kind, a guard before every change, passes, a
-//! clock that is stepped and a process that is killed. It drives the core as the engine does and asserts nothing;
-//! [`histories`](crate::histories) watches it.
+//! A topic in miniature: partitions with real records, readers of every kind, a guard before every change,
+//! passes, a clock that is stepped and a process that is killed. It drives the core as the engine does and
+//! asserts nothing; [`histories`](crate::histories) watches it.
 mod door;
 mod groups;
 mod happening;
@@ -194,7 +194,8 @@ impl World {
         )
     }
 
-    /// What a pass takes now from `partition`, if it takes anything: the core's word, as the engine would use it.
+    /// What a pass takes now from `partition`, if it takes anything: the core's word, as the engine would use
+    /// it.
     pub fn plan(&self, partition: usize) -> tidemark::retention::Plan {
         let log = &self.partitions[partition];
         let view = PassView {
@@ -230,7 +231,8 @@ impl World {
         }
     }
 
-    /// What changes are checked against: the settings in force, or those before a change that is in force in part.
+    /// What changes are checked against: the settings in force, or those before a change that is in force in
+    /// part.
     pub fn baseline(&self) -> &[Rules] {
         self.before().unwrap_or(&self.in_force)
     }
@@ -381,7 +383,8 @@ impl Client {
         self.subscribed || self.left.is_some()
     }
 
-    /// Whether anything is left that shows that it reads the topic; an expired commit is remembered for required groups.
+    /// Whether anything is left that shows that it reads the topic; an expired commit is remembered for
+    /// required groups.
     pub fn is_known(&self, policy: &ReadersPolicy) -> bool {
         let required = policy.required.contains(&self.name);
         self.reads_all()

@@ -24,7 +24,8 @@ pub(super) fn wake_blocked<S>(context: &Context<S>, store: &Store<Topic>) {
     );
 }
 
-/// Reconciles the Topics that events of the engine name; all of them after a reconnection, and while the engine does not answer.
+/// Reconciles the Topics that events of the engine name; all of them after a reconnection, and while the
+/// engine does not answer.
 pub(super) async fn listen<S: Storage>(context: Arc<Context<S>>, stores: Vec<Store<Topic>>) {
     let mut lost = Instant::now();
     let mut wake_at = lost + RESTARTS_WITHIN;
@@ -39,7 +40,8 @@ pub(super) async fn listen<S: Storage>(context: Arc<Context<S>>, stores: Vec<Sto
                 lost = Instant::now();
                 wake_at = lost + RESTARTS_WITHIN;
             }
-            // Repeated every 30 s: a Topic reconciled while the engine answered briefly would report `Ready` until the next resync.
+            // Repeated every 30 s: a Topic reconciled while the engine answered briefly would report `Ready`
+            // until the next resync.
             Err(error) if Instant::now() >= wake_at => {
                 tracing::warn!(%error, "engine is unreachable");
                 wake(&context, all(&stores), |topic| topic.spec.cluster_ref.is_none());

@@ -1,8 +1,9 @@
 //! Topics from a Kubernetes API server.
 //!
-//! The operator writes the status (server-side apply, under its own field manager), its finalizer where the deletion policy needs
-//! one, and events; never the spec. A reconciliation that fails is repeated with backoff for each Topic. Topics of the engine and of each
-//! Kafka cluster are reconciled side by side: whatever waits for one of them waits alone.
+//! The operator writes the status (server-side apply, under its own field manager), its finalizer where the
+//! deletion policy needs one, and events; never the spec. A reconciliation that fails is repeated with
+//! backoff for each Topic. Topics of the engine and of each Kafka cluster are reconciled side by side:
+//! whatever waits for one of them waits alone.
 mod listen;
 mod orphans;
 mod owners;
@@ -158,8 +159,9 @@ pub async fn run<S: Storage>(
     }
 }
 
-/// Waits until this process leads; `false` if the election has ended. Until then it is ready if it is a standby, which can take over; not
-/// before it has read the lease, because most often it leads a moment later and has listed no Topic yet.
+/// Waits until this process leads; `false` if the election has ended. Until then it is ready if it is a
+/// standby, which can take over; not before it has read the lease, because most often it leads a moment later
+/// and has listed no Topic yet.
 async fn wait_for_lease(role: &mut watch::Receiver<LeaseRole>, readiness: &Readiness) -> bool {
     loop {
         let now = *role.borrow_and_update();
@@ -491,7 +493,8 @@ async fn publish<S: Storage>(context: &Context<S>, topic: &Topic, events: &[Topi
     }
 }
 
-/// Counts Topics by state and drops what is kept of deleted ones: a watch that was interrupted may have missed their deletion.
+/// Counts Topics by state and drops what is kept of deleted ones: a watch that was interrupted may have
+/// missed their deletion.
 async fn count<S: Storage>(stores: &[Store<Topic>], context: &Context<S>, stop: CancellationToken) {
     loop {
         let topics: Vec<Arc<Topic>> = stores.iter().flat_map(Store::state).collect();

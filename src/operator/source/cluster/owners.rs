@@ -35,7 +35,8 @@ impl<S: Storage> Owners for Context<S> {
                 return Removal::Unconfirmed(why);
             }
         }
-        // The namespace of the engine is removed to uninstall it; another one because its Topics are no longer wanted.
+        // The namespace of the engine is removed to uninstall it; another one because its Topics are no
+        // longer wanted.
         if owner.namespace != self.settings.lease_namespace {
             return Removal::Requested;
         }
@@ -53,7 +54,8 @@ impl<S: Storage> Owners for Context<S> {
 const DEFINITION_REMOVED: &str = "the definition of Topics is being removed";
 
 impl<S: Storage> Context<S> {
-    /// Whether the API server no longer serves the creation of Topics. It updates this late, so `false` proves nothing.
+    /// Whether the API server no longer serves the creation of Topics. It updates this late, so `false`
+    /// proves nothing.
     async fn kind_is_removed(&self) -> bool {
         match self.client.list_api_group_resources(API_VERSION).await {
             Ok(served) => {
