@@ -81,9 +81,9 @@ spec:
                     s, m, h, d, w, such as 36h
                   rule: "type(self) == int || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 9 || size(self) == 9 && self <= '3600000ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 5 || size(self) == 5 && self <= '3600s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 3 || size(self) == 3 && self <= '60m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 2 || size(self) == 2 && self <= '1h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 2 || size(self) == 2 && self <= '0d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 2 || size(self) == 2 && self <= '0w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 7 || size(self) == 7 && self <= '3600000'))"
               sasl:
-                description: >-
-                  The user that the operator connects as. Absent, the listener must accept
-                  anybody, or take the TLS certificate.
+                description: |-
+                  The user that the operator connects as. Absent, the listener must accept anybody, or take the TLS
+                  certificate.
                 nullable: true
                 properties:
                   mechanism:
@@ -113,9 +113,9 @@ spec:
                     - name
                     type: object
                   tokenFile:
-                    description: >-
-                      A file of the operator's container with the token for OAUTHBEARER, in
-                      /var/run/secrets/tidemark. It is read again each time.
+                    description: |-
+                      A file of the operator's container with the token for OAUTHBEARER, in /var/run/secrets/tidemark. It is
+                      read again each time.
                     maxLength: 300
                     pattern: ^/var/run/secrets/tidemark/[a-zA-Z0-9_-][a-zA-Z0-9._-]*$
                     type: string
@@ -129,15 +129,15 @@ spec:
                 - mechanism
                 type: object
               tls:
-                description: >-
-                  TLS. Absent, connections are plaintext; an empty object trusts the certificate
-                  authorities of the system.
+                description: |-
+                  TLS. Absent, connections are plaintext; an empty object trusts the certificate authorities of the
+                  system.
                 nullable: true
                 properties:
                   caSecretRef:
-                    description: >-
-                      The certificate authorities that sign the brokers' certificates, as PEM. The
-                      key is ca.crt unless it is set.
+                    description: |-
+                      The certificate authorities that sign the brokers' certificates, as PEM. The key is ca.crt unless it
+                      is set.
                     nullable: true
                     properties:
                       key:
@@ -155,7 +155,9 @@ spec:
                     - name
                     type: object
                   clientSecretRef:
-                    description: "The certificate that the operator shows (mutual TLS): a Secret with tls.crt and tls.key, or user.crt and user.key."
+                    description: |-
+                      The certificate that the operator shows (mutual TLS): a Secret with tls.crt and tls.key, or user.crt
+                      and user.key.
                     nullable: true
                     properties:
                       name:
@@ -168,7 +170,9 @@ spec:
                     type: object
                 type: object
               topicsFrom:
-                description: "Namespaces whose Topics may name this cluster: Same (the default) is its own, All is every one, or a list of names."
+                description: |-
+                  Namespaces whose Topics may name this cluster: Same (the default) is its own, All is every one, or a
+                  list of names.
                 maxItems: 256
                 pattern: ^(Same|All)$
                 x-kubernetes-preserve-unknown-fields: true
@@ -256,9 +260,9 @@ spec:
               topicOwners:
                 additionalProperties:
                   type: string
-                description: >-
-                  By topic, namespace/name of the Topic that owns it or owned it last. Another
-                  Topic needs spec.adopt to take it over.
+                description: |-
+                  By topic, namespace/name of the Topic that owns it or owned it last. Another Topic needs spec.adopt to
+                  take it over.
                 type: object
                 x-kubernetes-map-type: atomic
             type: object

@@ -125,8 +125,9 @@ spec:
                 type: array
               adopt:
                 description: |-
-                  Whether to take over a topic that was kept with its data when the Topic that declared it was deleted. By default only a Topic of
-                  the same namespace and name does. A topic that another Topic declares is never taken over.
+                  Whether to take over a topic that was kept with its data when the Topic that declared it was deleted.
+                  By default only a Topic of the same namespace and name does. A topic that another Topic declares is
+                  never taken over.
                 nullable: true
                 type: boolean
               clusterRef:
@@ -141,9 +142,9 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: >-
-                      Its namespace, if that is not the Topic's own. The cluster must admit Topics of
-                      this namespace (spec.topicsFrom).
+                    description: |-
+                      Its namespace, if that is not the Topic's own. The cluster must admit Topics of this namespace
+                      (spec.topicsFrom).
                     maxLength: 63
                     minLength: 1
                     nullable: true
@@ -153,10 +154,10 @@ spec:
                 type: object
               config:
                 description: |-
-                  Settings of the topic by Kafka's own names. A number is written as an integer or, where it counts milliseconds or
-                  bytes, as a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit. A key that is absent has
-                  the default that is named here, unless the engine was started with another. An unknown key is kept in the resource, and
-                  the condition Ready reports it with reason Invalid.
+                  Settings of the topic by Kafka's own names. A number is written as an integer or, where it counts
+                  milliseconds or bytes, as a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit.
+                  A key that is absent has the default that is named here, unless the engine was started with another.
+                  An unknown key is kept in the resource, and the condition Ready reports it with reason Invalid.
                 properties:
                   cleanup.policy:
                     description: "How old data goes: `delete` by age and size, `compact` by key, both, or neither when empty. Default: delete."
@@ -930,9 +931,9 @@ spec:
                 - partition
                 x-kubernetes-list-type: map
               partitions:
-                description: >-
-                  Number of partitions. It can grow, never shrink. Absent, an existing topic
-                  keeps its count and a new one gets 1.
+                description: |-
+                  Number of partitions. It can grow, never shrink. Absent, an existing topic keeps its count and a new
+                  one gets 1.
                 format: int32
                 maximum: 100000.0
                 minimum: 1.0
@@ -942,13 +943,15 @@ spec:
                   messageExpression: "'spec.partitions cannot go down from %d to %d: the records of the partitions that go would be lost'.format([oldSelf, self])"
                   rule: self >= oldSelf
               readers:
-                description: "The guard: which readers count, and what happens to a change that would delete records they have not read."
+                description: |-
+                  The guard: which readers count, and what happens to a change that would delete records they have not
+                  read.
                 nullable: true
                 properties:
                   declared:
-                    description: >-
-                      Readers that commit no offsets, such as Spark, with how far each is behind at
-                      most. Topics of a Kafka cluster only.
+                    description: |-
+                      Readers that commit no offsets, such as Spark, with how far each is behind at most. Topics of a Kafka
+                      cluster only.
                     items:
                       properties:
                         behindAtMost:
@@ -977,8 +980,8 @@ spec:
                     x-kubernetes-list-type: map
                   headroom:
                     description: |-
-                      No record that is unread when a change is checked is deleted within this time after it; in milliseconds or with a
-                      unit: 10m. The default is the engine's check interval.
+                      No record that is unread when a change is checked is deleted within this time after it; in
+                      milliseconds or with a unit: 10m. The default is the engine's check interval.
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -1018,8 +1021,8 @@ spec:
                     type: string
                   required:
                     description: |-
-                      Consumer groups that must have a known position on every partition with data. Until they do, every lowering is
-                      blocked.
+                      Consumer groups that must have a known position on every partition with data. Until they do, every
+                      lowering is blocked.
                     items:
                       maxLength: 255
                       minLength: 1
@@ -1037,8 +1040,8 @@ spec:
                 type: object
               replicas:
                 description: |-
-                  Number of replicas of each partition, on a Kafka cluster, when the topic is created; later edits have no effect. Absent, the
-                  cluster has a default.
+                  Number of replicas of each partition, on a Kafka cluster, when the topic is created; later edits have
+                  no effect. Absent, the cluster has a default.
                 format: int32
                 maximum: 1000.0
                 minimum: 1.0
@@ -1046,8 +1049,9 @@ spec:
                 type: integer
               topicName:
                 description: |-
-                  Name that Kafka clients use. Absent, it is metadata.name. Up to 249 ASCII letters, digits, '.', '_' and '-';
-                  a name that differs from another topic's only in '.' and '_' is refused. It cannot be changed.
+                  Name that Kafka clients use. Absent, it is metadata.name. Up to 249 ASCII letters, digits, '.', '_'
+                  and '-'; a name that differs from another topic's only in '.' and '_' is refused. It cannot be
+                  changed.
                 maxLength: 249
                 minLength: 1
                 type: string
@@ -1107,8 +1111,8 @@ spec:
                 type: object
               conditions:
                 description: |-
-                  Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling, Stalled,
-                  Paused and Exposed.
+                  Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling,
+                  Stalled, Paused and Exposed.
                 items:
                   properties:
                     lastTransitionTime:
@@ -1154,7 +1158,9 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               inForce:
-                description: "Settings in force and where each comes from: those that do not have Kafka's default, and the retention settings."
+                description: |-
+                  Settings in force and where each comes from: those that do not have Kafka's default, and the retention
+                  settings.
                 nullable: true
                 properties:
                   config:
