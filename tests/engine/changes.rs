@@ -392,3 +392,27 @@ async fn a_removed_override_brings_the_default_back() {
     assert_eq!(verdict.verdict, Outcome::Applied);
     assert_eq!(scene.in_force("t", "retention.ms").await, "604800000");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_kept_topic_stays_guarded() {
+    let mut scene =
+        Scene::with(|config| _ = config.defaults.insert("retention.ms".to_owned(), "-1".to_owned())).await;
+    scene.apply("t", &Desired::new().unset("retention.ms")).await;
+    scene.ten_days("t", 0).await;
+    scene.kafka.commit("g", "t", 0, 5).await.unwrap();
+    let request = DeleteTopic {
+        owner: "uid-1".to_owned(),
+        policy: Some(DeletionPolicy::Retain),
+        ..DeleteTopic::default()
+    };
+    scene.control.delete("t", &request).await.unwrap();
+    scene
+        .restart(|config| {
+            _ = config
+                .defaults
+                .insert("retention.ms".to_owned(), "1000".to_owned())
+        })
+        .await;
+    scene.pass().await;
+    assert_eq!(scene.log_start("t", 0).await, 0);
+}

@@ -297,11 +297,12 @@ fn handed_over(scene: &Scene) {
     delete(&scene.kube, "t1");
     gone(&scene.kube, "t1");
     scene.resyncs(1);
-    assert_eq!(
-        scene.engine.get("/v1/topics/orders")["owner"]["name"],
-        "t1",
-        "H4: waiting is no claim"
-    );
+    let kept = scene.engine.get("/v1/topics/orders");
+    let holder = kept
+        .get("retainedFor")
+        .filter(|former| !former.is_null())
+        .unwrap_or(&kept["owner"]);
+    assert_eq!(holder["name"], "t1", "H4: waiting is no claim");
     patch(&scene.kube, "t2", r#"{"spec":{"adopt":true}}"#);
     let second = ready(&scene.kube, "t2", "False/SlowReader");
     assert_eq!(second["status"]["topicId"], first["status"]["topicId"], "H4");

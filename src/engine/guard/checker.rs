@@ -86,10 +86,10 @@ impl Checker {
         policy.headroom_ms.unwrap_or_else(|| millis(self.check_interval))
     }
 
-    /// Whether changes of a topic are checked also where they come from a Kafka client: it has an owner, or
+    /// Whether changes of a topic are checked also where they come from a Kafka client: it had an owner, or
     /// may have lost it with the state store.
     pub fn is_guarded(&self, topic: &TopicState) -> bool {
-        topic.record.owner.is_some() || self.state_check.doubt(topic.record.id).is_some()
+        topic.record.is_guarded() || self.state_check.doubt(topic.record.id).is_some()
     }
 
     /// Checks a change. A caller that acts on the answer holds the commit lock from before this call until

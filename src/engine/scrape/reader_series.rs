@@ -80,7 +80,7 @@ impl ReaderSeries {
             kind: reader.kind,
             topic: Arc::clone(name),
             partition,
-            guarded: topic.record.owner.is_some(),
+            guarded: topic.record.is_guarded(),
             next,
             committed,
             lag: bounds.high_watermark.saturating_sub(next).max(0),

@@ -239,6 +239,13 @@ impl TopicRecord {
             .collect()
     }
 
+    /// Whether a resource owns the topic, or kept it when it was deleted: removing a manifest must not be a
+    /// way
+    /// past the guard.
+    pub fn is_guarded(&self) -> bool {
+        self.owner.is_some() || self.retained_for.is_some()
+    }
+
     /// Whether any promise holds at `now_ms`.
     pub fn has_promises(&self, now_ms: i64) -> bool {
         self.before.is_some() || self.promises.iter().any(|promise| now_ms <= promise.until_ms)
