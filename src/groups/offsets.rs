@@ -2,7 +2,7 @@
 //!
 //! Invariant: a position that can be read here is durable. A commit that is being written only counts as
 //! pending, which keeps its group from expiring meanwhile.
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -19,7 +19,8 @@ type Positions = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
 pub struct GroupOffsets {
     topics: Positions,
     interests: BTreeMap<Arc<str>, Interest>,
-    pending: usize,
+    /// Commits that are being written, the oldest first.
+    pending: VecDeque<(PositionKey, CommittedOffset)>,
 }
 
 impl GroupOffsets {
@@ -33,7 +34,7 @@ impl GroupOffsets {
     }
 
     fn is_idle(&self) -> bool {
-        self.topics.is_empty() && self.interests.is_empty() && self.pending == 0
+        self.topics.is_empty() && self.interests.is_empty() && self.pending.is_empty()
     }
 
     fn is_on(&self, topic: &str) -> bool {
@@ -157,14 +158,27 @@ impl CommittedOffsets {
     ) -> Vec<CoordinatorRecord> {
         let mut records = Vec::new();
         for (group, offsets) in &mut self.groups {
+            let mut newest = BTreeMap::new();
             for (topic, partitions) in &mut offsets.topics {
                 for (partition, value) in partitions {
                     let key = position_key(group, TopicRef(topic), *partition);
                     if !value.beyond_end && is_beyond_end(&key, value) {
+                        newest.insert((Arc::clone(topic), *partition), (key, value.clone()));
                         value.beyond_end = true;
-                        let value = value.clone();
-                        records.push(CoordinatorRecord::Commit { key, value });
                     }
+                }
+            }
+            // The marks are written after these commits, and must not undo them.
+            for (key, value) in &offsets.pending {
+                newest.insert(
+                    (Arc::clone(&key.topic), key.partition),
+                    (key.clone(), value.clone()),
+                );
+            }
+            for (key, mut value) in newest.into_values() {
+                if !value.beyond_end && is_beyond_end(&key, &value) {
+                    value.beyond_end = true;
+                    records.push(CoordinatorRecord::Commit { key, value });
                 }
             }
         }
@@ -240,8 +254,9 @@ impl CommittedOffsets {
     /// The record is going to be written. Interests change at once, commits become pending.
     pub fn begin(&mut self, record: &CoordinatorRecord) {
         match record {
-            CoordinatorRecord::Commit { key, .. } => {
-                self.groups.entry(Arc::clone(&key.group)).or_default().pending += 1;
+            CoordinatorRecord::Commit { key, value } => {
+                let offsets = self.groups.entry(Arc::clone(&key.group)).or_default();
+                offsets.pending.push_back((key.clone(), value.clone()));
             }
             CoordinatorRecord::Interest {
                 group,
@@ -267,7 +282,9 @@ impl CommittedOffsets {
 
     fn settle(&mut self, group: &Arc<str>) {
         if let Some(offsets) = self.groups.get_mut(group) {
-            offsets.pending = offsets.pending.saturating_sub(1);
+            if offsets.pending.pop_front().is_some() && offsets.pending.is_empty() {
+                offsets.pending.shrink_to_fit();
+            }
             self.drop_if_idle(group);
         }
     }
@@ -498,7 +515,7 @@ impl CommittedOffsets {
             return (Vec::new(), true);
         };
         // Whether a pending commit replaces an expired one is known once it is durable.
-        if offsets.pending > 0 || condition == ExpirationCondition::Never {
+        if !offsets.pending.is_empty() || condition == ExpirationCondition::Never {
             return (Vec::new(), false);
         }
         let is_recent = |since_ms: i64| now_ms.saturating_sub(since_ms) < retention_ms;

@@ -470,7 +470,7 @@ impl TopicRegistry {
                     .open(record, partition, log.directory().to_path_buf(), last_stop)
             };
             let opened = open
-                .retry(ExponentialBuilder::new())
+                .retry(ExponentialBuilder::new().with_min_delay(std::time::Duration::from_millis(20)))
                 .sleep(std::thread::sleep)
                 .when(LogError::is_passing);
             *state = match opened.call() {

@@ -121,3 +121,23 @@ fn a_group_knows_the_partitions_there_were_at_its_first_commit() {
     assert_eq!(interest(&harness, "g", "orders"), None);
     assert_eq!(interest(&harness.restarted(), "g", "orders"), None);
 }
+
+#[test]
+fn a_mark_follows_the_commit_that_is_being_written() {
+    use crate::groups::record::CoordinatorRecord;
+    for (stored, pending, marks) in [(80, 100, 1), (100, 50, 0)] {
+        let mut harness = Harness::default();
+        assert_eq!(harness.commit(commit_request("g", "orders", 0, stored)), None);
+        let (request, mut step) = (
+            commit_request("g", "orders", 0, pending),
+            CoordinatorStep::at(harness.now),
+        );
+        harness
+            .coordinator
+            .commit_offsets(&context(8), request, &mut step);
+        harness.coordinator.mark_beyond_end(|_, _| Some(90), &mut step);
+        let is_mark =
+            |record: &&_| matches!(record, CoordinatorRecord::Commit { value, .. } if value.beyond_end);
+        assert_eq!(step.records.iter().filter(is_mark).count(), marks);
+    }
+}
