@@ -66,8 +66,16 @@ impl<'a> ProduceBudget<'a> {
         epoch: i32,
     ) -> Result<Appended, AppendError> {
         let failed = |error: String| AppendError::Storage(LogError::malformed(log.directory(), error));
-        for most in [SEVERAL_CHECK_BYTES, usize::MAX] {
-            let left = self.plain_bytes.checked_sub(most.min(DEFAULT_CAP));
+        // Up to its own ratio a batch costs the request nothing.
+        let own = records.len().saturating_mul(MAX_RATIO);
+        let between = (own > SEVERAL_CHECK_BYTES).then_some(own);
+        for most in [Some(SEVERAL_CHECK_BYTES), between, Some(usize::MAX)]
+            .into_iter()
+            .flatten()
+        {
+            let left = self
+                .plain_bytes
+                .checked_sub(most.min(DEFAULT_CAP).saturating_sub(own));
             self.plain_bytes = left.ok_or(AppendError::Costly)?;
             let permit = self.shared.check(most).await;
             let (log, records) = (Arc::clone(log), records.clone());
