@@ -192,7 +192,7 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
         ["annotate", "topic", "fresh", "tidemark.dev/paused=true"],
     )
     .run();
-    let paused = warnings(&scene.apply("fresh", &spec("30d", ""), true));
+    let paused = warnings(&scene.apply("fresh", &spec("1Gi", ""), true));
     assert_eq!(
         paused,
         ["not applied: the Topic is paused; tidemark explain Paused"]

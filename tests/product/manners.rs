@@ -215,7 +215,7 @@ fn a_slip_is_answered_with_what_to_do() {
         ("plan", &["--file <FILE>"]),
         ("plan -f nowhere.yaml", &["nowhere.yaml", "No such file"]),
         ("plan -f empty", &["no Topic in empty", "kind: Topic"]),
-        ("plan -f /dev/zero", &["read /dev/zero", "larger than 4 MiB"]),
+        ("plan -f /dev/zero", &["/dev/zero: ", "larger than 4 MiB"]),
         (
             "plan -f key.yaml",
             &[

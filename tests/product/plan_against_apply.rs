@@ -326,6 +326,12 @@ fn an_unreadable_file_hides_no_verdict_and_is_no_deletion() {
         );
         assert!(text.contains("::error file=./0.yaml"), "{text}");
     }
+    std::fs::write(installation.home.join("topics/invalid.json"), b"\xe9").unwrap();
+    assert_eq!(
+        installation.plan_files(&[new.as_bytes()], &[]).0,
+        1,
+        "an unreadable base"
+    );
     let invalid = manifest("invalid", &json!({"partitions": 0})).to_string();
     std::fs::write(installation.home.join("topics/invalid.json"), invalid).unwrap();
     let (code, _, error) = installation.plan_files(&[new.as_bytes()], &[]);

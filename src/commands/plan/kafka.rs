@@ -159,8 +159,9 @@ fn condition(error: PlanError) -> anyhow::Result<Verdict> {
     let error = StorageError::from(error);
     let reason = match error.code() {
         Some(ProblemCode::Invalid) => Reason::Invalid,
-        Some(_) => blocked_by_error(&error).reason,
-        None => return Err(error.into()),
+        _ if blocked_by_error(&error).reason == Reason::Unsupported => Reason::Unsupported,
+        // Also a missing permission: the operator has credentials of its own.
+        _ => return Err(error.into()),
     };
     Ok(Verdict::of(Outcome::Refused, reason, error.to_string()))
 }

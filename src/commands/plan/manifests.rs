@@ -141,6 +141,9 @@ impl Read {
 
     /// Reports the Topics that are removed and were invalid in `base`: what their deletion does is unknown.
     pub fn check_removed(&mut self, base: &Self) {
+        // So is which Topics an unreadable file had.
+        self.errors
+            .extend(base.errors.iter().filter(|_| base.hidden).cloned());
         for key in base.named.iter().filter(|key| !base.topics.contains_key(*key)) {
             if !self.named.contains(key) {
                 let message = format!(

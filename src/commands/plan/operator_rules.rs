@@ -33,13 +33,13 @@ pub fn if_paused(declared: &Declared, verdict: Verdict) -> Verdict {
 }
 
 /// A Topic on unhealthy storage is not ready, whatever it declares. The exception is a change that deletes
-/// records on a full volume: that is the remedy, and a pipeline must not stop it.
+/// records on a full volume or in a damaged log: that can be the remedy, and a pipeline must not stop it.
 pub fn with_health(mut verdict: Verdict, health: &Health) -> Verdict {
     let frees = verdict
         .partitions
         .iter()
         .any(|partition| partition.bytes_freed > 0);
-    if health.is_healthy() || (health.reason == Reason::DiskFull && frees) {
+    if health.is_healthy() || (matches!(health.reason, Reason::DiskFull | Reason::Corrupt) && frees) {
         return verdict;
     }
     if matches!(verdict.verdict, Outcome::Applied | Outcome::Unchanged) {
@@ -96,7 +96,7 @@ mod tests {
         let mut verdict = examples::three().remove(0).verdict;
         assert_eq!(on(Reason::Corrupt, &verdict), Reason::SlowReader);
         (verdict.verdict, verdict.reason) = (Outcome::Applied, Reason::Applied);
-        assert_eq!(on(Reason::Corrupt, &verdict), Reason::Corrupt);
+        assert_eq!(on(Reason::ReadOnly, &verdict), Reason::ReadOnly);
         assert_eq!(on(Reason::DiskFull, &verdict), Reason::Applied);
         verdict.partitions.clear();
         assert_eq!(on(Reason::DiskFull, &verdict), Reason::DiskFull);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use anyhow::Context;
 
 use super::manifests::Declared;
-use super::operator_rules::ClaimedNames;
+use super::operator_rules::{ClaimedNames, paused};
 use super::planned::Planned;
 use crate::operator::plan::PAUSED_MESSAGE;
 use crate::operator::preview;
@@ -107,6 +107,8 @@ async fn after_deletions(
         match former.topic.deletion_policy() {
             _ if adopted.reason == Reason::Conflict => {}
             DeletionPolicy::Retain if declared.topic.spec.adopt == Some(true) => return Ok(adopted),
+            DeletionPolicy::Delete if declared.topic.is_paused() => return Ok(paused(adopted, false)),
+            DeletionPolicy::Delete if adopted.reason == Reason::Invalid => return Ok(adopted),
             DeletionPolicy::Delete if deletion(planner, former).await?.verdict != Outcome::Refused => {
                 let message = format!("{name}: topic would be deleted with its records, and created again");
                 return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
