@@ -19,6 +19,9 @@ metadata:
     kubernetes.io/service-account.name: {{ $name }}-engine
 type: kubernetes.io/service-account-token
 {{- if .Values.secure.issuerRef }}
+{{- if and .Values.external.advertise .Values.engine.advertise }}
+{{- fail "the certificate has one outside name: set external.advertise or engine.advertise, not both" }}
+{{- end }}
 {{- $host := regexReplaceAll ":[0-9]+$" (.Values.external.advertise | default .Values.engine.advertise) "" }}
 {{- $isAddress := regexMatch "^([0-9.]+|\\[.*\\])$" $host }}
 ---
