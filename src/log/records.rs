@@ -156,8 +156,10 @@ impl<'a> Iterator for CurrentRecords<'a> {
         if self.index >= self.header.record_count {
             let left = self.rest.len();
             let index = std::mem::replace(&mut self.index, -1);
-            let what = format!("{left} bytes are left over after the last record");
-            return (left > 0).then_some(Err(BatchError::BadRecord { index, what }));
+            return (left > 0).then(|| {
+                let what = format!("{left} bytes are left over after the last record");
+                Err(BatchError::BadRecord { index, what })
+            });
         }
         let record = self.read();
         self.index = if record.is_ok() {

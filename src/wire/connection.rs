@@ -4,14 +4,20 @@
 //! open a second connection for requests that may wait. A malformed frame or body and an unsupported version
 //! close the connection, because the client could not read an error response.
 //!
+//! Produce requests that arrive together are acknowledged together: one write to the socket costs as much as
+//! appending a small batch.
+//!
 //! Before that comes what its listener demands: a TLS handshake, then a SASL authentication.
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, BytesMut};
+use futures::future;
 use kafka_protocol::messages::ApiKey;
 use tokio::net::TcpStream;
 use zeroize::Zeroize;
@@ -25,12 +31,13 @@ use crate::wire::byte_reader::ByteReader;
 use crate::wire::close_reason::CloseReason;
 use crate::wire::codec::CallError;
 use crate::wire::fetch;
-use crate::wire::frame::{self, LENGTH_BYTES, RequestPrefix};
+use crate::wire::frame::{self, LENGTH_BYTES, RequestPrefix, is_request};
 use crate::wire::group_coordinator::ClientIdentity;
 use crate::wire::limits::{AnswerBudget, Charge, FREE_FRAME_BYTES, UNAUTHENTICATED_BYTES};
 use crate::wire::principal::Principal;
 use crate::wire::produce;
 use crate::wire::registry::{ApiEntry, ApiHandler, Call};
+use crate::wire::request_buffer::RequestBuffer;
 use crate::wire::response_writer::{EncodedResponse, ResponseWriter};
 use crate::wire::sasl::mechanism::Mechanism;
 use crate::wire::sasl::sasl_session::{Authenticated, SaslOutcome, SaslSession};
@@ -39,17 +46,8 @@ use crate::wire::tls::server_tls::ServerTls;
 use crate::wire::tls_session::TlsSession;
 use crate::wire::transport::Transport;
 
-/// Buffer for the first bytes of a request on an idle connection.
-const FIRST_READ: usize = 16 << 10;
-
-/// After requests up to this size the buffer is freed: the first bytes of the next one are read on the stack
-/// and copied. So ten thousand connections with small requests need little memory, whatever the allocator
-/// does with freed buffers.
-const SMALL: usize = 4 << 10;
-
-/// The buffer of a frame up to this size is allocated at once; that of a larger one grows with the received
-/// bytes, so that a claimed length alone costs nothing.
-const ALLOCATE_AT_ONCE: usize = 1 << 20;
+/// The most bytes with which a client may acknowledge a failed authentication.
+const ACKNOWLEDGEMENT_BYTES: usize = 4 << 10;
 
 /// A connection that is idle for this long frees its buffer.
 const KEEP_BUFFER: Duration = Duration::from_millis(500);
@@ -78,8 +76,7 @@ pub(crate) struct Connection<S> {
     software: String,
     /// The current request, or the last one.
     request: Option<RequestPrefix>,
-    input: BytesMut,
-    is_freed: bool,
+    input: RequestBuffer,
     writer: ResponseWriter,
     fetch: fetch::FetchState,
 }
@@ -103,8 +100,7 @@ impl<S: Broker> Connection<S> {
             client: Arc::new(client),
             software: String::new(),
             request: None,
-            input: BytesMut::new(),
-            is_freed: true,
+            input: RequestBuffer::default(),
             writer: ResponseWriter::default(),
             fetch: fetch::FetchState::default(),
         }
@@ -117,27 +113,26 @@ impl<S: Broker> Connection<S> {
 
     /// Serves until the connection must be closed; returns why.
     pub(crate) async fn run(&mut self) -> CloseReason {
+        let Err(reason) = self.serve().await;
+        // Records that were appended are acknowledged, whatever came after them.
+        let _ = Box::pin(self.write(EncodedResponse::none())).await;
+        self.count(reason)
+    }
+
+    async fn serve(&mut self) -> Result<Infallible, CloseReason> {
         // Boxed, so that an established connection does not keep the memory for it.
-        if let Err(reason) = Box::pin(self.establish()).await {
-            return self.count(reason);
-        }
+        Box::pin(self.establish()).await?;
         loop {
-            let frame = match self.next_frame().await {
-                Ok(frame) => frame,
-                Err(reason) => return self.count(reason),
-            };
-            let handled = match &self.authenticated {
+            let frame = self.next_frame().await?;
+            match &self.authenticated {
                 Some(_) if is_request(&frame.body, ApiKey::SaslHandshake) => {
-                    Box::pin(self.reauthenticate(frame)).await
+                    Box::pin(self.reauthenticate(frame)).await?;
                 }
-                Some(session) if self.has_expired(session) => Err(CloseReason::SessionExpired),
-                _ => self.handle(frame).await,
-            };
-            if let Err(reason) = handled {
-                return self.count(reason);
+                Some(session) if self.has_expired(session) => return Err(CloseReason::SessionExpired),
+                _ => self.handle(frame).await?,
             }
             if self.server.stop.is_cancelled() {
-                return CloseReason::Stopping;
+                return Err(CloseReason::Stopping);
             }
         }
     }
@@ -240,7 +235,7 @@ impl<S: Broker> Connection<S> {
         tokio::time::sleep(Duration::from_millis(fastrand::u64(FAILURE_DELAY_MS))).await;
         self.write(EncodedResponse::whole(response)).await?;
         if session.awaits_acknowledgement() {
-            let mut allowance = SMALL;
+            let mut allowance = ACKNOWLEDGEMENT_BYTES;
             let acknowledgement = self.unauthenticated_frame(&mut allowance).await?;
             let (response, _) = session.receive(&acknowledgement.body).await;
             self.write(EncodedResponse::whole(response)).await?;
@@ -252,12 +247,12 @@ impl<S: Broker> Connection<S> {
     /// clients.
     async fn unauthenticated_frame(&mut self, allowance: &mut usize) -> Result<Frame, CloseReason> {
         self.fill(LENGTH_BYTES).await?;
-        let length = self.input.get_u32() as usize;
+        let length = u32::from_be_bytes(self.input.prefix()) as usize;
         let left = allowance.checked_sub(length.saturating_add(LENGTH_BYTES));
         *allowance = left.ok_or(AuthenticationError::TooLarge)?;
-        self.fill(length).await?;
+        self.fill(length + LENGTH_BYTES).await?;
         Ok(Frame {
-            body: self.input.split_to(length),
+            body: self.input.take_frame(length),
             charge: Charge::none(),
         })
     }
@@ -306,23 +301,18 @@ impl<S: Broker> Connection<S> {
             let prefix = tokio::time::timeout(deadline, self.fill(LENGTH_BYTES));
             prefix.await.map_err(|_| CloseReason::Slow(deadline))??;
         }
-        let prefix = self
-            .input
-            .first_chunk::<LENGTH_BYTES>()
-            .copied()
-            .unwrap_or_default();
-        let length = frame::frame_length(prefix, self.server.limits.max_frame_bytes)?;
-        let whole = length + LENGTH_BYTES;
-        let charge = if self.input.len() < whole || length > FREE_FRAME_BYTES {
+        let length = frame::frame_length(self.input.prefix(), self.server.limits.max_frame_bytes)?;
+        let is_free = length <= FREE_FRAME_BYTES && self.input.len() >= length + LENGTH_BYTES;
+        // A Produce request is handled within the buffer that has it.
+        let charge = if is_free || self.input.has_produce_request() {
+            Charge::none()
+        } else {
             let time = self.server.limits.frame_time(length);
             tokio::time::timeout(time, self.arrival(length))
                 .await
                 .map_err(|_| CloseReason::Slow(time))??
-        } else {
-            Charge::none()
         };
-        let mut body = self.input.split_to(whole);
-        let _ = body.split_to(LENGTH_BYTES);
+        let body = self.input.take_frame(length);
         Ok(Frame { body, charge })
     }
 
@@ -347,11 +337,13 @@ impl<S: Broker> Connection<S> {
     /// Waits for the first bytes of a request. An idle connection holds no buffer.
     async fn first_bytes(&mut self) -> Result<(), CloseReason> {
         let idle = self.server.limits.idle;
-        let stop = self.server.stop.clone();
-        let keep = KEEP_BUFFER.min(idle);
-        let mut wait = if self.is_freed { idle } else { keep };
+        let mut wait = if self.input.is_allocated() {
+            KEEP_BUFFER.min(idle)
+        } else {
+            idle
+        };
         loop {
-            match self.try_fill() {
+            match self.input.try_fill(&mut self.transport, LENGTH_BYTES) {
                 Ok(0) => return Err(CloseReason::Closed),
                 Ok(_) => return Ok(()),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
@@ -359,11 +351,11 @@ impl<S: Broker> Connection<S> {
             }
             tokio::select! {
                 biased;
-                () = stop.cancelled() => return Err(CloseReason::Stopping),
+                () = self.server.stop.cancelled() => return Err(CloseReason::Stopping),
                 ready = tokio::time::timeout(wait, self.transport.socket.readable()) => match ready {
                     Ok(ready) => ready?,
-                    Err(_) if !self.is_freed && wait < idle => {
-                        self.free_buffer();
+                    Err(_) if wait < idle => {
+                        self.input.free();
                         wait = idle;
                     }
                     Err(_) => return Err(CloseReason::Idle(idle)),
@@ -375,14 +367,7 @@ impl<S: Broker> Connection<S> {
     /// Reads until the buffer holds `whole` bytes.
     async fn fill(&mut self, whole: usize) -> Result<(), CloseReason> {
         while self.input.len() < whole {
-            let missing = whole - self.input.len();
-            let size = if whole <= ALLOCATE_AT_ONCE {
-                missing
-            } else {
-                missing.min(self.input.len().max(ALLOCATE_AT_ONCE))
-            };
-            self.input.reserve(size);
-            match self.try_fill() {
+            match self.input.try_fill(&mut self.transport, whole) {
                 Ok(0) => return Err(CloseReason::Closed),
                 Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
@@ -392,25 +377,6 @@ impl<S: Broker> Connection<S> {
             }
         }
         Ok(())
-    }
-
-    fn free_buffer(&mut self) {
-        self.input = BytesMut::new();
-        self.is_freed = true;
-    }
-
-    fn try_fill(&mut self) -> io::Result<usize> {
-        if self.is_freed {
-            let mut first = [0; SMALL];
-            let read = self.transport.try_read(&mut &mut first[..])?;
-            self.input.extend_from_slice(&first[..read]);
-            self.is_freed = false;
-            return Ok(read);
-        }
-        if self.input.capacity() == self.input.len() {
-            self.input.reserve(FIRST_READ);
-        }
-        self.transport.try_read(&mut self.input)
     }
 
     async fn handle(&mut self, frame: Frame) -> Result<(), CloseReason> {
@@ -441,9 +407,19 @@ impl<S: Broker> Connection<S> {
             charges: Vec::new(),
             answer: AnswerBudget::ordinary(&server.budget),
         };
+        let length = frame.body.len();
         let response = self.respond(&server, entry, call, frame, body_at).await?;
         let failed = response.failed;
-        let written = self.write(response).await;
+        let written = if matches!(entry.handler, ApiHandler::Produce) {
+            self.input.reuse_for(length, &server.budget);
+            match self.input.has_produce_request() && self.writer.defer(&response) {
+                true => Ok(()),
+                false => self.write(response).await,
+            }
+        } else {
+            self.input.free();
+            self.write(response).await
+        };
         server
             .service
             .metrics()
@@ -460,14 +436,7 @@ impl<S: Broker> Connection<S> {
         body_at: usize,
     ) -> Result<EncodedResponse, CloseReason> {
         let Frame { mut body, charge } = frame;
-        if body.len() <= SMALL && self.input.is_empty() {
-            self.free_buffer();
-        }
         body.advance(body_at);
-        // A request that waits frees its frame; bytes behind it would keep the whole buffer in memory.
-        if body.len() > FREE_FRAME_BYTES && !matches!(entry.handler, ApiHandler::Produce) {
-            self.input = BytesMut::from(&self.input[..]);
-        }
         match &entry.handler {
             ApiHandler::ApiVersions => {
                 self.software = api_versions::software(call.version, &body).unwrap_or_default();
@@ -475,9 +444,11 @@ impl<S: Broker> Connection<S> {
                 Ok(EncodedResponse::whole(response))
             }
             ApiHandler::Produce => {
-                let response = produce::respond(server, &call, &body.freeze()).await;
-                drop(charge);
-                response
+                let response = async {
+                    let (body, _charge) = (body.freeze(), charge);
+                    produce::respond(server, &call, &body).await
+                };
+                self.without_delaying_others(pin!(response)).await
             }
             ApiHandler::Fetch => {
                 let fetch = fetch::respond(server, &mut self.fetch, &call, body.freeze(), charge);
@@ -494,6 +465,20 @@ impl<S: Broker> Connection<S> {
         }
     }
 
+    /// Waits for a response; deferred ones do not wait with it, as for an fsync.
+    async fn without_delaying_others(
+        &mut self,
+        mut response: impl Future<Output = Result<EncodedResponse, CloseReason>> + Unpin,
+    ) -> Result<EncodedResponse, CloseReason> {
+        if let Some(response) = future::poll_immediate(&mut response).await {
+            return response;
+        }
+        // Side by side: the request may hold what other connections wait for.
+        let (written, response) = future::join(self.write(EncodedResponse::none()), response).await;
+        written.and(response)
+    }
+
+    /// Writes the deferred responses and this one.
     async fn write(&mut self, response: EncodedResponse) -> Result<(), CloseReason> {
         let limits = &self.server.limits;
         let bytes = response.held_bytes();
@@ -531,10 +516,6 @@ fn entry_for<S>(server: &Server<S>, prefix: RequestPrefix) -> Result<Option<&Api
     } else {
         Err(unsupported())
     }
-}
-
-fn is_request(frame: &[u8], api: ApiKey) -> bool {
-    frame.starts_with(&(api as i16).to_be_bytes())
 }
 
 /// Waits for a part of the authentication that `began` then, unless its time is over or the server stops.

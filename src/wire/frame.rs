@@ -6,6 +6,7 @@
 //! where the version is flexible (header v1), except that ApiVersions always answers with header v0
 //! (KIP-511).
 use bytes::{BufMut, BytesMut};
+use kafka_protocol::messages::ApiKey;
 use thiserror::Error;
 
 use crate::wire::byte_reader::{ByteReader, MalformedRequest};
@@ -29,6 +30,11 @@ pub fn frame_length(prefix: [u8; LENGTH_BYTES], limit: usize) -> Result<usize, F
         .ok()
         .filter(|size| (8..=limit).contains(size))
         .ok_or(FrameError::Length { length, limit })
+}
+
+/// Whether a frame, without its length, is a request of `api`.
+pub(super) fn is_request(frame: &[u8], api: ApiKey) -> bool {
+    frame.starts_with(&(api as i16).to_be_bytes())
 }
 
 /// The part of a request header that is the same in every version.

@@ -72,6 +72,8 @@ pub struct Limits {
     pub frame_budget_bytes: usize,
     /// Bytes of larger frames in flight; at least `max_frame_bytes`.
     pub large_frame_budget_bytes: usize,
+    /// Bytes of buffers that producers reuse; beyond that, each of their requests is allocated anew.
+    pub producer_buffer_bytes: usize,
     /// Bytes of waiting fetches beyond [`FREE_FRAME_BYTES`]; one that exceeds them is answered at once.
     pub parked_budget_bytes: usize,
     /// Bytes of responses beyond [`FREE_FRAME_BYTES`] that are being sent; beyond that, a peer must read its
@@ -115,6 +117,7 @@ impl Default for Limits {
             authentication: AUTHENTICATION_TIME,
             frame_budget_bytes: 64 << 20,
             large_frame_budget_bytes: 128 << 20,
+            producer_buffer_bytes: 32 << 20,
             parked_budget_bytes: 64 << 20,
             answer_budget_bytes: 128 << 20,
             crowded_budget_bytes: 32 << 20,
@@ -136,11 +139,12 @@ impl Default for Limits {
 
 impl Limits {
     /// Every budget in bytes.
-    pub fn budgets(&mut self) -> [&mut usize; 9] {
+    fn budgets(&mut self) -> [&mut usize; 10] {
         [
             &mut self.max_frame_bytes,
             &mut self.frame_budget_bytes,
             &mut self.large_frame_budget_bytes,
+            &mut self.producer_buffer_bytes,
             &mut self.parked_budget_bytes,
             &mut self.answer_budget_bytes,
             &mut self.crowded_budget_bytes,
@@ -158,6 +162,7 @@ impl Limits {
             self.frame_budget_bytes.saturating_mul(3),
             self.large_frame_budget_bytes.max(self.max_frame_bytes),
             self.large_frame_budget_bytes,
+            self.producer_buffer_bytes,
             self.parked_budget_bytes,
             self.answer_budget_bytes,
             self.crowded_budget_bytes,
@@ -239,6 +244,7 @@ pub struct Budget {
     large: Pool,
     elements: Pool,
     many_elements: Pool,
+    producer_buffers: Pool,
     parked: Pool,
     answers: Pool,
     crowded: Pool,
@@ -355,6 +361,7 @@ impl Budget {
             large: Pool::new(limits.large_frame_budget_bytes.max(limits.max_frame_bytes)),
             elements: Pool::new(limits.frame_budget_bytes),
             many_elements: Pool::new(limits.large_frame_budget_bytes),
+            producer_buffers: Pool::new(limits.producer_buffer_bytes),
             parked: Pool::new(limits.parked_budget_bytes),
             answers: Pool::new(limits.answer_budget_bytes),
             checks: Arc::new(Semaphore::new(SEVERAL_CHECKS)),
@@ -373,6 +380,11 @@ impl Budget {
             &self.alone
         };
         Charge(Arc::clone(permits).acquire_owned().await.ok())
+    }
+
+    /// A charge for a buffer of `bytes` that a producer reuses, unless the budget is exhausted.
+    pub fn producer_buffer(&self, bytes: usize) -> Option<Charge> {
+        self.producer_buffers.try_charge(bytes)
     }
 
     /// A charge for a request of `bytes` that waits, unless the budget is exhausted.

@@ -33,11 +33,14 @@ pub mod limits;
 pub mod listener;
 pub mod not_served;
 pub mod partition;
+#[cfg(test)]
+mod pipelining_tests;
 pub mod principal;
 mod produce;
 mod produce_budget;
 pub mod registry;
 pub mod reload_status;
+mod request_buffer;
 pub mod response_writer;
 pub mod sasl;
 pub mod schema;

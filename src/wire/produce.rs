@@ -319,7 +319,7 @@ async fn append(
     let records = sent.body.get(sent.records.clone()).unwrap_or_default();
     check_request(sent.version, records)?;
     if !(-1..=1).contains(&sent.acks) {
-        let message = format!("acks is {}, where -1, 0 and 1 are known.", sent.acks);
+        let message = format!("acks is {}; it must be -1, 0 or 1.", sent.acks);
         return Err(rejected(ErrorCode::InvalidRequiredAcks, message));
     }
     let (name, index) = (&topic.name, partition.index());
@@ -359,7 +359,7 @@ fn check_request(version: i16, records: &[u8]) -> Result<(), Rejected> {
         if first.header.codec() == Ok(Codec::Zstd) && version < WITH_ZSTD {
             return Err(rejected(
                 ErrorCode::UnsupportedCompressionType,
-                format!("Produce version {version} does not know zstd; {WITH_ZSTD} is the first that does."),
+                format!("Produce version {version} does not support zstd; use {WITH_ZSTD} or later."),
             ));
         }
         if first.header.is_transactional() {

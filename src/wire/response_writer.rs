@@ -35,6 +35,9 @@ const COPY_BUFFER: usize = 256 << 10;
 /// Slices sent before this task yields to other connections.
 const SLICES_PER_TURN: usize = 16;
 
+/// The most bytes of deferred responses: about sixteen that acknowledge one batch each.
+const DEFERRED_BYTES: usize = 1 << 10;
+
 /// A part of a response.
 #[derive(Debug)]
 pub enum Part {
@@ -100,16 +103,38 @@ impl EncodedResponse {
 pub struct ResponseWriter {
     /// The descriptor cannot take `sendfile`; read and write from now on.
     copy_only: bool,
+    /// Responses that are written with the next one.
+    deferred: BytesMut,
 }
 
 impl ResponseWriter {
-    /// Writes a whole response. Fails if the peer takes no byte for `stall`.
+    /// Keeps a small response until the next [`Self::write`]; returns whether it did.
+    pub(crate) fn defer(&mut self, reply: &EncodedResponse) -> bool {
+        match &reply.parts[..] {
+            [Part::Bytes(bytes)] if self.deferred.len() + bytes.len() <= DEFERRED_BYTES => {
+                self.deferred.extend_from_slice(bytes);
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Writes the deferred responses and `reply`. Fails if the peer takes no byte for `stall`.
     pub(crate) async fn write(
         &mut self,
         transport: &mut Transport,
-        reply: EncodedResponse,
+        mut reply: EncodedResponse,
         stall: Duration,
     ) -> Result<(), CloseReason> {
+        if !self.deferred.is_empty() {
+            if self.defer(&reply) {
+                reply.parts.clear();
+            }
+            reply.parts.insert(0, Part::Bytes(self.deferred.split().freeze()));
+        }
+        if reply.parts.is_empty() {
+            return Ok(());
+        }
         let stream = &transport.socket;
         if let Some(tls) = &mut transport.tls {
             return write_encrypted(stream, tls, reply, stall).await;

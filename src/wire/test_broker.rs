@@ -64,6 +64,8 @@ pub(crate) struct TestBroker {
     topics: Mutex<BTreeMap<String, Arc<Topic>>>,
     next_producer: AtomicI64,
     pub(crate) full: AtomicBool,
+    /// Appends that end beyond this offset never become durable.
+    pub(crate) durable_up_to: AtomicI64,
     pub(crate) groups: Arc<TestGroups>,
     pub(crate) altered: Mutex<Vec<(ConfigResource, ConfigChange, bool)>>,
     pub(crate) auto_create: AtomicBool,
@@ -89,6 +91,7 @@ impl TestBroker {
             topics: Mutex::default(),
             next_producer: AtomicI64::new(1000),
             full: AtomicBool::new(false),
+            durable_up_to: AtomicI64::new(i64::MAX),
             groups: Arc::default(),
             altered: Mutex::default(),
             auto_create: AtomicBool::new(false),
@@ -191,6 +194,14 @@ impl Broker for TestBroker {
 
     fn auto_create_topics(&self) -> bool {
         self.auto_create.load(Ordering::SeqCst)
+    }
+
+    async fn make_durable(&self, appended: &[(Arc<Partition>, i64)]) -> Result<(), ApiError> {
+        let durable = self.durable_up_to.load(Ordering::Relaxed);
+        if appended.iter().any(|(_, end)| *end > durable) {
+            std::future::pending::<()>().await;
+        }
+        Ok(())
     }
 
     fn accepts_produce(&self) -> Result<(), ApiError> {

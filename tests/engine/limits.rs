@@ -249,6 +249,28 @@ async fn half_frames_are_not_kept_without_room_for_them() {
     assert!(grown < 100, "{grown} MiB for {} half frames", held.len());
 }
 
+#[tokio::test]
+async fn one_byte_after_a_large_request_does_not_keep_its_buffer() {
+    let home = TempDir::new("kept-buffers");
+    let mut engine = Tidemark::engine(home.path(), &["--memory", "1Gi"]);
+    let request = produce("unknown", vec![1; 16 << 20].into());
+    let before = peak_mib(&mut engine);
+    let mut connections = Vec::new();
+    for _ in 0..40 {
+        let mut connection = tokio::net::TcpStream::connect(engine.bootstrap()).await.unwrap();
+        Client::new(&mut connection, "greedy")
+            .call(9, &request)
+            .await
+            .unwrap();
+        tokio::io::AsyncWriteExt::write_u8(&mut connection, 0)
+            .await
+            .unwrap();
+        connections.push(connection);
+    }
+    let grown = peak_mib(&mut engine) - before;
+    assert!(grown < 300, "{grown} MiB for {} bytes", connections.len());
+}
+
 /// With 1,024 files at the most, as many connections as can be had and ever new segments, partitions go on
 /// taking records.
 #[tokio::test]

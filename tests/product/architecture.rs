@@ -166,6 +166,7 @@ const FILES: [(&str, &[&str]); 4] = [
             "reload_status",
             "secret",
             "authentication_log",
+            "request_buffer",
             "response_writer",
             "transport",
             "tls_session",
