@@ -51,12 +51,14 @@ mod state_check;
 mod stop;
 mod threads;
 pub mod topics;
+mod wiring;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 pub use error::EngineError;
-pub use start::{Platform, Starting, serve_error};
+pub use start::{Starting, serve_error};
+pub use wiring::Platform;
 
 use clock_guard::ClockGuard;
 use config::EngineConfig;

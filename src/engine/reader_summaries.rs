@@ -85,7 +85,7 @@ impl ReaderListener for ReaderSummaries {
 }
 
 /// Everything in the engine that follows readers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Listeners {
     pub pending: Arc<PendingChanges>,
     pub summaries: Arc<ReaderSummaries>,

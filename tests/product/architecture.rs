@@ -27,6 +27,7 @@ const FILES: [(&str, &[&str]); 4] = [
         "engine",
         &[
             "start",
+            "wiring",
             "stop",
             "control",
             "bound_listeners",

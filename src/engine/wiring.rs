@@ -1,0 +1,405 @@
+//! Puts the components of an engine together, from what its data directory holds.
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
+
+use crate::engine::clock_guard::{ClockGuard, Earlier};
+use crate::engine::config::EngineConfig;
+use crate::engine::control::Control;
+use crate::engine::data_directory::DataDirectory;
+use crate::engine::events::Events;
+use crate::engine::guard::checker::Checker;
+use crate::engine::guard::pending_runner::PendingRunner;
+use crate::engine::guard::{Guard, LossLedger};
+use crate::engine::health::{AskFileSystem, StorageHealth};
+use crate::engine::housekeeping::{Housekeeping, StopSignal};
+use crate::engine::log_starts::DurableLogStarts;
+use crate::engine::observer::Observer;
+use crate::engine::producer_ids::ProducerIds;
+use crate::engine::reader_summaries::{Listeners, ReaderReports};
+use crate::engine::readers::TopicReaders;
+use crate::engine::readers::watch::ReaderWatch;
+use crate::engine::removals::Removals;
+use crate::engine::resources::Resources;
+use crate::engine::retention_passes::{PassState, RetentionPasses};
+use crate::engine::scrape::Scrape;
+use crate::engine::state_check::StateCheck;
+use crate::engine::stop::Running;
+use crate::engine::topics::alter;
+use crate::engine::topics::catalog::Catalog;
+use crate::engine::topics::checkpoints::Checkpoints;
+use crate::engine::topics::load::TopicScan;
+use crate::engine::topics::partitions::PartitionOpener;
+use crate::engine::topics::registry::TopicRegistry;
+use crate::engine::{Engine, EngineError};
+use crate::groups::commit_lock::CommitLock;
+use crate::groups::topics::TopicImage;
+use crate::groups::{GroupConfig, Groups};
+use crate::log::below::FilesBelow;
+use crate::log::files::{FileKind, Files};
+use crate::log::handles::HandleCache;
+use crate::resource::access::Operation;
+use crate::resource::contract::Outcome;
+use crate::retention::DeletionReason;
+use crate::store::{Store, Table};
+use crate::telemetry::clock::millis;
+use crate::telemetry::metrics::Metrics;
+use crate::wire::authorization::Authorizer;
+
+/// The file system that an engine works on.
+#[derive(Debug, Clone)]
+pub struct Platform {
+    pub files: Arc<dyn Files>,
+    /// How the volume is asked for its state.
+    pub ask: AskFileSystem,
+}
+
+impl Platform {
+    pub fn of(config: &EngineConfig) -> Self {
+        Self {
+            files: FilesBelow::shared(&config.data),
+            ask: AskFileSystem::default(),
+        }
+    }
+}
+
+/// Opens everything and serves nothing. Blocks.
+pub(super) fn load(
+    mut config: EngineConfig,
+    directory: DataDirectory,
+    platform: Platform,
+    stop: CancellationToken,
+    control: &Control,
+) -> Result<Arc<Engine>, EngineError> {
+    config.defaults = alter::check(&config.defaults, "KEY").map_err(EngineError::Defaults)?;
+    begin_counting(control.metrics());
+    let (wiring, scan) = Wiring::open(config, directory, platform, control)?;
+    let engine = Arc::new(wiring.engine(&scan, stop)?);
+    engine.state_check.report(&engine.events);
+    scan.open(&engine.topics);
+    // A later start that does not find it knows that it is lost.
+    engine.clock_guard.store(&engine.topics.store);
+    let scrape = Scrape::new(Arc::downgrade(&engine));
+    engine.metrics.register(Box::new(scrape));
+    Ok(engine)
+}
+
+/// What the upper components are made of.
+struct Wiring<'a> {
+    config: Arc<EngineConfig>,
+    control: &'a Control,
+    directory: DataDirectory,
+    files: Arc<dyn Files>,
+    resources: Resources,
+    store: Store,
+    log_starts: Arc<DurableLogStarts>,
+    producer_ids: Arc<ProducerIds>,
+    authorizer: Option<Arc<Authorizer>>,
+    commit_lock: Arc<CommitLock>,
+    groups: Arc<Groups>,
+    listeners: Arc<Listeners>,
+    catalog: Arc<Catalog>,
+    state_check: Arc<StateCheck>,
+    clock_guard: Arc<ClockGuard>,
+    events: Arc<Events>,
+    health: Arc<StorageHealth>,
+}
+
+impl<'a> Wiring<'a> {
+    /// Reads what is stored, except for the logs.
+    fn open(
+        config: EngineConfig,
+        directory: DataDirectory,
+        Platform { files, ask }: Platform,
+        control: &'a Control,
+    ) -> Result<(Self, TopicScan), EngineError> {
+        let resources = Resources::share_out(&config);
+        let store = Store::open(&directory.state())?;
+        let logs = directory.logs();
+        let log_starts = DurableLogStarts::load(store.clone(), Arc::clone(&files), &logs)?;
+        let is_new_store = store.scan(Table::Topics)?.is_empty();
+        let producer_ids = producer_ids(&config, &store, is_new_store, files.as_ref(), &logs)?;
+        let mut scan = TopicScan::take(&config, files.as_ref(), &store, &logs)?;
+        let authorizer = authorizer(&config, control.metrics(), &scan);
+        let group_config = GroupConfig {
+            max_bytes: resources.group_bytes,
+            offsets_retention_ms: millis(config.offsets_retention),
+            authorizer: authorizer.clone(),
+            ..GroupConfig::default()
+        };
+        let (commit_lock, listeners) = (Arc::default(), Arc::<Listeners>::default());
+        let groups = groups(&config, group_config, &store, &commit_lock, &scan)?;
+        groups.listen(Arc::<Listeners>::clone(&listeners));
+        // Nothing is changed before everything stored could be read.
+        scan.take_marker(files.as_ref(), &logs)?;
+        let found = scan.records().map(|record| record.id).collect();
+        let state_check = StateCheck::new(&directory, &store, found, is_new_store)?;
+        let earlier = Earlier::load(&store, is_new_store)?;
+        groups.postpone_expiration(earlier.away_ms(config.clock.wall_ms()));
+        let hold = (!config.kafka_exact).then_some(config.clock_jump_hold);
+        let wiring = Self {
+            clock_guard: Arc::new(ClockGuard::new(Arc::clone(&config.clock), hold, &earlier)),
+            events: Arc::new(Events::load(Arc::clone(&config.clock), &config.data)),
+            health: Arc::new(StorageHealth::new(&logs, config.reserved_bytes, ask)),
+            config: Arc::new(config),
+            log_starts: Arc::new(log_starts),
+            producer_ids: Arc::new(producer_ids),
+            groups: Arc::new(groups),
+            state_check: Arc::new(state_check),
+            catalog: Arc::default(),
+            control,
+            directory,
+            files,
+            resources,
+            store,
+            authorizer,
+            commit_lock,
+            listeners,
+        };
+        Ok((wiring, scan))
+    }
+
+    fn engine(self, scan: &TopicScan, stop: CancellationToken) -> Result<Engine, EngineError> {
+        let topics = Arc::new(self.topics(scan));
+        let guard = Arc::new(self.guard(&topics)?);
+        let runner = Arc::new(PendingRunner {
+            guard: Arc::clone(&guard),
+        });
+        let watch = Arc::new(self.reader_watch());
+        let passes = Arc::new(self.passes(&watch, &runner));
+        let reports = Arc::new(self.reader_reports());
+        Ok(Engine {
+            observer: self.observer(&passes, &reports),
+            housekeeping: Arc::new(self.housekeeping(&topics, &passes, reports)),
+            config: self.config,
+            directory: self.directory,
+            events: self.events,
+            metrics: self.control.metrics().clone(),
+            health: self.health,
+            clock_guard: self.clock_guard,
+            state_check: self.state_check,
+            producer_ids: self.producer_ids,
+            groups: self.groups,
+            topics,
+            guard,
+            runner,
+            watch,
+            passes,
+            client_limits: self.resources.clients,
+            credentials: self.control.credentials().clone(),
+            broker: OnceLock::new(),
+            control: OnceLock::new(),
+            running: Running {
+                stop,
+                threads: Mutex::default(),
+                servers: Mutex::default(),
+            },
+        })
+    }
+
+    fn readers(&self) -> TopicReaders {
+        TopicReaders(Arc::clone(&self.groups))
+    }
+
+    fn topics(&self, scan: &TopicScan) -> TopicRegistry {
+        TopicRegistry {
+            config: Arc::clone(&self.config),
+            catalog: Arc::clone(&self.catalog),
+            store: self.store.clone(),
+            checkpoints: Checkpoints::new(
+                self.directory.logs(),
+                Arc::clone(&self.files),
+                Arc::clone(&self.log_starts),
+                scan.recovery_points().clone(),
+            ),
+            opener: PartitionOpener {
+                logs: self.directory.logs(),
+                files: Arc::clone(&self.files),
+                clock: Arc::clone(&self.config.clock),
+                handles: HandleCache::new(self.resources.open_files),
+                log_starts: Arc::clone(&self.log_starts),
+                recovery: self.control.recovery(),
+                durability: self.config.durability,
+                producer_expiration_ms: millis(self.config.producer_id_expiration),
+            },
+            removals: Removals::default(),
+            authorizer: self.authorizer.clone(),
+            groups: Arc::clone(&self.groups),
+            events: Arc::clone(&self.events),
+            lock: Mutex::new(()),
+            is_closed: false.into(),
+        }
+    }
+
+    fn guard(&self, topics: &Arc<TopicRegistry>) -> Result<Guard, EngineError> {
+        Ok(Guard {
+            config: Arc::clone(&self.config),
+            topics: Arc::clone(topics),
+            groups: Arc::clone(&self.groups),
+            checker: Checker {
+                readers: self.readers(),
+                clock_guard: Arc::clone(&self.clock_guard),
+                state_check: Arc::clone(&self.state_check),
+                check_interval: self.config.check_interval,
+            },
+            pending: Arc::clone(&self.listeners.pending),
+            commit_lock: Arc::clone(&self.commit_lock),
+            losses: LossLedger::load(&self.store)?,
+            events: Arc::clone(&self.events),
+            metrics: self.control.metrics().clone(),
+        })
+    }
+
+    fn reader_watch(&self) -> ReaderWatch {
+        ReaderWatch {
+            catalog: Arc::clone(&self.catalog),
+            readers: self.readers(),
+            clock_guard: Arc::clone(&self.clock_guard),
+            events: Arc::clone(&self.events),
+            metrics: self.control.metrics().clone(),
+            alert_below: self.config.headroom_alert,
+            low: Mutex::default(),
+        }
+    }
+
+    fn passes(&self, watch: &Arc<ReaderWatch>, runner: &Arc<PendingRunner>) -> RetentionPasses {
+        RetentionPasses {
+            config: Arc::clone(&self.config),
+            catalog: Arc::clone(&self.catalog),
+            readers: self.readers(),
+            watch: Arc::clone(watch),
+            pending: Arc::clone(&self.listeners.pending),
+            runner: Arc::clone(runner),
+            commit_lock: Arc::clone(&self.commit_lock),
+            clock_guard: Arc::clone(&self.clock_guard),
+            state_check: Arc::clone(&self.state_check),
+            health: Arc::clone(&self.health),
+            events: Arc::clone(&self.events),
+            metrics: self.control.metrics().clone(),
+            state: PassState::default(),
+        }
+    }
+
+    fn reader_reports(&self) -> ReaderReports {
+        ReaderReports {
+            catalog: Arc::clone(&self.catalog),
+            readers: self.readers(),
+            pending: Arc::clone(&self.listeners.pending),
+            summaries: Arc::clone(&self.listeners.summaries),
+            events: Arc::clone(&self.events),
+            clock: Arc::clone(&self.config.clock),
+        }
+    }
+
+    fn observer(&self, passes: &Arc<RetentionPasses>, reports: &Arc<ReaderReports>) -> Observer {
+        Observer {
+            credentials: self.control.credentials().clone(),
+            config: Arc::clone(&self.config),
+            catalog: Arc::clone(&self.catalog),
+            pending: Arc::clone(&self.listeners.pending),
+            readers: self.readers(),
+            reports: Arc::clone(reports),
+            passes: Arc::clone(passes),
+            clock_guard: Arc::clone(&self.clock_guard),
+            state_check: Arc::clone(&self.state_check),
+            health: Arc::clone(&self.health),
+        }
+    }
+
+    fn housekeeping(
+        &self,
+        topics: &Arc<TopicRegistry>,
+        passes: &Arc<RetentionPasses>,
+        reports: Arc<ReaderReports>,
+    ) -> Housekeeping {
+        Housekeeping {
+            config: Arc::clone(&self.config),
+            topics: Arc::clone(topics),
+            groups: Arc::clone(&self.groups),
+            passes: Arc::clone(passes),
+            runner: Arc::clone(&passes.runner),
+            reports,
+            clock_guard: Arc::clone(&self.clock_guard),
+            health: Arc::clone(&self.health),
+            events: Arc::clone(&self.events),
+            stop: StopSignal::default(),
+            damaged: Mutex::default(),
+        }
+    }
+}
+
+/// Series whose labels are known from the start begin at 0, so that the first of each kind shows as an
+/// increase.
+fn begin_counting(metrics: &Metrics) {
+    for reason in DeletionReason::ALL {
+        metrics.retention_deleted(reason.as_str(), 0, 0, 0);
+    }
+    for outcome in Outcome::ALL {
+        metrics.verdicts(outcome.as_str(), 0);
+    }
+    // Where a client without access is stopped first.
+    for (api, operation) in [
+        ("Metadata", Operation::Describe),
+        ("FindCoordinator", Operation::Describe),
+        ("Produce", Operation::Write),
+        ("Fetch", Operation::Read),
+        ("OffsetCommit", Operation::Read),
+    ] {
+        metrics.authorization_denied(api, operation.as_str(), 0);
+    }
+}
+
+/// Producer ids that begin beyond whatever an earlier store or broker can have assigned, unless the directory
+/// never held anything.
+fn producer_ids(
+    config: &EngineConfig,
+    store: &Store,
+    is_new_store: bool,
+    files: &dyn Files,
+    logs: &Path,
+) -> Result<ProducerIds, EngineError> {
+    let is_directory = |entry: &crate::log::files::DirectoryEntry| entry.kind == FileKind::Directory;
+    let is_empty = files
+        .list(logs)
+        .is_ok_and(|entries| !entries.iter().any(is_directory));
+    let first = match is_new_store && is_empty {
+        true => 0,
+        false => config.clock.wall_ms().max(0) << 10,
+    };
+    Ok(ProducerIds::load(store.clone(), first)?)
+}
+
+/// With the rules of the topics that were found; `None` without authorization.
+fn authorizer(config: &EngineConfig, metrics: &Metrics, scan: &TopicScan) -> Option<Arc<Authorizer>> {
+    let authorizer = Authorizer::new(
+        config.authorization.clone()?,
+        Arc::clone(&config.clock),
+        metrics.clone(),
+    );
+    scan.records()
+        .for_each(|record| authorizer.set_rules(&record.name, &record.access));
+    Some(Arc::new(authorizer))
+}
+
+fn groups(
+    config: &EngineConfig,
+    group_config: GroupConfig,
+    store: &Store,
+    commit_lock: &Arc<CommitLock>,
+    scan: &TopicScan,
+) -> Result<Groups, EngineError> {
+    let topics = scan.records().map(|record| TopicImage {
+        name: Arc::from(record.name.as_str()),
+        id: record.id,
+        partitions: record.partitions,
+    });
+    let clock = Arc::clone(&config.clock);
+    let commit_lock = Arc::clone(commit_lock);
+    Groups::start(store.clone(), clock, group_config, commit_lock, topics.collect()).map_err(|error| {
+        EngineError::State {
+            what: error.to_string(),
+        }
+    })
+}
