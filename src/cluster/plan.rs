@@ -121,15 +121,12 @@ pub async fn plan(
 pub fn as_applied(mut verdict: Verdict, desired: &DesiredTopic) -> Verdict {
     let count = verdict.partition_count;
     if let Some(declared) = desired.partitions.filter(|declared| *declared != count) {
-        verdict.changes.push(SettingChange {
+        verdict = verdict.with_changes(vec![SettingChange {
             key: "partitions".to_owned(),
             partition: None,
             from: count.to_string(),
             to: declared.to_string(),
-        });
-        if verdict.verdict == Outcome::Unchanged {
-            verdict.verdict = Outcome::Applied;
-        }
+        }]);
     }
     if verdict.reason == Reason::SlowReader && desired.readers.on_loss == OnLoss::Clamp {
         (verdict.verdict, verdict.reason) = (Outcome::Clamped, Reason::Clamped);

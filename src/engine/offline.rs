@@ -155,7 +155,7 @@ impl AtRest {
             }
             let partitions = desired.partitions.unwrap_or(1);
             let record = TopicRecord::new(topic, Uuid::nil(), partitions, Layers::default(), 0);
-            return Ok(spec_changes::add(declare::would_be_created(&record), others));
+            return Ok(declare::would_be_created(&record).with_changes(others));
         };
         let desired = &planned::as_requested(Some(record), desired);
         if let Err(refusal) = declare::check_owner(record, desired) {
@@ -198,7 +198,7 @@ impl AtRest {
         if desired.partitions.is_some_and(|count| count < record.partitions) {
             verdict.not_applied.push(declare::partition_decrease(record));
         }
-        Ok(planned::verdict(Ok(spec_changes::add(verdict, others)))?)
+        Ok(planned::verdict(Ok(verdict.with_changes(others)))?)
     }
 
     fn inspect(&self, topic: &str, number: i32) -> Result<PartitionReport, OfflineError> {

@@ -191,7 +191,7 @@ impl Guard {
                 verdict.lowest_safe = planned::lowest_safe(&layers, &clamp);
             }
         }
-        Ok(spec_changes::add(verdict, others))
+        Ok(verdict.with_changes(others))
     }
 
     fn declare(

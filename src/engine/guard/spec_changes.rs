@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::engine::topics::record::TopicRecord;
-use crate::resource::contract::{DesiredTopic, Outcome, ReadersPolicy, SettingChange, Verdict};
+use crate::resource::contract::{DesiredTopic, ReadersPolicy, SettingChange};
 use crate::resource::units;
 use crate::telemetry::text;
 
@@ -30,14 +30,6 @@ pub(crate) fn of(record: Option<&TopicRecord>, desired: &DesiredTopic) -> Vec<Se
         rules.map(|rules| rules.iter().map(ToString::to_string).collect()),
     );
     changes.0
-}
-
-pub(crate) fn add(mut verdict: Verdict, changes: Vec<SettingChange>) -> Verdict {
-    if verdict.verdict == Outcome::Unchanged && !changes.is_empty() {
-        verdict.verdict = Outcome::Applied;
-    }
-    verdict.changes.extend(changes);
-    verdict
 }
 
 #[derive(Default)]
