@@ -126,15 +126,13 @@ impl CommittedOffsets {
     }
 
     /// Restores when a group left a topic from what an earlier version wrote, unless that is known.
-    pub fn left(&mut self, group: &Arc<str>, TopicRef(topic): TopicRef<'_, Arc<str>>, left_ms: i64) {
-        if self
-            .interest(group, TopicRef(topic))
-            .is_none_or(|known| known.left_ms.is_none())
-        {
-            let known = self.interest(group, TopicRef(topic)).cloned().unwrap_or_default();
-            let left_ms = Some(left_ms);
-            self.put_interest(group, TopicRef(topic), Interest { left_ms, ..known });
-        }
+    pub fn left(&mut self, group: &Arc<str>, topic: TopicRef<'_, Arc<str>>, left_ms: i64) {
+        let mut interest = self
+            .interest(group, TopicRef(topic.0))
+            .cloned()
+            .unwrap_or_default();
+        interest.left_ms.get_or_insert(left_ms);
+        self.put_interest(group, topic, interest);
     }
 
     pub fn put_interest(
@@ -224,7 +222,6 @@ impl CommittedOffsets {
         self.former.get(topic).into_iter().flatten()
     }
 
-    /// The former positions of one group on `topic`, by partition.
     /// Topics on which the group has former positions.
     pub fn former_topics(&self, group: &str) -> impl Iterator<Item = &Arc<str>> {
         let topics = self
@@ -234,6 +231,7 @@ impl CommittedOffsets {
         topics.map(|(topic, _)| topic)
     }
 
+    /// The former positions of one group on `topic`, by partition.
     pub fn former_of(
         &self,
         group: &str,
@@ -342,7 +340,7 @@ impl CommittedOffsets {
         let old = partitions.remove(&key.partition);
         if partitions.is_empty() {
             offsets.topics.remove(&key.topic);
-            self.no_longer_on(TopicRef(&Arc::clone(&key.topic)), &key.group);
+            self.no_longer_on(TopicRef(&key.topic), &key.group);
         }
         self.drop_if_idle(&key.group);
         self.replaced(key, old.as_ref(), None);
