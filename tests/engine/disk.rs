@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
 use futures::StreamExt as _;
-use tidemark::engine::Platform;
 use tidemark::engine::health::{AskFileSystem, file_system};
+use tidemark::engine::{Engine, EngineError, Platform};
 use tidemark::log::files::DiskFiles;
 use tidemark::log::open_log::Durability;
 use tidemark::operator::storage::Storage as _;
@@ -481,8 +481,14 @@ async fn a_position_beyond_the_end_of_a_reopened_log_stays_unknown() {
     read_only.store(true, Ordering::SeqCst);
     scene.ready(200, "ReadOnly").await;
     std::fs::write(data.join("logs/t-0/00000000000000000000.log"), "").unwrap();
-    files.inject(Fault::nth(Operation::List, 0, Effect::Emfile).on("t-0"));
+    files.inject(Fault::every(Operation::List, Effect::Emfile).on("t-0"));
     read_only.store(false, Ordering::SeqCst);
+    crate::scene::eventually("the partition to be offline", async || {
+        let log_end = scene.observe("t").await.partitions[0].log_end;
+        if log_end == -1 { Ok(()) } else { Err(log_end) }
+    })
+    .await;
+    files.heal();
     let first =
         crate::scene::eventually("the log to be reopened", async || produce(&mut scene, "t").await).await;
     assert_eq!(first, 0);
@@ -507,4 +513,41 @@ async fn a_lack_of_file_descriptors_passes() {
     files.heal();
     assert_eq!(produce(&mut scene, "t").await.unwrap(), 10);
     assert!(scene.observe("t").await.health.is_healthy());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partition_that_lacks_file_descriptors_at_start_is_opened_later() {
+    let (files, _, platform) = breakable();
+    let mut scene = Scene::read_to("g", 100, &Desired::new()).await;
+    files.inject(Fault::every(Operation::List, Effect::Emfile).on("t-0"));
+    scene.restart_on(Some(platform), |_| {}).await;
+    let verdict = scene
+        .apply("t", &Desired::new().set("retention.ms", 5 * DAY))
+        .await;
+    assert_eq!(verdict.reason, "ReaderUnknown", "{}", verdict.message);
+    let failures = files.hit();
+    crate::scene::eventually("a retry to fail", async || {
+        (files.hit() > failures).then_some(()).ok_or("no retry")
+    })
+    .await;
+    files.heal();
+    scene.resumed("t").await;
+    assert_eq!(produce(&mut scene, "t").await.unwrap(), 100);
+    assert!(scene.observe("t").await.health.is_healthy());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_start_without_a_file_descriptor_for_a_topic_id_fails() {
+    let (files, _, platform) = breakable();
+    let mut scene = Scene::new().await;
+    scene.apply("t", &Desired::new()).await;
+    scene.engine.shutdown().await;
+    files.inject(Fault::every(Operation::Open, Effect::Emfile).on("partition.metadata"));
+    let Err(error) = Engine::start_on(scene.config.clone(), platform).await else {
+        panic!("the engine started with a partition that stays offline");
+    };
+    assert!(
+        matches!(&error, EngineError::Log(cause) if cause.is_passing()),
+        "{error}"
+    );
 }

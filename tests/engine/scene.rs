@@ -87,9 +87,14 @@ impl Scene {
 
     /// Stops the engine in order and starts one on the same directory.
     pub async fn restart(&mut self, set_up: impl FnOnce(&mut EngineConfig)) {
+        self.restart_on(None, set_up).await;
+    }
+
+    /// The same on a file system that the test can break.
+    pub async fn restart_on(&mut self, platform: Option<Platform>, set_up: impl FnOnce(&mut EngineConfig)) {
         self.engine.shutdown().await;
         set_up(&mut self.config);
-        let (engine, control, kafka) = start(&self.config, None).await;
+        let (engine, control, kafka) = start(&self.config, platform).await;
         self.engine = engine;
         self.control = control;
         self.kafka = kafka;
