@@ -112,6 +112,7 @@ impl Housekeeping {
     fn tick(&self, due: &mut Due) {
         let now = self.config.clock.monotonic();
         self.probe_storage();
+        self.retry_offline();
         if now >= due.pass {
             due.pass = self.next_pass(now);
             self.passes.run();
@@ -239,6 +240,17 @@ impl Housekeeping {
                 tracing::warn!(topic, partition, %error, "cannot flush partition");
             }
         });
+    }
+
+    /// Only on a healthy volume: any other error than a transient one ends the retries of a partition.
+    fn retry_offline(&self) {
+        if !self.health.now().is_healthy() {
+            return;
+        }
+        for topic in self.topics.retry_offline() {
+            self.runner.guard.pending.wake(&topic.record.name);
+            self.events.wake(&topic.record.name, topic.record.owner.as_ref());
+        }
     }
 
     /// Probes the volume; reports a change, and opens partitions again that failed while it did not serve.

@@ -176,7 +176,7 @@ impl Observer {
                     high_watermark: -1,
                     log_end: -1,
                     oldest_segment_ms: -1,
-                    unhealthy: Some(corrupt(offline)),
+                    unhealthy: Some(corrupt(&offline.reason)),
                     ..ObservedPartition::default()
                 };
             }

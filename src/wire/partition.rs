@@ -1,4 +1,5 @@
 //! A partition: its log, or the reason why it is offline.
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::log::partition::PartitionLog;
@@ -7,7 +8,24 @@ use crate::wire::api_error::ApiError;
 use crate::wire::error_code::ErrorCode;
 
 /// The log of a partition, or why it is offline.
-pub type OpenedLog = Result<Arc<PartitionLog>, Arc<str>>;
+pub type OpenedLog = Result<Arc<PartitionLog>, OfflineLog>;
+
+/// A log that could not be opened.
+#[derive(Debug, Clone)]
+pub struct OfflineLog {
+    pub reason: Arc<str>,
+    /// `None` unless the cause is transient.
+    pub retry: Option<OpenRetry>,
+}
+
+/// How to bring an offline log online.
+#[derive(Debug, Clone)]
+pub enum OpenRetry {
+    /// It never held a record.
+    Create,
+    /// As after an unclean stop, because a failed attempt may have changed files.
+    Recover { directory: PathBuf, recovery_point: i64 },
+}
 
 /// Makes those of the logs durable for which `is_wanted` holds, up to the log end given with each. Each waits
 /// for the disk on a thread of its own.
@@ -69,7 +87,7 @@ impl Partition {
     }
 
     pub fn offline_reason(&self) -> Option<&str> {
-        self.log.as_ref().err().map(|reason| &**reason)
+        self.log.as_ref().err().map(|offline| &*offline.reason)
     }
 
     /// Compares a client's leader epoch with the current one; a negative one is not compared (KIP-320).

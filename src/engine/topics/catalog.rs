@@ -57,7 +57,10 @@ impl TopicState {
             })?;
         state.as_ref().map_err(|offline| Refusal::Storage {
             reason: Reason::Corrupt,
-            message: format!("partition {partition} of topic {name} is offline: {offline}"),
+            message: format!(
+                "partition {partition} of topic {name} is offline: {}",
+                offline.reason
+            ),
         })
     }
 }

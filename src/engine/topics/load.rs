@@ -1,6 +1,6 @@
 //! Start: from the state store and the log directory to topics that are served.
 //!
-//! A partition that cannot be opened stays offline with its reason; no other one is affected. Logs are opened
+//! A partition that cannot be opened is offline with its reason; no other one is affected. Logs are opened
 //! by several threads, because after a crash each one reads its tail again.
 use std::path::Path;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::engine::topics::catalog::TopicState;
 use crate::engine::topics::inventory::{self, FoundDirectory, Inventory, PartitionStart, TopicStart};
-use crate::engine::topics::partitions::{LastStop, PartitionOpener, Term};
+use crate::engine::topics::partitions::{LastStop, PartitionOpener, Term, offline_log};
 use crate::engine::topics::record::{DeletionRecord, TopicRecord};
 use crate::engine::topics::registry::TopicRegistry;
 use crate::engine::{EngineError, config, threads};
@@ -18,7 +18,7 @@ use crate::log::files::{FileKind, Files};
 use crate::log::names;
 use crate::log::partition::PartitionLog;
 use crate::store::{Batch, Store, Table};
-use crate::wire::partition::OpenedLog;
+use crate::wire::partition::{OfflineLog, OpenRetry, OpenedLog};
 
 /// Why a partition stays offline whose directory is something else.
 const NO_DIRECTORY: &str =
@@ -129,7 +129,11 @@ fn found_directories(
         }
         let metadata = logs.join(&entry.name).join(names::PARTITION_METADATA);
         let topic_id = if names::PartitionDirectoryName::parse(&entry.name).is_some() {
-            checkpoints::read_topic_id(files, &metadata).map_err(|error| error.to_string())
+            match checkpoints::read_topic_id(files, &metadata) {
+                // The ids decide which topics there are, and only a start decides that.
+                Err(error) if error.is_passing() => return Err(EngineError::Log(error)),
+                read => read.map_err(|error| error.to_string()),
+            }
         } else {
             Ok(None)
         };
@@ -245,7 +249,7 @@ impl TopicScan {
         partition: i32,
         start: &PartitionStart,
     ) -> OpenedLog {
-        let opened = match start {
+        let (opened, retry) = match start {
             PartitionStart::Open { directory, write_id } => {
                 let directory = opener.logs.join(directory);
                 if *write_id {
@@ -261,9 +265,13 @@ impl TopicScan {
                     clean: self.clean,
                     recovery_point: point.copied().unwrap_or(0),
                 };
-                opener.open(record, partition, directory, last_stop)
+                let retry = OpenRetry::Recover {
+                    directory: directory.clone(),
+                    recovery_point: last_stop.recovery_point,
+                };
+                (opener.open(record, partition, directory, last_stop), retry)
             }
-            PartitionStart::Create => opener.create(record, partition),
+            PartitionStart::Create => (opener.create(record, partition), OpenRetry::Create),
             PartitionStart::Offline { reason } => {
                 tracing::error!(
                     topic = record.name,
@@ -271,15 +279,12 @@ impl TopicScan {
                     reason,
                     "cannot open partition; it stays offline"
                 );
-                return Err(Arc::from(reason.as_str()));
+                return Err(OfflineLog {
+                    reason: Arc::from(reason.as_str()),
+                    retry: None,
+                });
             }
         };
-        match opened {
-            Ok(log) => Ok(log),
-            Err(error) => {
-                tracing::error!(topic = record.name, partition, %error, "cannot open partition; it stays offline");
-                Err(Arc::from(error.to_string()))
-            }
-        }
+        opened.map_err(|error| offline_log(&record.name, partition, &error, retry))
     }
 }

@@ -18,7 +18,7 @@ use crate::resource::names as topic_names;
 use crate::resource::newtypes::PartitionIndex;
 use crate::telemetry::clock::Clock;
 use crate::wire::broker::Topic;
-use crate::wire::partition::{OpenedLog, Partition};
+use crate::wire::partition::{OfflineLog, OpenRetry, OpenedLog, Partition};
 
 /// How a log was left.
 #[derive(Debug, Clone, Copy)]
@@ -40,6 +40,20 @@ pub(crate) enum Term {
     Continues,
     /// Under a new one.
     Begins,
+}
+
+/// Logs why a partition cannot be opened; keeps `retry` if the cause is transient.
+pub(crate) fn offline_log(topic: &str, partition: i32, error: &LogError, retry: OpenRetry) -> OfflineLog {
+    let retry = error.is_passing().then_some(retry);
+    if retry.is_some() {
+        tracing::warn!(topic, partition, %error, "cannot open partition, will retry");
+    } else {
+        tracing::error!(topic, partition, %error, "cannot open partition; it stays offline");
+    }
+    OfflineLog {
+        reason: Arc::from(error.to_string()),
+        retry,
+    }
 }
 
 /// Opens partitions of one log directory.
@@ -114,6 +128,31 @@ impl PartitionOpener {
             producer_expiration_ms: self.producer_expiration_ms,
         };
         Ok(Arc::new(PartitionLog::open_with(open, &self.recovery)?))
+    }
+
+    /// Opens a partition after a failure.
+    ///
+    /// # Errors
+    /// It fails again.
+    pub fn retry(
+        &self,
+        record: &TopicRecord,
+        partition: i32,
+        retry: &OpenRetry,
+    ) -> Result<Arc<PartitionLog>, LogError> {
+        match retry {
+            OpenRetry::Create => self.create(record, partition),
+            OpenRetry::Recover {
+                directory,
+                recovery_point,
+            } => {
+                let last_stop = LastStop {
+                    clean: false,
+                    recovery_point: *recovery_point,
+                };
+                self.open(record, partition, directory.clone(), last_stop)
+            }
+        }
     }
 
     /// Puts a topic together. Its leader epoch is the highest that it ever had, or the one after that.

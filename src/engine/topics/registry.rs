@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use backon::{BlockingRetryable as _, ExponentialBuilder};
 use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
 
@@ -21,7 +20,7 @@ use crate::engine::removals::{self, Removals};
 use crate::engine::threads;
 use crate::engine::topics::catalog::{Catalog, TopicState};
 use crate::engine::topics::checkpoints::Checkpoints;
-use crate::engine::topics::partitions::{LastStop, PartitionOpener, Term};
+use crate::engine::topics::partitions::{PartitionOpener, Term, offline_log};
 use crate::engine::topics::record::{DeletionRecord, Layers, TopicRecord};
 use crate::groups::Groups;
 use crate::log::error::LogError;
@@ -36,7 +35,7 @@ use crate::telemetry::failpoints::fail_point;
 use crate::wire::authorization::Authorizer;
 use crate::wire::connection_limit;
 use crate::wire::creator::Creator;
-use crate::wire::partition::OpenedLog;
+use crate::wire::partition::{OpenRetry, OpenedLog};
 
 /// The lock on changes of topics, held.
 pub(crate) type TopicLock<'a> = MutexGuard<'a, ()>;
@@ -442,59 +441,72 @@ impl TopicRegistry {
 
     /// Opens partitions again whose storage failed.
     pub fn reopen_failed(&self) {
-        let Ok(_lock) = self.lock() else { return };
-        for topic in self.catalog.snapshot().iter() {
-            let has_failed =
-                |log: &Arc<crate::log::partition::PartitionLog>| matches!(log.phase(), Phase::Poisoned(_));
-            if topic.logs().any(|(_, log)| has_failed(log)) {
-                self.reopen(topic);
-            }
-        }
+        self.reopen_all(|state| {
+            let log = state.as_ref().ok()?;
+            matches!(log.phase(), Phase::Poisoned(_)).then(|| OpenRetry::Recover {
+                directory: log.directory().to_path_buf(),
+                recovery_point: log.recovery_point(),
+            })
+        });
     }
 
-    fn reopen(&self, topic: &TopicState) {
+    /// Opens partitions that are offline for lack of file descriptors or memory; returns the topics that
+    /// changed.
+    pub fn retry_offline(&self) -> Vec<Arc<TopicState>> {
+        self.reopen_all(|state| state.as_ref().err()?.retry.clone())
+    }
+
+    fn reopen_all(&self, retry_of: fn(&OpenedLog) -> Option<OpenRetry>) -> Vec<Arc<TopicState>> {
+        let topics = self.catalog.snapshot();
+        topics
+            .iter()
+            .filter(|topic| topic.partitions.iter().any(|state| retry_of(state).is_some()))
+            .filter_map(|topic| self.reopen(topic.record.id, retry_of))
+            .collect()
+    }
+
+    /// Returns the new state of the topic, if it changed.
+    fn reopen(&self, id: Uuid, retry_of: fn(&OpenedLog) -> Option<OpenRetry>) -> Option<Arc<TopicState>> {
+        let _lock = self.lock().ok()?;
+        let topic = self.catalog.by_id(id)?;
         let record = &topic.record;
         let mut partitions = topic.partitions.clone();
+        let (mut has_changed, mut term) = (false, Term::Continues);
         for (partition, state) in (0..).zip(&mut partitions) {
-            let Ok(log) = state.clone() else { continue };
-            if !matches!(log.phase(), Phase::Poisoned(_)) {
-                continue;
+            let Some(retry) = retry_of(state) else { continue };
+            if let Ok(log) = state {
+                log.retire();
             }
-            let last_stop = LastStop {
-                clean: false,
-                recovery_point: log.recovery_point(),
-            };
-            log.retire();
-            let open = || {
-                self.opener
-                    .open(record, partition, log.directory().to_path_buf(), last_stop)
-            };
-            let opened = open
-                .retry(ExponentialBuilder::new().with_min_delay(std::time::Duration::from_millis(20)))
-                .sleep(std::thread::sleep)
-                .when(LogError::is_passing);
-            *state = match opened.call() {
+            *state = match self.opener.retry(record, partition, &retry) {
                 Ok(log) => {
                     tracing::info!(
                         topic = record.name,
                         partition,
                         "partition reopened after a storage failure"
                     );
+                    term = Term::Begins;
                     Ok(log)
                 }
-                Err(error) => {
-                    tracing::error!(topic = record.name, partition, %error, "cannot open partition; it stays offline");
-                    Err(Arc::from(error.to_string()))
-                }
+                Err(error) if error.is_passing() && state.is_err() => continue,
+                Err(error) => Err(offline_log(&record.name, partition, &error, retry)),
             };
+            has_changed = true;
         }
-        let state = self.opener.topic(record.clone(), partitions, Term::Begins);
+        if !has_changed {
+            return None;
+        }
+        let state = self.opener.topic(record.clone(), partitions, term);
+        // Partitions that return one by one raise the epoch by more than a start after a crash would.
+        if let Err(error) = self.store_record(&state.record) {
+            tracing::warn!(topic = record.name, %error, "cannot store the leader epoch");
+        }
         // Recovery may have cut the log. Marked before it can grow again, and afterwards for a commit that
         // was compared with the old end meanwhile.
         drop(self.groups.mark_beyond_end(&state));
         let state = Arc::new(state);
         self.catalog.put(Arc::clone(&state));
         drop(self.groups.mark_beyond_end(&*state));
+        Some(state)
     }
 
     /// Whether the leader epochs that clients know are stored; stores those that are not yet. Clients ignore
