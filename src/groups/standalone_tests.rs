@@ -116,3 +116,22 @@ async fn too_many_consumers_without_a_group_are_too_many_after_a_restart() {
     let node = node.restart().await;
     assert_eq!(alone(&node)[0].1, Known::Assigned);
 }
+
+#[tokio::test]
+async fn one_address_leaves_stored_positions_for_the_others() {
+    let node = Node::new();
+    for number in 0..MAX_STORED / 4 {
+        let greedy = ClientIdentity {
+            host: "/192.0.2.2".into(),
+            ..client(&format!("greedy-{number}"), 1)
+        };
+        for partition in 0..4 {
+            fetch(&node, &greedy, partition, 900);
+        }
+    }
+    fetch(&node, &client("spark", 7), 0, 250);
+    let readers = alone(&node.restart().await);
+    assert!(readers.contains(&("spark@192.0.2.1".to_owned(), Known::At(250), Known::Absent)));
+    // Those beyond their share still count, from the log start.
+    assert!(readers.contains(&(UNKNOWN_CONSUMERS.to_owned(), Known::Assigned, Known::Assigned)));
+}
