@@ -2,7 +2,7 @@
 //!
 //! Their positions are stored, and count for ten minutes after a start, because no consumer can fetch while
 //! no engine runs. A stored offset is as of the last write, so it is rather too low than too high.
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +21,8 @@ use crate::resource::contract::ReaderKind;
 use crate::resource::newtypes::{Millis, Offset, TopicRef};
 use crate::retention::{Known, Position, Reader};
 use crate::store::{Batch, Store, Table};
+use crate::wire::connection_limit::ClientShares;
+use crate::wire::creator::Creator;
 use crate::wire::group_coordinator::{ClientIdentity, FetchPosition};
 use crate::wire::principal::Principal;
 
@@ -29,7 +31,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a write waits for further consumers after one has started to fetch: many start at once, and each
 /// write reads all of them.
 const WRITE_DELAY: Duration = Duration::from_millis(50);
-/// The most positions that are stored; if there are more, [`OVERFLOW`] is stored instead.
+/// The most positions that are stored. Each principal or address has a share; for positions beyond it,
+/// [`OVERFLOW`] is stored instead.
 const MAX_STORED: usize = 10_000;
 /// The key of the topics with more consumers than are stored: their ids, or nothing for all topics. Other
 /// keys start with a topic id, which is longer.
@@ -79,6 +82,15 @@ impl StandaloneConsumer {
             principal: fetcher.principal,
             positions,
         })
+    }
+
+    fn client(&self) -> ClientIdentity {
+        ClientIdentity {
+            id: Arc::from(self.client_id.as_str()),
+            host: Arc::from(self.host.as_str()),
+            connection: 0,
+            principal: self.principal.clone(),
+        }
     }
 
     fn key(&self) -> Vec<u8> {
@@ -136,12 +148,7 @@ impl StandaloneConsumers {
                 }
             } else {
                 let consumer: StandaloneConsumer = from_json(Table::Fetchers, &value)?;
-                let client = ClientIdentity {
-                    id: Arc::from(consumer.client_id),
-                    host: Arc::from(consumer.host),
-                    connection: 0,
-                    principal: consumer.principal,
-                };
+                let client = consumer.client();
                 fetchers.restore(&client, consumer.topic_id, &consumer.positions, runtime.now());
             }
             stored.insert(key, value);
@@ -273,18 +280,21 @@ impl StandaloneConsumers {
     fn entries(&self) -> Result<StoredEntries, Unreadable> {
         let now_ms = self.runtime.now().monotonic_ms;
         let mut entries = StoredEntries::new();
-        let mut overflows = self.fetchers.memory.overflowed_topics();
-        let mut count = 0_usize;
+        let mut overflows = BTreeSet::from_iter(self.fetchers.memory.overflowed_topics());
+        let mut shares = ClientShares::<Option<Creator>>::default();
+        let mut free = MAX_STORED;
         for id in self.fetchers.topics() {
             let Some(name) = self.topic_name(id) else {
                 continue;
             };
             for consumer in self.consumers_on(&name, id, now_ms) {
-                count = count.saturating_add(consumer.positions.len());
-                if count > MAX_STORED {
-                    overflows.push(id);
-                    break;
+                let (creator, count) = (consumer.client().creator(), consumer.positions.len());
+                if count > shares.left(&creator, free) {
+                    overflows.insert(id);
+                    continue;
                 }
+                shares.resize(&creator, 0, count);
+                free = free.saturating_sub(count);
                 entries.insert(consumer.key(), to_json(Table::Fetchers, &consumer)?);
             }
         }
