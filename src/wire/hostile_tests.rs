@@ -1,13 +1,16 @@
 //! Peers that mean no good: each is got rid of, and the others are served meanwhile.
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, BytesMut};
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest};
+use kafka_protocol::messages::{ApiVersionsRequest, ListOffsetsRequest, MetadataRequest};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
+use crate::wire::apis::topic_name;
 use crate::wire::client::Client;
 use crate::wire::limits::Limits;
 use crate::wire::test_broker::TestBroker;
@@ -310,4 +313,39 @@ async fn answers_that_nobody_takes_are_held_up_to_a_bound() {
     // Two answers fit, at most.
     until(|| broker.groups.disconnected.lock().len() >= peers - 2).await;
     is_served(address).await;
+}
+
+#[test]
+fn a_search_by_timestamp_ends_when_its_client_has_gone() {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .max_blocking_threads(1)
+        .build()
+        .unwrap();
+    runtime.block_on(async {
+        let broker = TestBroker::new();
+        let topic = broker.add("events", 4);
+        let (address, _stop) = broker.serve(Limits::default()).await;
+        let mut client = Client::connect(address, "gone").await.unwrap();
+        // Occupies the only blocking thread, so that no search finishes.
+        let (_release, released) = std::sync::mpsc::channel::<()>();
+        let _occupied = tokio::task::spawn_blocking(move || released.recv());
+        // The request and each of its searches hold a reference to the topic.
+        let idle = Arc::strong_count(&topic);
+        let holders = || Arc::strong_count(&topic) - idle;
+        let partitions = (0..4).map(|index| {
+            ListOffsetsPartition::default()
+                .with_partition_index(index)
+                .with_timestamp(1)
+        });
+        let searched = ListOffsetsTopic::default()
+            .with_name(topic_name("events"))
+            .with_partitions(partitions.collect());
+        let request = ListOffsetsRequest::default().with_topics(vec![searched]);
+        client.send(7, &request).await.unwrap();
+        until(|| holders() > 1).await;
+        drop(client);
+        until(|| !broker.groups.disconnected.lock().is_empty()).await;
+        assert_eq!(holders(), 1, "only the search of the first partition is left");
+    });
 }
