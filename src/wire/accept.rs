@@ -84,3 +84,28 @@ fn is_of_the_peer(error: &io::Error) -> bool {
         io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset | io::ErrorKind::Interrupted
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The kernel enforces it, on a clock that no test can advance.
+    #[tokio::test]
+    async fn an_http_connection_has_a_write_timeout() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let stop = CancellationToken::new();
+        let serve = |stream: TcpStream, _: SocketAddr| {
+            assert_eq!(
+                rustix::net::sockopt::tcp_user_timeout(&stream),
+                Ok(WRITE_STALL_MS)
+            );
+            stop.cancel();
+            std::future::ready(())
+        };
+        accept(listener, 8, stop.clone(), serve, |peer| {
+            panic!("{peer} is rejected")
+        })
+        .await;
+    }
+}

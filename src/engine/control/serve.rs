@@ -77,3 +77,48 @@ async fn in_time<T>(stop: &CancellationToken, work: impl Future<Output = io::Res
     let done = tokio::time::timeout(HANDSHAKE_TIME, stop.run_until_cancelled(work)).await?;
     done.ok_or(io::ErrorKind::Interrupted)?
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    use super::*;
+
+    /// The response to a request whose handler goes on for `work` after the listener is stopped.
+    async fn stopped_during(work: Duration) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let stop = CancellationToken::new();
+        let stopping = stop.clone();
+        let routes = Router::new().fallback(move || async move {
+            // Not earlier: paused time jumps ahead while a socket is awaited.
+            tokio::time::pause();
+            stopping.cancel();
+            tokio::time::sleep(work).await;
+            "done"
+        });
+        let encryption = Encryption {
+            tls: None,
+            is_required: false,
+        };
+        client
+            .write_all(b"GET / HTTP/1.1\r\nhost: test\r\n\r\n")
+            .await
+            .unwrap();
+        serve(listener, routes, encryption, stop).await;
+        let mut response = String::new();
+        client.read_to_string(&mut response).await.unwrap();
+        response
+    }
+
+    #[tokio::test]
+    async fn a_stop_waits_for_a_short_request() {
+        let response = stopped_during(Duration::from_secs(1)).await;
+        assert!(response.ends_with("done"), "{response}");
+    }
+
+    #[tokio::test]
+    async fn a_stop_closes_a_connection_whose_request_hangs() {
+        assert_eq!(stopped_during(Duration::from_secs(3_600)).await, "");
+    }
+}
