@@ -156,3 +156,23 @@ async fn a_released_topic_stays_and_another_resource_is_told_whose_it_was() {
     let found = world.storage.observe("orders").await.unwrap().unwrap();
     assert_eq!((found.owner, found.retained_for), (None, Some(owner("1"))));
 }
+
+#[tokio::test]
+async fn readers_that_change_back_between_two_polls_are_reported_if_they_were_observed() {
+    for is_observed in [false, true] {
+        let mut world = world(2).await;
+        world.storage.poll().await.unwrap();
+        world.storage.client.groups.push(group("audit", 0));
+        if is_observed {
+            world.storage.outdate(&Arc::from("orders"));
+            let found = world.storage.observe("orders").await.unwrap().unwrap();
+            assert_eq!(found.readers.checked, 2);
+        }
+        world.storage.client.groups.pop();
+        let mut events = world.storage.events.subscribe();
+        for expected in [is_observed.then_some(EventKind::ReadersChanged), None] {
+            world.storage.poll().await.unwrap();
+            assert_eq!(events.try_recv().ok().map(|event| event.kind), expected);
+        }
+    }
+}
