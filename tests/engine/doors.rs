@@ -334,3 +334,18 @@ async fn a_fetch_below_the_log_start_is_out_of_range_and_no_fault() {
     assert!(scene.observe("t").await.health.is_healthy());
     assert_eq!(scene.segment("t", 0, 1, T).await, 100);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_created_without_a_partition_count_gets_the_engine_default() {
+    let mut scene = Scene::with(|config| config.default_partitions = 3).await;
+    let topic = CreatableTopic::default()
+        .with_name(TopicName(text("t")))
+        .with_num_partitions(-1)
+        .with_replication_factor(-1);
+    let request = CreateTopicsRequest::default()
+        .with_topics(vec![topic])
+        .with_timeout_ms(30_000);
+    let response = scene.kafka.call(5, &request).await.unwrap();
+    assert_eq!(response.topics[0].error_code, 0);
+    assert_eq!(scene.observe("t").await.partitions.len(), 3);
+}

@@ -269,3 +269,10 @@ fn every_example_is_taken(kube: &KubeApi) {
         );
     }
 }
+
+/// With one copy, no replica makes up for a machine that stops.
+#[test]
+fn an_installation_flushes_every_second() {
+    let manifest = std::fs::read_to_string(peers::source("deploy/statefulset.yaml")).unwrap();
+    assert!(manifest.contains("{name: TIDEMARK_DURABILITY, value: interval=1s}"));
+}
