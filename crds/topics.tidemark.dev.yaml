@@ -160,7 +160,7 @@ spec:
                   An unknown key is kept in the resource, and the condition Ready reports it with reason Invalid.
                 properties:
                   cleanup.policy:
-                    description: "How old data goes: `delete` by age and size, `compact` by key, both, or neither when empty. Default: delete."
+                    description: "How old data is removed: `delete` by age and size, `compact` by key, both, or neither when empty. Default: delete."
                     enum:
                     - ""
                     - compact
@@ -465,13 +465,13 @@ spec:
                     - "false"
                     x-kubernetes-preserve-unknown-fields: true
                   remote.storage.enable:
-                    description: "Tiered storage; not available here, only false is taken. Default: false. Stored and shown; this engine does not act on it."
+                    description: "Tiered storage; not available here, only false is accepted. Default: false. Stored and shown; this engine does not act on it."
                     enum:
                     - false
                     - "false"
                     x-kubernetes-preserve-unknown-fields: true
                   retention.bytes:
-                    description: "Size limit of each partition: whole segments go from the front while what stays is at least this much; -1 is no limit. The active segment comes on top. Default: -1. Bytes, or with a unit: k, M, G, T, P, Ki, Mi, Gi, Ti, Pi."
+                    description: "Size limit of each partition: the oldest segments are deleted while at least this much remains; -1 is no limit. The active segment comes on top. Default: -1. Bytes, or with a unit: k, M, G, T, P, Ki, Mi, Gi, Ti, Pi."
                     maxLength: 24
                     minimum: -1.0
                     x-kubernetes-int-or-string: true
@@ -481,7 +481,7 @@ spec:
                         unit of k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi
                       rule: "type(self) == int || [self.endsWith('Ki') || self.endsWith('Mi') || self.endsWith('Gi') || self.endsWith('Ti') || self.endsWith('Pi') ? 2 : self.endsWith('k') || self.endsWith('M') || self.endsWith('G') || self.endsWith('T') || self.endsWith('P') ? 1 : 0].all(u, [self.startsWith('-') ? 1 : 0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('Ki') ? (size(self) < 18 || size(self) == 18 && self <= '9007199254740991Ki') : self.endsWith('Mi') ? (size(self) < 15 || size(self) == 15 && self <= '8796093022207Mi') : self.endsWith('Gi') ? (size(self) < 12 || size(self) == 12 && self <= '8589934591Gi') : self.endsWith('Ti') ? (size(self) < 9 || size(self) == 9 && self <= '8388607Ti') : self.endsWith('Pi') ? (size(self) < 6 || size(self) == 6 && self <= '8191Pi') : self.endsWith('k') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775k') : self.endsWith('M') ? (size(self) < 14 || size(self) == 14 && self <= '9223372036854M') : self.endsWith('G') ? (size(self) < 11 || size(self) == 11 && self <= '9223372036G') : self.endsWith('T') ? (size(self) < 8 || size(self) == 8 && self <= '9223372T') : self.endsWith('P') ? (size(self) < 5 || size(self) == 5 && self <= '9223P') : self.startsWith('-') ? (size(self) < 2 || size(self) == 2 && self <= '-1') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
                   retention.ms:
-                    description: "Age limit: a segment goes when its newest record is older than this; -1 is no limit. Default: 604800000 (7d). Milliseconds, or with a unit: ms, s, m, h, d, w."
+                    description: "Age limit: a segment is deleted when its newest record is older than this; -1 is no limit. Default: 604800000 (7d). Milliseconds, or with a unit: ms, s, m, h, d, w."
                     maxLength: 24
                     minimum: -1.0
                     x-kubernetes-int-or-string: true
@@ -491,7 +491,7 @@ spec:
                         unit of ms, s, m, h, d, w, such as 36h
                       rule: "type(self) == int || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [self.startsWith('-') ? 1 : 0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : self.startsWith('-') ? (size(self) < 2 || size(self) == 2 && self <= '-1') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
                   segment.bytes:
-                    description: "Size at which a segment is closed and the next one begins; at most this much can go in one step. Default: 1073741824 (1Gi). Bytes, or with a unit: k, M, G, T, P, Ki, Mi, Gi, Ti, Pi."
+                    description: "Size at which a segment is closed and the next one begins; retention deletes whole segments. Default: 1073741824 (1Gi). Bytes, or with a unit: k, M, G, T, P, Ki, Mi, Gi, Ti, Pi."
                     maxLength: 24
                     maximum: 2147483647.0
                     minimum: 1048576.0
@@ -939,8 +939,8 @@ spec:
                 minimum: 1.0
                 type: integer
                 x-kubernetes-validations:
-                - message: "spec.partitions cannot go down: the records of the partitions that go would be lost"
-                  messageExpression: "'spec.partitions cannot go down from %d to %d: the records of the partitions that go would be lost'.format([oldSelf, self])"
+                - message: "spec.partitions cannot go down: the records of the removed partitions would be lost"
+                  messageExpression: "'spec.partitions cannot go down from %d to %d: the records of the removed partitions would be lost'.format([oldSelf, self])"
                   rule: self >= oldSelf
               readers:
                 description: |-
@@ -965,7 +965,7 @@ spec:
                               unit of ms, s, m, h, d, w, such as 36h
                             rule: "type(self) == int || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 3 || size(self) == 3 && self >= '1ms') && (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) > 1 || size(self) == 1 && self >= '1') && (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
                         name:
-                          description: What messages call it.
+                          description: Name of the reader in messages.
                           maxLength: 255
                           minLength: 1
                           type: string

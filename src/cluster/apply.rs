@@ -40,7 +40,7 @@ pub enum ApplyOutcome {
     Blocked,
     /// The cluster does not take it.
     Rejected,
-    /// It was in force for a moment, and was set back.
+    /// It was in force for a moment, and was rolled back.
     RolledBack,
     /// It did not arrive at the cluster, or could not be noted. It stays pending.
     NotApplied,

@@ -64,7 +64,7 @@ impl<C: ClusterClient> Exporter<C> {
         };
         if problem != self.last_problem {
             match problem.as_str() {
-                "" => tracing::info!("all readers of the cluster can be read"),
+                "" => tracing::info!("all consumer groups of the cluster are visible"),
                 problem => tracing::warn!("{problem}"),
             }
             self.last_problem = problem;
@@ -95,7 +95,7 @@ impl<C: ClusterClient> Exporter<C> {
         let question = (&lowered.topic, CheckedChange::Made(&back));
         match check(&self.client, state, question, &ReadersPolicy::default(), now_ms).await {
             Ok(verdict) if verdict.verdict == Outcome::Refused => {
-                tracing::warn!(topic = %lowered.topic, "retention was lowered behind a reader: {}", verdict.message);
+                tracing::warn!(topic = %lowered.topic, "retention was lowered and puts unread records at risk: {}", verdict.message);
             }
             Ok(_) => {
                 tracing::info!(topic = %lowered.topic, "retention was lowered; no reader loses a record by it")

@@ -196,11 +196,11 @@ const COUNTERS: [(&str, &str); 6] = [
     ),
     (
         "tidemark_positions_checked",
-        "Positions that were checked against a lowering, by verdict and proof",
+        "Reader positions checked against a lowered retention, by verdict and proof",
     ),
     (
         "tidemark_apply_rolled_back",
-        "Lowerings that were rolled back, by whether a reader lost records",
+        "Retention changes rolled back, by whether a reader lost records",
     ),
     ("tidemark_cluster_requests", "Requests to the cluster"),
     (
@@ -235,7 +235,7 @@ impl Collector for ClustersCollector {
         }
         let mut left_out = Series::new(
             "tidemark_series_left_out",
-            "Series beyond the limit of one name, by name",
+            "Series omitted by the cardinality limit, by metric",
         );
         for (name, help, figure) in READER_GAUGES {
             let mut series = Series::new(name, help);

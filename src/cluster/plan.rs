@@ -36,7 +36,7 @@ const AT_ONCE: usize = 8;
 
 /// The note that every verdict on a cluster carries.
 const NOT_ATOMIC: &str = "On a Kafka cluster new log starts are upper bounds, and check and change are not atomic: \
-    a reader that is set back in between is not covered.";
+    a reader whose offset is reset in between is not covered.";
 
 /// Why there is no verdict.
 #[derive(Debug, thiserror::Error)]
@@ -300,7 +300,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         {
             _ = write!(
                 verdict.message,
-                ". Records cannot be read, so less can be proved: {error}"
+                ". Records cannot be fetched, so the check is more conservative: {error}"
             );
         }
         if let (Some(error), None) = (&settings.broker_unknown, self.policy.headroom_ms) {

@@ -30,10 +30,10 @@ pub struct AuthenticationFlags {
     /// Certificate chain (PEM) of SSL and SASL_SSL listeners and of the control API; reloaded when it changes
     #[arg(long, env = "TIDEMARK_TLS_CERT", value_name = "FILE", requires = "tls_key", help_heading = TLS)]
     tls_cert: Option<PathBuf>,
-    /// Its private key (PEM, not encrypted)
+    /// Private key of --tls-cert (PEM, not encrypted)
     #[arg(long, env = "TIDEMARK_TLS_KEY", value_name = "FILE", requires = "tls_cert", help_heading = TLS)]
     tls_key: Option<PathBuf>,
-    /// Authorities (PEM) whose certificates authenticate the clients of SSL listeners
+    /// CA certificates (PEM) that verify the client certificates of SSL listeners
     #[arg(long, env = "TIDEMARK_TLS_CLIENT_CA", value_name = "FILE", help_heading = TLS)]
     #[arg(requires = "tls_cert")]
     #[arg(required_if_eq_any = [("tls_client_auth", "requested"), ("tls_client_auth", "required")])]
@@ -53,11 +53,11 @@ pub struct AuthenticationFlags {
     #[arg(long, env = "TIDEMARK_OAUTH_JWKS", value_name = "FILE|URL", help_heading = SASL)]
     #[arg(value_parser = JwksSource::parse)]
     oauth_jwks: Option<JwksSource>,
-    /// Authorities (PEM) that the server of that URL is checked against; default: those of the system
+    /// CA certificates (PEM) that verify the server of --oauth-jwks; default: those of the system
     #[arg(long, env = "TIDEMARK_OAUTH_JWKS_CA", value_name = "FILE", help_heading = SASL)]
     #[arg(requires = "oauth_jwks")]
     oauth_jwks_ca: Option<PathBuf>,
-    /// A file with a bearer token for that server, such as the service account token of this pod
+    /// A file with a bearer token for --oauth-jwks, such as the service account token of this pod
     #[arg(long, env = "TIDEMARK_OAUTH_JWKS_TOKEN_FILE", value_name = "FILE", help_heading = SASL)]
     #[arg(requires = "oauth_jwks")]
     oauth_jwks_token_file: Option<PathBuf>,

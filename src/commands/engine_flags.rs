@@ -67,7 +67,7 @@ pub struct EngineFlags {
     /// repeated. Without it, Kafka's defaults apply
     #[arg(long = "default", env = "TIDEMARK_DEFAULT", value_name = "KEY=VALUE", value_delimiter = ';', value_parser = setting)]
     defaults: Vec<(String, String)>,
-    /// Behave exactly as Kafka: no idle roll, no clock guard
+    /// Behave exactly as Kafka: do not roll idle segments or pause retention after a clock jump
     #[arg(long, env = "TIDEMARK_KAFKA_EXACT")]
     kafka_exact: bool,
     /// When acknowledged records are flushed to disk: page-cache (by the kernel), interval=DURATION, ack

@@ -81,7 +81,7 @@ enum Command {
     Events(events::EventsCommand),
     /// Serve lag and headroom of the readers of a Kafka cluster as Prometheus metrics
     Exporter(exporter::ExporterCommand),
-    /// Serve pages that show segments, readers, and what a change would delete
+    /// Serve a web console that shows segments, readers, and what a change would delete
     Console(console::ConsoleCommand),
     /// Show Topics and their status, as `kubectl get topics` does
     Status(status::Status),

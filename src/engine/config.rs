@@ -35,7 +35,7 @@ pub struct EngineConfig {
     pub check_interval: Duration,
     /// Engine-wide defaults of topic keys, canonical text.
     pub defaults: BTreeMap<String, String>,
-    /// Exactly Kafka's behaviour: no idle roll, no clock guard.
+    /// Exactly Kafka's behaviour: do not roll idle segments or pause retention after a clock jump.
     pub kafka_exact: bool,
     /// When an acknowledged record is on stable storage.
     pub durability: Durability,

@@ -29,7 +29,7 @@ pub(crate) fn damage(log: &PartitionLog) -> Option<String> {
         count => format!(" ({count} damaged ranges in all)"),
     };
     Some(format!(
-        "offsets {}-{} in the segment that begins at {} are damaged and cannot be read{more}; everything around them can",
+        "offsets {}-{} in the segment that begins at {} are damaged and cannot be read{more}; other offsets are not affected",
         first.from_offset,
         first.to_offset.saturating_sub(1),
         first.base_offset

@@ -77,7 +77,7 @@ impl ListenerConfig {
         let mut protocols = SecurityProtocol::ALL.into_iter();
         let Some(protocol) = protocols.find(|known| known.name().eq_ignore_ascii_case(protocol)) else {
             let names = SecurityProtocol::ALL.map(SecurityProtocol::name).join(", ");
-            return Err(format!("the protocol {protocol:?} is none of {names}"));
+            return Err(format!("the protocol {protocol:?} is not one of {names}"));
         };
         let (address, advertise) = match rest.split_once(",advertise=") {
             Some((address, host)) => (

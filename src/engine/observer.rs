@@ -188,7 +188,7 @@ impl Observer {
             .as_ref()
             .map(|(found, bytes)| {
                 let what = describe_blocked(topic, partition, found);
-                format!("{what}; {bytes} bytes past their limit stay because of it")
+                format!("{what}; {bytes} bytes past the retention limit cannot be deleted")
             })
             .or_else(|| findings::oversized_active(log, &rules));
         let by_clock = self

@@ -253,7 +253,7 @@ impl RetentionPasses {
                 {
                     pass.left = Some("unread".to_owned());
                     pass.message = Some(format!(
-                        "topic {name} partition {partition}: segments past their limit stay, because records from offset {} \
+                        "topic {name} partition {partition}: segments past the retention limit are kept, because records from offset {} \
                          on were unread when retention was lowered",
                         promises.read_to
                     ));

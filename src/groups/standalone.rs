@@ -38,7 +38,7 @@ const MAX_STORED: usize = 10_000;
 /// keys start with a topic id, which is longer.
 const OVERFLOW: &[u8] = b"more";
 /// Stands for the consumers beyond the memory limit. They may read from the log start.
-const UNKNOWN_CONSUMERS: &str = "(consumers beyond those that can be remembered)";
+const UNKNOWN_CONSUMERS: &str = "(untracked consumers beyond the memory limit)";
 
 /// Keys and values in the store.
 type StoredEntries = HashMap<Vec<u8>, Vec<u8>>;

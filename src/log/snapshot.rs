@@ -49,7 +49,7 @@ pub fn encode(states: &ProducerStates) -> Vec<u8> {
 /// Reads the bytes of a snapshot: every producer in it, in order.
 pub fn decode(bytes: &[u8]) -> Result<Vec<(i64, ProducerEntry)>, String> {
     let Some((header, entries)) = bytes.split_first_chunk::<HEADER_LEN>() else {
-        return Err(format!("{} bytes are no snapshot", bytes.len()));
+        return Err(format!("{} bytes are too few for a snapshot", bytes.len()));
     };
     let [v0, v1, c0, c1, c2, c3, n0, n1, n2, n3] = *header;
     let version = i16::from_be_bytes([v0, v1]);

@@ -66,14 +66,14 @@ metrics! {
     requests: Family<RequestLabel, Counter>,
         "tidemark_operator_api_requests", "Requests to the Kubernetes API, except watches";
     admissions: Family<ResultLabel, Counter> = from_zero(&["safe", "warned", "denied", "unchecked"]),
-        "tidemark_operator_admission_reviews", "Changes that API servers asked about by result";
+        "tidemark_operator_admission_reviews", "Admission reviews by result";
     pub relists: Counter, "tidemark_operator_relists", "Lists that began a watch on Topics";
     pub engine_events: Counter, "tidemark_operator_engine_events", "Events received from the engine";
     pub leader: Gauge,
         "tidemark_operator_leader", "Whether this process reconciles the Topics: it holds the lease, or needs none";
     topics: Family<TopicsLabel, Gauge>, "tidemark_operator_topics", "Topics by status and reason of Ready";
     over_capacity: Gauge,
-        "tidemark_operator_topics_over_capacity", "Topics whose worst case exceeds their volume";
+        "tidemark_operator_topics_over_capacity", "Topics whose worst-case size exceeds their volume";
     manifest_errors: Gauge,
         "tidemark_operator_invalid_manifests", "Manifests of the watched directory with a validation error";
 }

@@ -69,7 +69,7 @@ pub async fn verdict_of(storage: &impl Storage, change: ManifestChange<'_>) -> R
 fn elsewhere(topic: &Topic) -> Option<Verdict> {
     let (_, cluster) = topic.cluster()?;
     let message = format!(
-        "topic {} is on the KafkaCluster {cluster}, which `tidemark plan --kafka HOST:PORT` asks",
+        "topic {} is on the KafkaCluster {cluster}, so plan it with `tidemark plan --kafka HOST:PORT`",
         topic.topic_name()
     );
     Some(Verdict::of(Outcome::Unchanged, Reason::Applied, message))

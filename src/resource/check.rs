@@ -163,7 +163,12 @@ fn object(
     }
     for required in schema.required.iter().flatten() {
         if !fields.iter().any(|field| field.name == *required) {
-            violations.add(|| Violation::of(path.key(required), format!("is required, beside line {line}")));
+            violations.add(|| {
+                Violation::of(
+                    path.key(required),
+                    format!("is required in the map at line {line}"),
+                )
+            });
         }
     }
     Json::Object(object)
@@ -172,7 +177,7 @@ fn object(
 /// An unknown field, with a suggestion.
 pub fn not_a_field(path: Path, name: &str, known: Vec<&str>) -> Violation {
     let hint = suggestions::meant(name, known.iter().copied()).map_or_else(
-        || format!("known here are {}", known.join(", ")),
+        || format!("valid fields are {}", known.join(", ")),
         |meant| format!("did you mean {meant}?"),
     );
     Violation::of(path, format!("is not a field: {hint}"))

@@ -95,7 +95,7 @@ pub struct ClusterTls {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterSasl {
-    /// How the user is authenticated. PLAIN sends the password as it is, and needs TLS.
+    /// How the user is authenticated. PLAIN sends the password in clear text, and needs TLS.
     pub mechanism: SaslMechanism,
     /// The user's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -80,7 +80,7 @@ macro_rules! topic_keys {
 topic_keys! {
     "cleanup.policy": List None ["compact", "delete"], default("delete"), broker["log.cleanup.policy"],
         cleanup_policy: CleanupPolicy = CleanupPolicy::DELETE;
-        "How old data goes: `delete` by age and size, `compact` by key, both, or neither when empty.";
+        "How old data is removed: `delete` by age and size, `compact` by key, both, or neither when empty.";
     "compression.gzip.level": Int None -1 to 9, default(-1), broker["compression.gzip.level"],
         compression_gzip_level: i32;
         "Level for compression.type gzip: 1 to 9, or -1 for the codec's default.";
@@ -160,18 +160,17 @@ topic_keys! {
     "remote.log.delete.on.disable": Boolean None, default(false), broker[];
         "With tiered storage: delete the remote data when tiering is switched off.";
     "remote.storage.enable": Boolean None, default(false), broker[];
-        "Tiered storage; not available here, only false is taken.";
+        "Tiered storage; not available here, only false is accepted.";
     "retention.bytes": Long Bytes, default(-1), broker["log.retention.bytes"], retention_bytes: i64;
-        "Size limit of each partition: whole segments go from the front while what stays is at least this \
-         much; -1 is no limit. The active segment comes on top.";
+        "Size limit of each partition: the oldest segments are deleted while at least this much remains; -1 is no limit. The active segment comes on top.";
     "retention.ms": Long Ms -1 to _,
         default(604800000),
         broker["log.retention.ms", "log.retention.minutes" * 60_000, "log.retention.hours" * 3_600_000],
         retention_ms: i64;
-        "Age limit: a segment goes when its newest record is older than this; -1 is no limit.";
+        "Age limit: a segment is deleted when its newest record is older than this; -1 is no limit.";
     "segment.bytes": Int Bytes 1_048_576 to _, default(1073741824), broker["log.segment.bytes"],
         segment_bytes: i64;
-        "Size at which a segment is closed and the next one begins; at most this much can go in one step.";
+        "Size at which a segment is closed and the next one begins; retention deletes whole segments.";
     "segment.index.bytes": Int Bytes 12 to _, default(10485760), broker["log.index.size.max.bytes"],
         segment_index_bytes: i64;
         "Largest size of a segment's index; a full index closes the segment.";

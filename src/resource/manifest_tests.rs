@@ -82,14 +82,14 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
         (
             "  readers:\n    grace: 1h\n",
             vec![
-                "line 7: spec.readers.grace: is not a field: known here are declared, headroom, ignored, onLoss, required, whenNone",
+                "line 7: spec.readers.grace: is not a field: valid fields are declared, headroom, ignored, onLoss, required, whenNone",
             ],
         ),
         // Beside an unknown field too, each has its own line.
         (
             "  oops: 1\n  deletionPolicy: Deletes\n",
             vec![
-                "line 6: spec.oops: is not a field: known here are access, adopt, clusterRef, config, deletionPolicy, partitionConfig, partitions, readers, replicas, topicName",
+                "line 6: spec.oops: is not a field: valid fields are access, adopt, clusterRef, config, deletionPolicy, partitionConfig, partitions, readers, replicas, topicName",
                 "line 7: spec.deletionPolicy: \"Deletes\": must be one of Retain, Delete; did you mean Delete?",
             ],
         ),
@@ -108,7 +108,7 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
         (
             "  readers: {required: [a, a], ignored: [{reason: why}]}\n",
             vec![
-                "line 6: spec.readers.ignored[0].group: is required, beside line 6",
+                "line 6: spec.readers.ignored[0].group: is required in the map at line 6",
                 "line 6: spec.readers.required[1]: \"a\": is listed twice",
             ],
         ),

@@ -57,9 +57,9 @@ pub fn partitions(_: &mut SchemaGenerator) -> Schema {
         "type": "integer", "format": "int32", "minimum": 1, "maximum": MOST_PARTITIONS,
         "x-kubernetes-validations": [{
             "rule": "self >= oldSelf",
-            "message": "spec.partitions cannot go down: the records of the partitions that go would be lost",
+            "message": "spec.partitions cannot go down: the records of the removed partitions would be lost",
             "messageExpression":
-                "'spec.partitions cannot go down from %d to %d: the records of the partitions that go would be lost'.format([oldSelf, self])",
+                "'spec.partitions cannot go down from %d to %d: the records of the removed partitions would be lost'.format([oldSelf, self])",
         }],
     })
 }
@@ -184,7 +184,7 @@ pub fn declared_readers(_: &mut SchemaGenerator) -> Schema {
             "properties": {
                 "name": {
                     "type": "string", "minLength": 1, "maxLength": LONGEST_GROUP,
-                    "description": "What messages call it.",
+                    "description": "Name of the reader in messages.",
                 },
                 "behindAtMost": behind_at_most,
             },

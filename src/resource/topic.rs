@@ -210,7 +210,7 @@ pub struct IgnoredGroup {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ReaderDeclaration {
-    /// What messages call it.
+    /// Name of the reader in messages.
     pub name: String,
     /// It has read every record that is older than this.
     pub behind_at_most: ConfigValue,

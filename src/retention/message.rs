@@ -53,7 +53,7 @@ impl AtRisk {
             ReaderKind::Group | ReaderKind::Required => "committed offset",
             ReaderKind::Fetcher => "fetch offset",
             ReaderKind::Share => "start offset",
-            ReaderKind::Declared => "offset by behindAtMost",
+            ReaderKind::Declared => "offset derived from behindAtMost",
         };
         let mut text = format!(
             "{kind} {}, partition {}: ",
@@ -94,8 +94,8 @@ impl ShortStop {
             _ => String::new(),
         };
         format!(
-            "a consumer of partition {partition} that stops for {} loses records ({}{rate}); readers.headroom \
-             asks for more",
+            "a consumer of partition {partition} that stops for {} loses records ({}{rate}); that is \
+             shorter than readers.headroom",
             about_duration_ms(self.ms),
             self.limit
         )

@@ -110,7 +110,7 @@ pub fn init(filter: &str, json: bool) -> Result<(), InvalidFilter> {
     if let Some(part) = filter.split(',').find(unclear) {
         return Err(InvalidFilter {
             filter: filter.to_owned(),
-            reason: format!("{:?} is none of {}", part.trim(), levels.join(", ")),
+            reason: format!("{:?} is not one of {}", part.trim(), levels.join(", ")),
         });
     }
     let parsed = EnvFilter::try_new(filter).map_err(|error| InvalidFilter {
@@ -161,7 +161,7 @@ mod tests {
         assert!(
             error
                 .to_string()
-                .contains("\"inof\" is none of off, error, warn, info"),
+                .contains("\"inof\" is not one of off, error, warn, info"),
             "{error}"
         );
         init("warn,tidemark=error", false).unwrap();

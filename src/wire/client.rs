@@ -205,7 +205,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         if header.correlation_id != self.correlation_id {
             let expected = self.correlation_id;
             let text = format!(
-                "response to request {} where {expected} was asked",
+                "response to request {} where {expected} was expected",
                 header.correlation_id
             );
             return Err(ClientError::Protocol(text));

@@ -3,7 +3,7 @@
 //! The tests compare this list and the table of APIs with what a real broker advertises.
 
 const TRANSACTIONS: &str = "transactions are not supported";
-const CREDENTIALS: &str = "users are files, and delegation tokens are not supported";
+const CREDENTIALS: &str = "users are managed with --users, and delegation tokens are not supported";
 const ONE_NODE: &str = "there is one node, with one log directory";
 const SHARE_GROUPS: &str = "share groups are not supported";
 const STREAMS_GROUPS: &str = "streams groups are not supported";

@@ -44,14 +44,14 @@ fn is_ours(authority: &str, hosts: &[String]) -> bool {
 pub fn foreign(method: &Method, headers: &HeaderMap, hosts: &[String]) -> Option<&'static str> {
     let host = text(headers, HOST).unwrap_or_default();
     if !is_ours(host, hosts) {
-        return Some("this host name is not one of this server");
+        return Some("this server does not accept this host name");
     }
     let fetched = |name| text(headers, HeaderName::from_static(name));
     let links_here = method == Method::GET && fetched("sec-fetch-mode") == Some("navigate");
     let same_origin = |origin: &str| origin.split_once("://").is_some_and(|(_, from)| from == host);
     let is_foreign = fetched("sec-fetch-site") == Some("cross-site")
         || text(headers, ORIGIN).is_some_and(|origin| !same_origin(origin));
-    (is_foreign && !links_here).then_some("requests that pages of other sites make are refused")
+    (is_foreign && !links_here).then_some("cross-site requests are refused")
 }
 
 #[cfg(test)]

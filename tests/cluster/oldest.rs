@@ -130,7 +130,7 @@ fn exporter(kafka: &mut Kafka) {
     kafka.kill();
     until(r#"tidemark_cluster_up{cluster="old"}"#, &|up| up == 0.0);
     assert!(
-        exporter.log().contains("lowered behind a reader"),
+        exporter.log().contains("lowered and puts unread records at risk"),
         "{}",
         exporter.log()
     );

@@ -151,7 +151,7 @@ async fn a_timestamp_of_the_future_is_reported_with_the_bytes_that_it_holds_back
     assert_eq!(partition.held_back_bytes, expired);
     let blocked = partition.retention_blocked.unwrap();
     assert!(
-        blocked.contains(&format!("{expired} bytes past their limit")),
+        blocked.contains(&format!("{expired} bytes past the retention limit")),
         "{blocked}"
     );
     let series = format!("tidemark_retention_blocked_bytes{{topic=\"t\",partition=\"0\"}} {expired}");

@@ -323,10 +323,7 @@ fn killed_before_a_change_is_verified(kube: &KubeApi, operator: &mut Operator, c
     cluster.until_setting("retention.ms", DAY);
     let told = event(kube, "orders", "RolledBack");
     assert!(told.contains("retention.ms 1d → 12h was in force for"), "{told}");
-    assert!(
-        told.contains("no record was deleted that a reader had not read"),
-        "{told}"
-    );
+    assert!(told.contains("no unread record was deleted"), "{told}");
     let rolled_back = r#"tidemark_apply_rolled_back_total{cluster="tidemark/prod",lost="false"}"#;
     assert_eq!(operator.metric(rolled_back), 1.0);
     ready(kube, "orders", "False/SlowReader");
@@ -418,7 +415,7 @@ fn a_pause_lets_others_lower(kube: &KubeApi, cluster: &Cluster) {
         });
     };
     cluster.set("retention.bytes", "1");
-    reported("the limits were set back");
+    reported("the retention limits were restored");
     assert_eq!(cluster.setting("retention.bytes"), None);
     pause(kube, "orders", true);
     ready(kube, "orders", "False/Paused");

@@ -58,7 +58,8 @@ impl CommandConfig {
         unread.protocol(&mut options)?;
         if let Some(timeout) = unread.take("default.api.timeout.ms") {
             let parsed = timeout.value.trim().parse().ok().filter(|ms| *ms > 0);
-            let ms = parsed.ok_or_else(|| unread.error(&timeout, "is no number of milliseconds above 0"))?;
+            let ms =
+                parsed.ok_or_else(|| unread.error(&timeout, "is not a positive number of milliseconds"))?;
             options.deadline = Duration::from_millis(ms);
         }
         let ignored = unread.properties.values();
@@ -102,7 +103,7 @@ impl Unread<'_> {
             "SASL_PLAINTEXT" => (false, true),
             "SASL_SSL" => (true, true),
             _ => {
-                let problem = "is none of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL";
+                let problem = "is not one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL";
                 return Err(protocol.map_or_else(
                     || self.missing("security.protocol", problem),
                     |property| self.error(&property, problem),
@@ -173,7 +174,7 @@ impl Unread<'_> {
         if !is_pem {
             let conversion = conversion.replace("FILE", property.value.trim());
             let problem = format!(
-                "is no PEM file by {store}.type (JKS if unset); convert it with `{conversion}` and set {store}.type=PEM"
+                "is not a PEM file according to {store}.type (JKS if unset); convert it with `{conversion}` and set {store}.type=PEM"
             );
             return Err(self.error(&property, problem));
         }
@@ -195,7 +196,7 @@ impl Unread<'_> {
             _ => return Err(self.error(&mechanism, format!("is not supported; {offered}"))),
         };
         let Some(jaas) = self.take("sasl.jaas.config") else {
-            return Err(self.missing("sasl.jaas.config", "it has the username and the password"));
+            return Err(self.missing("sasl.jaas.config", "it must hold the username and password"));
         };
         let mut options = jaas_options(&jaas.value);
         match (options.remove("username"), options.remove("password")) {
@@ -216,14 +217,14 @@ impl Unread<'_> {
         self.take("sasl.login.callback.handler.class");
         let key = "sasl.oauthbearer.token.endpoint.url";
         let Some(url) = self.take(key) else {
-            return Err(self.missing(key, "it names the file with the token: file:///PATH"));
+            return Err(self.missing(key, "it must name the token file: file:///PATH"));
         };
         match url.value.trim().strip_prefix("file:") {
             Some(path) => {
                 let path = format!("/{}", path.trim_start_matches('/'));
                 Ok(Credentials::TokenFile(path.into()))
             }
-            None => Err(self.error(&url, "is no file:///PATH; tokens are read from files only")),
+            None => Err(self.error(&url, "is not a file:///PATH URL; tokens are read from files only")),
         }
     }
 }

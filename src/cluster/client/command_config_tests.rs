@@ -36,7 +36,7 @@ fn a_wrong_value_names_file_line_and_key() {
     for (properties, expected) in [
         (
             "\nsecurity.protocol=TLS",
-            "client.properties:2: security.protocol is none of PLAINTEXT",
+            "client.properties:2: security.protocol is not one of PLAINTEXT",
         ),
         (
             "security.protocol=SASL_SSL\nssl.truststore.certificates=x",
@@ -64,7 +64,7 @@ fn a_wrong_value_names_file_line_and_key() {
         ),
         (
             "default.api.timeout.ms=0",
-            "client.properties:1: default.api.timeout.ms is no number",
+            "client.properties:1: default.api.timeout.ms is not a positive number",
         ),
     ] {
         let error = read(properties).unwrap_err();

@@ -65,7 +65,7 @@ impl Connection {
             .ip();
         let credentials = options.credentials.as_ref().filter(|_| options.tls.is_none());
         if credentials.is_some_and(|credentials| credentials.are_readable_on_the_way_to(peer)) {
-            let problem = "PLAIN without TLS would send the password readably; set security.protocol to SASL_SSL, or sasl.mechanism to \
+            let problem = "PLAIN without TLS would send the password in clear text; set security.protocol to SASL_SSL, or sasl.mechanism to \
                            SCRAM-SHA-512";
             return Err(unreachable(problem.to_owned()));
         }
@@ -81,7 +81,7 @@ impl Connection {
             suspicion: options
                 .tls
                 .is_none()
-                .then_some("if this listener takes TLS, set security.protocol to SSL or SASL_SSL"),
+                .then_some("if this listener uses TLS, set security.protocol to SSL or SASL_SSL"),
         };
         connection.learn_versions().await?;
         if options.credentials.is_none() {
@@ -213,7 +213,7 @@ async fn handshake(
     tls.connect(name, stream).await.map_err(|error| match error.kind() {
         // A plaintext listener takes the greeting for a request of 369 MB and hangs up.
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
-            "it closed the connection during the TLS handshake; if this listener takes no TLS, set security.protocol to PLAINTEXT or \
+            "it closed the connection during the TLS handshake; if this listener does not use TLS, set security.protocol to PLAINTEXT or \
              SASL_PLAINTEXT"
                 .to_owned()
         }
@@ -225,7 +225,7 @@ async fn handshake(
 fn other_protocol(length: u32) -> Option<&'static str> {
     match &length.to_be_bytes() {
         // A TLS alert or handshake record.
-        [0x15 | 0x16, 3, ..] => Some("this listener takes TLS: set security.protocol to SSL or SASL_SSL"),
+        [0x15 | 0x16, 3, ..] => Some("this listener uses TLS: set security.protocol to SSL or SASL_SSL"),
         b"HTTP" => Some("this is a web server, not a Kafka listener"),
         _ => None,
     }

@@ -66,7 +66,7 @@ async fn an_answer_that_lies_is_an_error_that_names_the_broker() {
     let cases: [(Reply, &str); 8] = [
         (
             |_, _| None,
-            "it closed the connection at ApiVersions; if this listener takes TLS",
+            "it closed the connection at ApiVersions; if this listener uses TLS",
         ),
         (
             |_, _| Some(vec![0x7f, 0xff, 0xff, 0xff]),
@@ -74,7 +74,7 @@ async fn an_answer_that_lies_is_an_error_that_names_the_broker() {
         ),
         (
             |_, _| Some(vec![0x15, 3, 3, 0, 2, 2, 80]),
-            "this listener takes TLS",
+            "this listener uses TLS",
         ),
         (
             |_, _| Some(b"HTTP/1.1 400 Bad Request\r\n\r\n".to_vec()),

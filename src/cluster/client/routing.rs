@@ -161,7 +161,7 @@ impl Routing {
         self.learn_brokers(&answer, None)?;
         known(self).ok_or_else(|| ClusterError::Unreachable {
             broker: format!("(broker {id})"),
-            problem: "the cluster does not list it among those that are up".to_owned(),
+            problem: "it is not among the live brokers of the cluster".to_owned(),
         })
     }
 
@@ -216,7 +216,8 @@ impl Routing {
                             match part.remove(&key) {
                                 Some(Ok(answer)) => drop(answers.insert(key, Ok(answer))),
                                 Some(Err(error)) => failed.push((key, error)),
-                                None => failed.push((key, broker.invalid("a request", "a part is missing"))),
+                                None => failed
+                                    .push((key, broker.invalid("a request", "a requested entry is missing"))),
                             }
                         }
                     }

@@ -96,7 +96,7 @@ impl Credentials {
         match ErrorCode::try_from_code(answer.error_code) {
             None => {}
             Some(ErrorCode::IllegalSaslState) => {
-                let problem = "this listener takes none: set security.protocol to PLAINTEXT or SSL";
+                let problem = "this listener does not use SASL: set security.protocol to PLAINTEXT or SSL";
                 return Err(connection.refused(problem));
             }
             _ => {
@@ -124,7 +124,7 @@ impl Credentials {
                 }
             }
         }
-        Err(connection.refused("its challenges do not end"))
+        Err(connection.refused("it sends too many SASL challenges"))
     }
 
     fn start(&self) -> Result<(Exchange, Bytes), String> {
@@ -176,7 +176,7 @@ impl Exchange {
                 check_challenge(challenge)?;
                 let mut next = Vec::new();
                 let state = session.step(Some(challenge), &mut next);
-                let state = state.map_err(|error| format!("its part of SCRAM is invalid: {error}"))?;
+                let state = state.map_err(|error| format!("its SCRAM message is invalid: {error}"))?;
                 Ok(state.is_running().then(|| next.into()))
             }
         }
@@ -190,7 +190,7 @@ fn check_challenge(challenge: &[u8]) -> Result<(), String> {
         .split(',')
         .any(|attribute| attribute.chars().nth(1) != Some('='))
     {
-        return Err("its part of SCRAM is malformed".to_owned());
+        return Err("its SCRAM message is malformed".to_owned());
     }
     match text.split(',').find_map(|attribute| attribute.strip_prefix("i=")) {
         Some(count) if !count.parse().is_ok_and(|count: u32| count <= MOST_ITERATIONS) => Err(format!(

@@ -35,7 +35,7 @@ const NO_FILES: &str = ":4\n";
 const EXAMPLES: &str = "\
 Examples:
   kubectl tidemark status -A               every Topic, and why one is not ready
-  kubectl tidemark readers orders -n shop  how far its readers are
+  kubectl tidemark readers orders -n shop  lag and headroom of its readers
   kubectl tidemark plan -f orders.yaml     who would lose what by this change";
 
 /// Kafka topics whose retention never deletes unread records

@@ -38,10 +38,10 @@ pub(super) struct KafkaFlags {
     pub kafka: Option<String>,
     #[command(flatten)]
     pub connection: KafkaConnection,
-    /// Ask about this topic of the cluster, without a manifest
+    /// Plan a change of this topic of the cluster, without a manifest
     #[arg(long, value_name = "TOPIC", requires_all = ["kafka", "settings"], group = "subject")]
     pub topic: Option<String>,
-    /// A setting to ask about, with the units of a manifest; repeatable
+    /// A setting to change in the plan, with the units of a manifest; repeatable
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting, requires = "topic")]
     pub settings: Vec<(String, String)>,
 }

@@ -110,7 +110,7 @@ pub struct PlanView {
     /// several
     #[arg(short = 'l', long, env = "TIDEMARK_SELECTOR", value_name = "LABELS")]
     pub selector: Option<TopicSelector>,
-    /// Only note files that do not exist or hold no Topic
+    /// Do not fail on files that do not exist or hold no Topic
     #[arg(long)]
     ignore_missing: bool,
     /// How to print the verdicts: table, json, markdown, github, sarif or junit, to a file with FORMAT=FILE;

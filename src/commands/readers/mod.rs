@@ -48,7 +48,7 @@ pub enum ReadersFormat {
 /// Which readers are shown, and how.
 #[derive(Debug, Clone, Args)]
 pub struct ReadersView {
-    /// The topics; all that are not Kafka's own if none is named
+    /// The topics; all except internal topics when left out
     #[arg(value_name = "TOPIC", add = topic_names())]
     pub topics: Vec<String>,
     /// Exit with code 2 if a reader has less headroom than this

@@ -61,6 +61,8 @@ pub(super) async fn serve(
     stop_signal().await?;
     stop.cancel();
     reconciling.await.context("the operator stopped unexpectedly")?;
-    polling.await.context("polling ended by itself")?;
+    polling
+        .await
+        .context("polling of the cluster stopped unexpectedly")?;
     Ok(ExitStatus::Done)
 }

@@ -21,7 +21,7 @@ pub(crate) fn target(desired: &DesiredTopic) -> Result<Target, Refusal> {
         return Err(Refusal::InvalidConfig {
             field: "readers.declared".to_owned(),
             message:
-                "counts on topics of a Kafka cluster only; the engine detects every consumer by its fetches"
+                "applies only to topics of a Kafka cluster; the engine detects every consumer by its fetches"
                     .to_owned(),
         });
     }

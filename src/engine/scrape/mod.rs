@@ -154,7 +154,7 @@ impl Collector for Scrape {
         all.extend(whole(&engine));
         let mut left_out = Series::new(
             "tidemark_series_left_out",
-            "Series beyond the limit of one name, by name; of tidemark_reader: partitions that a reader has no series for",
+            "Series omitted by the cardinality limit, by metric; of tidemark_reader: partitions that a reader has no series for",
         );
         let mut missing = |name: &str, count: i64| {
             left_out.push(vec![("name", name.to_owned())], GaugeValue::Whole(count));

@@ -26,7 +26,7 @@ pub(super) fn gauges(engine: &Engine, times: &mut Lookup<'_>, now_ms: i64) -> [S
     let mut blocked = blocked_everywhere(engine);
     let mut blocked_bytes = Series::new(
         "tidemark_retention_blocked_bytes",
-        "Bytes past their limit that stay because of a timestamp of the future",
+        "Bytes past the retention limit that are kept because of a future timestamp",
     );
     let future_timestamps = engine.passes.state.blocked();
     for topic in engine.topics.catalog.snapshot().iter() {
@@ -85,7 +85,7 @@ pub(super) fn gauges(engine: &Engine, times: &mut Lookup<'_>, now_ms: i64) -> [S
 fn blocked_everywhere(engine: &Engine) -> Series<GaugeValue> {
     let mut blocked = Series::new(
         "tidemark_retention_blocked",
-        "1 where something past its limit stays, with the reason",
+        "1 if segments past the retention limit are kept, with the reason",
     );
     for (reason, holds) in [
         ("clock_jump", engine.passes.state.is_blocked_by_clock()),

@@ -92,15 +92,15 @@ pub fn take(
                         directory,
                     });
                 } else {
-                    inventory.leave(directory, "its partition number is beyond what this engine holds");
+                    inventory.leave(directory, "its partition number exceeds this engine's limit");
                 }
             }
             DirectoryState::Deleted => match deletion_of(deletions, directory) {
                 Some(id) => inventory.remove.push((directory.name.clone(), id)),
-                None => inventory.leave(directory, "no deletion of it was recorded here"),
+                None => inventory.leave(directory, "it is marked deleted, but no deletion is recorded"),
             },
             DirectoryState::Future | DirectoryState::Stray => {
-                inventory.leave(directory, "Kafka put it aside");
+                inventory.leave(directory, "Kafka marked it as a future or stray replica");
             }
         }
     }

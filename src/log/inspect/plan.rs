@@ -173,7 +173,7 @@ impl<'a> Explained<'a> {
         }
         if index > plan.deleted() && self.rules.is_expired(self.time_ms, self.now_ms) {
             let first = segments.get(plan.deleted()).map_or(0, |first| first.base_offset);
-            let why = format!("segment {first} before it is kept, and segments go from the front only");
+            let why = format!("segment {first} before it is kept, and segments are deleted oldest first");
             return ("Behind", why);
         }
         let ahead_ms = self.time_ms.saturating_sub(self.now_ms);

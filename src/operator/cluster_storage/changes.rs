@@ -137,7 +137,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             self.changing(topic).alter(&edits).await?;
             self.applied(topic, managed, note);
             let message = format!(
-                "{topic}: {} applied: it deletes nothing sooner",
+                "{topic}: {} applied: retention is not lowered",
                 describe(&note.before, &note.after)
             );
             return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
@@ -217,7 +217,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             .rolled_back(lost.as_ref().map(|lost| !lost.is_empty()));
         let cost = match lost.as_deref() {
             None => "whether unread records were deleted is unknown".to_owned(),
-            Some([]) => "no record was deleted that a reader had not read".to_owned(),
+            Some([]) => "no unread record was deleted".to_owned(),
             Some(lost) => {
                 let lost: Vec<String> = lost.iter().take(5).map(ToString::to_string).collect();
                 let cost = format!("unread records were deleted: {}", lost.join("; "));
@@ -226,7 +226,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             }
         };
         let message = format!(
-            "{} was in force for {} and was set back; {cost}",
+            "{} was in force for {} and was rolled back; {cost}",
             describe(&note.before, &note.after),
             about_duration_ms(changed.in_force_ms)
         );
@@ -324,7 +324,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             verdict.verdict = Outcome::Refused;
             verdict.reason = Reason::DeletionUnconfirmed;
             verdict.message = format!(
-                "Not deleted yet: every reader has read everything, and {topic} goes when that is still so after a minute."
+                "{topic}: deletion pending: no reader has unread records; the topic is deleted if that is still true after a minute."
             );
         }
         Ok(verdict)
@@ -337,7 +337,7 @@ fn verdict_after(topic: &str, changed: Changed) -> Verdict {
     match changed.verdict {
         Some(verdict) if rolled_back && verdict.verdict == Outcome::Refused => Verdict {
             message: format!(
-                "the change was in force for a moment and was set back. {}",
+                "the change was in force for a moment and was rolled back. {}",
                 verdict.message
             ),
             ..verdict
@@ -348,7 +348,7 @@ fn verdict_after(topic: &str, changed: Changed) -> Verdict {
                 .cause
                 .as_deref()
                 .unwrap_or("the brokers did not confirm it");
-            let message = format!("{topic}: the change was set back and will be checked again: {cause}");
+            let message = format!("{topic}: the change was rolled back and will be checked again: {cause}");
             Verdict::of(Outcome::Refused, Reason::Progressing, message)
         }
     }

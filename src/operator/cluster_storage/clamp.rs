@@ -92,7 +92,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             changing.alter(&edits(&present, &raised)).await?;
             self.writers.expect(topic, &raised);
             let message = format!(
-                "{topic}: {} applied: the clamp has ended",
+                "{topic}: {} applied: the limits set by onLoss: Clamp no longer apply",
                 describe(&present, &raised)
             );
             self.emit(EventKind::TopicChanged, topic, managed, message);

@@ -50,7 +50,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
                 if repairs && raised != present {
                     altered = changing.alter(&edits(&present, &raised)).await;
                     if altered.is_ok() {
-                        (present, is_flip, effect) = (raised, true, "the limits were set back");
+                        (present, is_flip, effect) = (raised, true, "the retention limits were restored");
                     }
                 }
                 let message = format!("{change} on the cluster, not by this Topic; {effect}. {refusal}");

@@ -260,7 +260,7 @@ async fn removal_follows_the_deletion_policy() {
     fs::remove_file(scene.topics().join("a.yaml")).expect("removes");
     let told = scene.error("a.yaml").await;
     assert!(
-        told.starts_with("no longer declares default/orders, which counts as its deletion from 2"),
+        told.starts_with("no longer declares default/orders, which is treated as deleted at 2"),
         "{told}"
     );
     scene
@@ -373,7 +373,7 @@ async fn a_copy_does_not_take_the_topic_over() {
     fs::remove_file(scene.topics().join("b.yaml")).expect("removes");
     let told = scene.error("a.yaml").await;
     assert!(
-        told.contains("was declared in b.yaml, which no longer does; this counts from"),
+        told.contains("was declared in b.yaml, which no longer declares it; this file takes over at"),
         "{told}"
     );
     scene

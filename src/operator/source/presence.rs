@@ -132,7 +132,7 @@ impl Presence {
         }
         let end = missing.end();
         Absence::Unconfirmed(format!(
-            "which counts as its deletion from {end} on, unless it is back by then"
+            "which is treated as deleted at {end} unless it is restored by then"
         ))
     }
 }
@@ -209,7 +209,7 @@ impl Presence {
             return None;
         }
         Some(format!(
-            "which no longer does; this counts from {} on, unless it is back by then",
+            "which no longer declares it; this file takes over at {} unless it is restored there",
             missing.end()
         ))
     }

@@ -75,7 +75,7 @@ pub struct IgnoredReader {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct DeclaredReader {
-    /// What messages call it.
+    /// Name of the reader in messages.
     pub name: String,
     /// Every older record counts as read, ms.
     pub behind_at_most_ms: i64,

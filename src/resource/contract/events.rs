@@ -22,7 +22,7 @@ pub enum EventKind {
     LossAccepted,
     /// A deletion took data behind a reader.
     DeletedBehindReader,
-    /// A change of a Kafka cluster was in force for a moment and was set back.
+    /// A change of a Kafka cluster was in force for a moment and was rolled back.
     RolledBack,
     /// Another client lowered the retention of a topic on a Kafka cluster, and a reader may lose records by
     /// it.

@@ -5,7 +5,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 pub(crate) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let certificates = certificates.map_err(|_| "a certificate is no PEM")?;
+    let certificates = certificates.map_err(|_| "a certificate is not valid PEM")?;
     if certificates.is_empty() {
         return Err("there is no certificate in it (-----BEGIN CERTIFICATE-----)".to_owned());
     }

@@ -111,7 +111,7 @@ fn settings_that_would_not_protect_are_errors() {
     let (home, _) = prepare();
     for (flags, expected) in [
         ("--listener SSL://:0", "NAME=PROTOCOL://IP:PORT"),
-        ("--listener a=TLS://:0", "none of PLAINTEXT, SSL"),
+        ("--listener a=TLS://:0", "not one of PLAINTEXT, SSL"),
         ("--listener a=SSL://:0", "needs --tls-cert"),
         ("--listener a=SASL_PLAINTEXT://:0", "needs --users or"),
         ("--listener a=PLAINTEXT://:0;A=PLAINTEXT://:0", "two listeners"),

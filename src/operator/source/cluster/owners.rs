@@ -30,8 +30,7 @@ impl<S: Storage> Owners for Context<S> {
             // Removing all of deploy/cluster also removes the permission to read the definition.
             Err(_) if self.kind_is_removed().await => return Removal::Uninstall(DEFINITION_REMOVED),
             Err(error) => {
-                let why =
-                    format!("cannot check whether the definition {definition} is being removed: {error}");
+                let why = format!("cannot check whether the CRD {definition} is being removed: {error}");
                 return Removal::Unconfirmed(why);
             }
         }
@@ -51,7 +50,7 @@ impl<S: Storage> Owners for Context<S> {
     }
 }
 
-const DEFINITION_REMOVED: &str = "the definition of Topics is being removed";
+const DEFINITION_REMOVED: &str = "the Topic CRD is being removed";
 
 impl<S: Storage> Context<S> {
     /// Whether the API server no longer serves the creation of Topics. It updates this late, so `false`

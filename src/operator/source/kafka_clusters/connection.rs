@@ -143,8 +143,7 @@ pub fn options(spec: &KafkaClusterSpec, secrets: &SecretData) -> Result<ConnectO
     }
     if let Some(sasl) = &spec.sasl {
         if sasl.mechanism == SaslMechanism::Plain && spec.tls.is_none() && !is_loopback(spec) {
-            let problem =
-                "spec.sasl.mechanism PLAIN sends the password as it is: set spec.tls, or use SCRAM-SHA-512";
+            let problem = "spec.sasl.mechanism PLAIN sends the password in clear text: set spec.tls, or use SCRAM-SHA-512";
             return Err(invalid(problem.to_owned()));
         }
         options.credentials = Some(credentials(sasl, secrets).map_err(invalid)?);
@@ -177,7 +176,7 @@ fn credentials(sasl: &ClusterSasl, secrets: &SecretData) -> Result<Credentials, 
         .as_ref()
         .ok_or("spec.sasl.passwordSecretRef is missing")?;
     // A Secret that was made from a file has its line end.
-    let password = std::str::from_utf8(password).map_err(|_| "the password is no UTF-8 text")?;
+    let password = std::str::from_utf8(password).map_err(|_| "the password is not valid UTF-8")?;
     Ok(Credentials::Password {
         mechanism,
         username,

@@ -143,7 +143,7 @@ impl KafkaClusters {
         let own = topic.namespace().unwrap_or_default();
         if !run.resource.borrow().admits(&own) {
             let message = format!(
-                "KafkaCluster {namespace}/{name} takes no Topics of namespace {own}; add it to its spec.topicsFrom"
+                "KafkaCluster {namespace}/{name} does not accept Topics from namespace {own}; add it to its spec.topicsFrom"
             );
             return Place::Nowhere(NotApplied::new(Reason::NotAuthorized, message));
         }
