@@ -1,4 +1,4 @@
-//! What planning and judging cost. `cargo bench --bench retention` prints the least, the median and the most
+//! What planning and checks cost. `cargo bench --bench retention` prints the least, the median and the most
 //! of a number of rounds, and the goal beside it.
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -63,7 +63,7 @@ fn verdict(partitions: usize, readers: usize, behind: bool, goal: &str) {
         })
         .collect();
     let policy = ReadersPolicy::default();
-    let judged = || {
+    let run_check = || {
         let projections: Vec<ProjectedPartition> = (0..partitions)
             .map(|partition| {
                 let view = PartitionView {
@@ -96,16 +96,16 @@ fn verdict(partitions: usize, readers: usize, behind: bool, goal: &str) {
     } else {
         (Decision::Apply, "all caught up")
     };
-    assert_eq!(judged().decision, expected);
+    assert_eq!(run_check().decision, expected);
     let what = format!(
         "verdict, {partitions} partitions x {} readers, {how}",
         readers.len()
     );
     measure(&what, goal, 20, || {
-        black_box(judged());
+        black_box(run_check());
     });
     if behind {
-        let mut watch = Watch::until_safe(&judged());
+        let mut watch = Watch::until_safe(&run_check());
         measure(
             "  a million commits that change nothing, while it waits",
             "O(1) each",

@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cause_is_told_once_and_a_tip_below() {
+    fn a_cause_is_printed_once_and_a_tip_below() {
         let cause = std::io::Error::other("it is full");
         let quoting = anyhow::Error::new(cause)
             .context("cannot write x: it is full")

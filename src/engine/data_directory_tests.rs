@@ -45,7 +45,7 @@ fn a_fresh_directory_gets_an_identity_and_keeps_it() {
 }
 
 #[test]
-fn a_second_engine_is_refused_and_told_who_holds_it() {
+fn a_second_engine_is_refused_and_the_error_names_the_holder() {
     let temporary = tempfile::tempdir().unwrap();
     let held = DataDirectory::open(temporary.path(), &Claim::default()).unwrap();
     let error = DataDirectory::open(temporary.path(), &Claim::default()).unwrap_err();

@@ -411,7 +411,7 @@ async fn a_client_that_goes_away_leaves_nothing_waiting() {
 }
 
 #[tokio::test]
-async fn the_guard_is_told_what_moves_and_what_changes() {
+async fn the_guard_is_notified_of_what_moves_and_what_changes() {
     let node = Node::new();
     let ear = Arc::new(Ear::default());
     node.positions.listen(ear.clone());
@@ -498,7 +498,7 @@ async fn a_commit_that_waits_for_a_change_holds_up_nobody_else() {
     let change = std::thread::spawn(move || {
         let _change = commit_lock.exclusive();
         begun.send(()).unwrap();
-        // Told to end, and not left to give up.
+        // Asked to end, and not left to give up.
         ends.recv_timeout(Duration::from_secs(20)).is_ok()
     });
     begins.recv().unwrap();

@@ -139,7 +139,7 @@ fn zeros_after_the_last_batch_are_damage_at_their_first_byte() {
 }
 
 #[test]
-fn read_errors_are_told_from_damage() {
+fn read_errors_are_distinguished_from_damage() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("x.log");
     let (bytes, _) = many();

@@ -158,7 +158,7 @@ fn small_files_are_bounded_and_must_be_files() {
 }
 
 #[test]
-fn a_full_and_a_read_only_disk_are_told_apart() {
+fn a_full_and_a_read_only_disk_are_distinguished() {
     let (dir, files) = faulty();
     let path = dir.path().join("a");
     files.set_full(true);

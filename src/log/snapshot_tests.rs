@@ -34,7 +34,7 @@ fn golden_snapshots() {
 }
 
 #[test]
-fn damage_is_told() {
+fn damage_is_reported() {
     let good = encode(&one());
     for cut in 1..=good.len() {
         assert!(decode(&good[..good.len() - cut]).is_err(), "{cut} bytes cut");

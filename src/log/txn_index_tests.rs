@@ -21,7 +21,7 @@ fn the_golden_entry() {
 }
 
 #[test]
-fn a_file_is_read_back_and_damage_is_told() {
+fn a_file_is_read_back_and_damage_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("00000000000000000100.txnindex");
     assert_eq!(load(&DiskFiles, &path, 100).unwrap(), []);

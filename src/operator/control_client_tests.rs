@@ -15,7 +15,7 @@ async fn serve(router: Router) -> String {
 }
 
 #[tokio::test]
-async fn answers_refusals_and_silence_are_told_apart() {
+async fn answers_refusals_and_silence_are_distinguished() {
     let problem =
         r#"{"type":"about:blank","title":"t","status":404,"detail":"no topic x","code":"topicNotFound"}"#;
     let router = Router::new()

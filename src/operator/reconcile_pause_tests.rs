@@ -47,7 +47,7 @@ async fn what_waits_goes_in_after_the_pause_and_not_before() {
     let changes = scene.changes();
     scene.pause(true);
     scene.settle().await;
-    assert_eq!(scene.changes(), changes + 1, "the engine is told once");
+    assert_eq!(scene.changes(), changes + 1, "the engine is notified once");
     assert_eq!(scene.condition("Ready"), "False/Paused");
     assert_eq!(scene.condition("RetentionApplied"), "False/SlowReader");
     // What is edited meanwhile is not asked for, the guard's settings as little as any other.
@@ -75,7 +75,7 @@ async fn a_topic_that_goes_on_without_an_edit_asks_for_what_waited() {
     scene.settle().await;
     scene.pause(false);
     scene.settle().await;
-    assert_eq!(scene.condition("Ready"), "False/SlowReader", "judged again");
+    assert_eq!(scene.condition("Ready"), "False/SlowReader", "checked again");
     assert!(!scene.storage().topics.lock()["orders"].paused);
     scene.storage().catch_up();
     scene.settle().await;

@@ -118,8 +118,8 @@ async fn what_may_surprise_is_warned_of_as_long_as_it_is_declared() {
     };
     scene.settle().await;
     assert_eq!(scene.condition("Ready"), "True/Applied");
-    let told = message(&scene);
-    assert!(told.contains("excludes every consumer group"), "{told}");
+    let reported = message(&scene);
+    assert!(reported.contains("excludes every consumer group"), "{reported}");
     scene.edit("{readers: {required: [billing], ignored: [{group: '*'}]}}");
     scene.settle().await;
     assert!(!message(&scene).contains("Note:"), "{}", message(&scene));

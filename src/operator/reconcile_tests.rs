@@ -147,7 +147,7 @@ async fn a_new_topic_is_made_and_then_left_alone() {
     scene.settle().await;
     assert_eq!(scene.condition("Ready"), "True/Applied");
     assert_eq!(scene.condition("CapacityOk"), "True/Fits");
-    let status = scene.topic.status.clone().expect("told");
+    let status = scene.topic.status.clone().expect("a status");
     assert_eq!(
         (
             status.partitions,
@@ -189,7 +189,7 @@ async fn an_edit_that_changes_nothing_is_seen_without_a_call_or_a_transition() {
 }
 
 #[tokio::test]
-async fn a_refusal_stays_told_and_the_change_goes_in_when_the_reader_has_caught_up() {
+async fn a_refusal_stays_reported_and_the_change_goes_in_when_the_reader_has_caught_up() {
     let mut scene = Scene::new("{config: {retention.ms: 7d}}");
     scene.settle().await;
     scene.storage().behaviour.lock().reader_at = Some(40);
@@ -276,7 +276,7 @@ async fn the_engine_away_is_unknown_and_the_generation_is_not_seen() {
     assert_eq!(scene.condition("Ready"), "Unknown/EngineUnreachable");
     assert_eq!(scene.condition("StorageHealthy"), "Unknown/EngineUnreachable");
     assert_eq!(scene.condition("Reconciling"), "True/EngineUnreachable");
-    let status = scene.topic.status.clone().expect("told");
+    let status = scene.topic.status.clone().expect("a status");
     assert_eq!(status.observed_generation, Some(1));
     assert_eq!(
         status.retention.as_deref(),
@@ -291,7 +291,7 @@ async fn the_engine_away_is_unknown_and_the_generation_is_not_seen() {
 
 /// F11 over its ten minutes: each reconciliation is a minute after the last.
 #[tokio::test]
-async fn ten_minutes_without_the_engine_are_told_once() {
+async fn ten_minutes_without_the_engine_are_reported_once() {
     let mut scene = Scene::new("{config: {retention.ms: 7d}}");
     scene.settle().await;
     scene.edit("{config: {retention.ms: 8d}}");
@@ -302,16 +302,16 @@ async fn ten_minutes_without_the_engine_are_told_once() {
     scene.storage().behaviour.lock().away = true;
     scene.edit("{config: {retention.ms: 1d}}");
     scene.reconcile().await;
-    let told = scene.topic.status.clone().expect("told");
+    let reported = scene.topic.status.clone().expect("a status");
     for _ in 0..10 {
         assert_eq!(scene.reconcile().await.next, Next::Retry);
     }
-    assert_eq!(scene.topic.status.clone().expect("told"), told);
+    assert_eq!(scene.topic.status.clone().expect("a status"), reported);
     assert_eq!((scene.status_writes, scene.changes()), (writes + 1, changes));
-    assert_eq!(told.observed_generation, Some(3));
+    assert_eq!(reported.observed_generation, Some(3));
     scene.storage().behaviour.lock().away = false;
     scene.settle().await;
-    let back = scene.topic.status.clone().expect("told");
+    let back = scene.topic.status.clone().expect("a status");
     assert_eq!(back.observed_generation, Some(4));
     assert_eq!(scene.in_force("retention.ms"), "86400000");
 }
@@ -337,10 +337,10 @@ async fn an_engine_that_lies_is_never_believed() {
     let reconciliation = scene.reconcile().await;
     assert_eq!(scene.condition("RetentionApplied"), "False/Drift");
     assert_eq!(reconciliation.next, Next::Retry);
-    let status = scene.topic.status.as_ref().expect("told");
+    let status = scene.topic.status.as_ref().expect("a status");
     let message = status
         .condition("RetentionApplied")
-        .expect("told")
+        .expect("a status")
         .message
         .clone();
     assert_eq!(message, "retention.ms is 7d, declared 1d");
@@ -370,7 +370,7 @@ async fn drift_is_found_and_repaired() {
 
 /// H1.
 #[tokio::test]
-async fn fewer_partitions_stay_refused_on_every_look_and_the_rest_goes_on() {
+async fn fewer_partitions_stay_refused_on_every_reconcile_and_the_rest_goes_on() {
     let mut scene = Scene::new("{partitions: 3}");
     scene.settle().await;
     scene.edit("{partitions: 2, config: {retention.ms: 9d}}");
@@ -410,7 +410,7 @@ async fn invalid_settings_leave_the_old_ones_in_force() {
 
 /// H8.
 #[tokio::test]
-async fn a_topic_that_is_gone_is_told_and_made_again() {
+async fn a_topic_that_is_gone_is_reported_and_made_again() {
     let mut scene = Scene::new("{}");
     scene.settle().await;
     let id = scene
@@ -483,7 +483,7 @@ async fn a_name_collision_heals_without_an_edit() {
 }
 
 #[tokio::test]
-async fn storage_that_is_not_well_is_told() {
+async fn unhealthy_storage_is_reported() {
     let mut scene = Scene::new("{}");
     scene.settle().await;
     let set = |reason| {

@@ -91,7 +91,7 @@ fn manifests_may_use_units_where_the_number_has_one() {
         Ok("2147483648")
     );
     assert_eq!(parse_with_units("segment.bytes", "1Mi").as_deref(), Ok("1048576"));
-    for (key, text, told) in [
+    for (key, text, fragment) in [
         (
             "segment.bytes",
             "2Gi",
@@ -122,7 +122,7 @@ fn manifests_may_use_units_where_the_number_has_one() {
         ("min.cleanable.dirty.ratio", "1e-1", "must be written \"0.1\""),
     ] {
         let error = parse_with_units(key, text).expect_err(text).to_string();
-        assert!(error.contains(told), "{error}");
+        assert!(error.contains(fragment), "{error}");
     }
 }
 

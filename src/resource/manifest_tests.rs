@@ -63,7 +63,7 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
     assert!(errors("apiVersion: [\n")[0].contains("is not valid YAML"));
     assert!(errors("just text\n")[0].starts_with("line 1: is not a Kubernetes manifest"));
     let head = "---\napiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: t}\nspec:\n";
-    for (spec, told) in [
+    for (spec, reported) in [
         (
             "  partition: 3\n  partitions: three\n",
             vec![
@@ -126,10 +126,10 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
         ),
     ] {
         let mut found = errors(&format!("{head}{spec}"));
-        let mut told: Vec<String> = told.into_iter().map(str::to_owned).collect();
+        let mut reported: Vec<String> = reported.into_iter().map(str::to_owned).collect();
         found.sort();
-        told.sort();
-        assert_eq!(found, told);
+        reported.sort();
+        assert_eq!(found, reported);
     }
     let old = head.replace("v1alpha1", "v1");
     assert!(errors(&format!("{old}  partitions: 3\n"))[0].contains("expected tidemark.dev/v1alpha1"));
@@ -199,9 +199,9 @@ fn a_hundred_thousand_errors_are_counted_and_the_first_are_named() {
     let text = format!(
         "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: t}}\nspec:\n  config:\n{keys}"
     );
-    let told = errors(&text);
-    assert_eq!(told.len(), 51);
-    assert_eq!(told[50], "line 4: spec: has 99950 more validation errors");
+    let reported = errors(&text);
+    assert_eq!(reported.len(), 51);
+    assert_eq!(reported[50], "line 4: spec: has 99950 more validation errors");
 }
 
 #[test]

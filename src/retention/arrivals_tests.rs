@@ -4,7 +4,7 @@ use crate::resource::contract::ReadersPolicy;
 use crate::retention::test_profile::{NOW, ten_days};
 
 /// Ten segments; all that is asked for is `retention.bytes`.
-fn judged(segments: i64, bytes_per_second: i64, position: i64) -> GuardVerdict {
+fn verdict_for(segments: i64, bytes_per_second: i64, position: i64) -> GuardVerdict {
     let profile = ten_days();
     let segment_bytes = profile.total_bytes() / 10;
     let view = PartitionView {
@@ -38,8 +38,8 @@ fn judged(segments: i64, bytes_per_second: i64, position: i64) -> GuardVerdict {
 fn what_arrives_within_the_headroom_leaves_less_room() {
     let segment_bytes = ten_days().total_bytes() / 10;
     // Six segments may stay; a reader in the fifth from the end is safe as long as nothing comes.
-    assert_eq!(judged(6, 0, 550).decision, Decision::Apply);
-    let fast = judged(6, 2 * segment_bytes / 600 + 1, 550);
+    assert_eq!(verdict_for(6, 0, 550).decision, Decision::Apply);
+    let fast = verdict_for(6, 2 * segment_bytes / 600 + 1, 550);
     assert_eq!(fast.decision, Decision::Refuse);
     let message = fast.message();
     assert!(
@@ -47,7 +47,7 @@ fn what_arrives_within_the_headroom_leaves_less_room() {
         "{message}"
     );
     assert_eq!(
-        judged(6, 2 * segment_bytes / 600 + 1, 700).decision,
+        verdict_for(6, 2 * segment_bytes / 600 + 1, 700).decision,
         Decision::Apply
     );
 }
@@ -55,7 +55,7 @@ fn what_arrives_within_the_headroom_leaves_less_room() {
 #[test]
 fn a_limit_that_fills_within_the_headroom_goes_in_with_a_warning() {
     let segment_bytes = ten_days().total_bytes() / 10;
-    let guard_verdict = judged(6, segment_bytes, 900);
+    let guard_verdict = verdict_for(6, segment_bytes, 900);
     assert_eq!(guard_verdict.decision, Decision::Apply);
     let (_, stop) = guard_verdict.short_stop.unwrap();
     assert_eq!((stop.ms, stop.limit), (6_000, "retention.bytes"));
@@ -64,5 +64,5 @@ fn a_limit_that_fills_within_the_headroom_goes_in_with_a_warning() {
         message.contains("partition 0 that stops for 6s loses records"),
         "{message}"
     );
-    assert_eq!(judged(6, 1, 900).short_stop, None);
+    assert_eq!(verdict_for(6, 1, 900).short_stop, None);
 }

@@ -146,14 +146,17 @@ fn what_is_taken_sooner_is_what_passes_take_sooner() {
             now_ms: now,
             headroom_ms: headroom,
         };
-        let told = ProjectedPartition::of(&view(&profile, log_end, old, new), period).taken;
+        let reported = ProjectedPartition::of(&view(&profile, log_end, old, new), period).taken;
         let expected: Vec<_> = sooner
             .first()
             .zip(sooner.last())
             .map(|(first, last)| first * 10..(last + 1) * 10)
             .into_iter()
             .collect();
-        assert_eq!(told, expected, "round {round}: {old:?} to {new:?}, {profile:?}");
+        assert_eq!(
+            reported, expected,
+            "round {round}: {old:?} to {new:?}, {profile:?}"
+        );
         sooner_at_all += usize::from(!sooner.is_empty());
     }
     assert!(sooner_at_all > 1_000, "{sooner_at_all}");

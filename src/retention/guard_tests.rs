@@ -283,7 +283,7 @@ fn without_any_reader_a_lowering_is_applied_by_name_or_refused_on_demand() {
 }
 
 #[test]
-fn deleting_records_and_topics_is_judged_by_where_the_log_would_start() {
+fn deleting_records_and_topics_is_checked_by_where_the_log_would_start() {
     let at = |position, proposed| {
         let readers = [Reader::group("g", [Known::At(position)])];
         let guard_verdict = check_readers(

@@ -92,7 +92,7 @@ fn every_question_is_answered_as_by_a_walk_through_pushes_pops_and_truncations()
             model.iter().rposition(|s| s.base_offset <= offset)
         );
     }
-    assert!(!model.is_empty(), "the run must end with something to look at");
+    assert!(!model.is_empty(), "the run must end with something to compare");
 }
 
 #[test]

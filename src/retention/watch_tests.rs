@@ -30,7 +30,7 @@ fn projections() -> [ProjectedPartition; 2] {
     })
 }
 
-fn judged(readers: &[Reader], on_loss: OnLoss) -> GuardVerdict {
+fn verdict_for(readers: &[Reader], on_loss: OnLoss) -> GuardVerdict {
     let policy = ReadersPolicy {
         on_loss,
         required: vec!["batch".into()],
@@ -51,13 +51,13 @@ fn readers() -> Vec<Reader> {
 }
 
 #[test]
-fn a_refusal_is_judged_again_when_the_last_reader_is_past_what_it_would_lose() {
-    let mut watch = Watch::until_safe(&judged(&readers(), OnLoss::Refuse));
+fn a_refusal_is_checked_again_when_the_last_reader_is_past_what_it_would_lose() {
+    let mut watch = Watch::until_safe(&verdict_for(&readers(), OnLoss::Refuse));
     let (group, fetcher) = (ReaderKind::Group, ReaderKind::Fetcher);
     assert!(!watch.moved(group, "fast", 0, 950), "it was never in the way");
     assert!(!watch.moved(group, "slow", 0, 599));
     assert!(!watch.moved(group, "slow", 0, 600));
-    assert!(!watch.moved(group, "slow", 0, 700), "told twice counts once");
+    assert!(!watch.moved(group, "slow", 0, 700), "reported twice counts once");
     assert!(
         !watch.moved(fetcher, "slow", 0, 600),
         "the group of the same name is another reader"
@@ -72,8 +72,8 @@ fn a_refusal_is_judged_again_when_the_last_reader_is_past_what_it_would_lose() {
 }
 
 #[test]
-fn a_clamped_change_is_judged_again_as_soon_as_one_partition_can_step_down() {
-    let guard_verdict = judged(&readers(), OnLoss::Clamp);
+fn a_clamped_change_is_checked_again_as_soon_as_one_partition_can_step_down() {
+    let guard_verdict = verdict_for(&readers(), OnLoss::Clamp);
     let step = |steps_at| Clamped {
         rules: Rules::default(),
         steps_at,
@@ -93,14 +93,14 @@ fn a_clamped_change_is_judged_again_as_soon_as_one_partition_can_step_down() {
 
 #[test]
 fn time_wakes_it_where_the_settings_in_force_take_the_same_records() {
-    let watch = Watch::until_safe(&judged(&readers(), OnLoss::Refuse));
+    let watch = Watch::until_safe(&verdict_for(&readers(), OnLoss::Refuse));
     assert_eq!(watch.wake_at_ms(), Some(77));
     assert_eq!(Watch::default().wake_at_ms(), None);
 }
 
 #[test]
 fn departures_matter_only_for_readers_in_the_way() {
-    let watch = Watch::until_safe(&judged(&readers(), OnLoss::Refuse));
+    let watch = Watch::until_safe(&verdict_for(&readers(), OnLoss::Refuse));
     assert!(
         watch.is_blocked_by(ReaderKind::Group, "slow") && watch.is_blocked_by(ReaderKind::Fetcher, "slow")
     );
@@ -113,7 +113,7 @@ fn departures_matter_only_for_readers_in_the_way() {
 
 #[test]
 fn an_append_matters_where_it_makes_the_active_segment_younger_or_the_size_rule_in_force_due() {
-    let watch = Watch::until_safe(&judged(&readers(), OnLoss::Refuse));
+    let watch = Watch::until_safe(&verdict_for(&readers(), OnLoss::Refuse));
     assert!(!watch.appended(0, 1_999, Offset(1_001)) && watch.appended(0, 2_000, Offset(1_001)));
     assert!(watch.appended(1, 1, Offset(1_001)));
     assert!(
@@ -125,6 +125,6 @@ fn an_append_matters_where_it_makes_the_active_segment_younger_or_the_size_rule_
 #[test]
 fn an_append_matters_where_the_log_end_reaches_a_position_that_was_beyond_it() {
     let readers = [Reader::group("odd", [Known::At(1_002)])];
-    let watch = Watch::until_safe(&judged(&readers, OnLoss::Refuse));
+    let watch = Watch::until_safe(&verdict_for(&readers, OnLoss::Refuse));
     assert!(!watch.appended(0, 0, Offset(1_001)) && watch.appended(0, 0, Offset(1_002)));
 }

@@ -82,7 +82,7 @@ async fn a_newer_client_learns_which_versions_of_api_versions_there_are() {
 /// Version 5 (KIP-1242): a client that took this broker for another one starts again from its bootstrap
 /// servers.
 #[tokio::test]
-async fn a_client_that_means_another_broker_is_told_so() {
+async fn a_client_that_means_another_broker_gets_an_error() {
     let broker = TestBroker::new();
     let (address, _stop) = broker.serve(Limits::default()).await;
     let mut stream = TcpStream::connect(address).await.unwrap();

@@ -83,7 +83,7 @@ async fn every_version_of_produce_and_fetch_carries_the_same_bytes() {
 }
 
 #[tokio::test]
-async fn errors_are_told_per_partition_and_the_rest_is_appended() {
+async fn errors_are_reported_per_partition_and_the_rest_is_appended() {
     let broker = TestBroker::new();
     let topic = broker.add("events", 2);
     let internal = broker.add("__internal", 1);

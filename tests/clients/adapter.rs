@@ -41,7 +41,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 /// No single command takes longer, on a loaded machine.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Why a cell did not pass.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -104,7 +104,7 @@ impl Adapter {
             return failed(format!("the client's program has ended: {e}"));
         }
         let reply = loop {
-            match self.replies.recv_timeout(PATIENCE) {
+            match self.replies.recv_timeout(TIMEOUT) {
                 // Libraries print what they like; replies are objects.
                 Ok(line) if line.starts_with('{') => match serde_json::from_str::<Value>(&line) {
                     Ok(reply) => break reply,

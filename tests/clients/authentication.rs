@@ -15,7 +15,7 @@ use crate::support::process::Start;
 use crate::support::secured::{PASSWORD, Secured, mount};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{BINARY, request};
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 const FAILURES: &str = "tidemark_authentication_failures_total";
 
@@ -140,7 +140,7 @@ fn only_current_credentials_write(secured: &mut Secured, program: &Start) {
         "users",
         &[("bob", PASSWORD), ("carol", "another"), ("dave", "another")],
     );
-    until("the new users", PATIENCE, || {
+    until("the new users", TIMEOUT, || {
         secured.engine.process().log().contains("users loaded users=3")
     });
     for (mechanism, program) in [
@@ -171,7 +171,7 @@ fn a_consumer_authenticates_again(secured: &mut Secured, program: &Start) {
         .open("reader", "t", 0, json!("beginning"), "earliest")
         .unwrap();
     let (record, mut offsets) = (values("one", 1), 0..);
-    until("a second authentication on one connection", PATIENCE, || {
+    until("a second authentication on one connection", TIMEOUT, || {
         let (log, mut peers) = (secured.engine.process().log(), HashSet::new());
         kcat::produce(secured.engine.bootstrap(), "t", 0, &record);
         same(
@@ -203,7 +203,7 @@ fn the_commands_of_the_page_work() {
         1,
     );
     let _engine = shell(serve).env("TIDEMARK_CONTROL", &control).spawn(home.path());
-    until("the engine", PATIENCE, || {
+    until("the engine", TIMEOUT, || {
         request(&control, "GET", "/readyz", None, None).is_ok_and(|reply| reply.status == 200)
     });
     let list = documentation::script("-X sasl.username=alice").replacen("kcat", "kcat -m 240", 1);

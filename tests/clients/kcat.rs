@@ -4,7 +4,7 @@ use crate::broker::Broker;
 use crate::support::kafka::{DELETE_RECORDS, TOPICS, tool_on};
 use crate::support::kcat::{consume, kcat, produce};
 use crate::support::temp::TempDir;
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 fn lines(label: &str, count: usize) -> Vec<String> {
     (0..count).map(|i| format!("{label}-{i}")).collect()
@@ -58,7 +58,7 @@ fn every_codec_and_acks_reads_back() {
         ["-P", "-t", "codecs", "-p", "0", "-X", "acks=0"],
     )
     .run_with(b"last");
-    until("the record without acks", PATIENCE, || {
+    until("the record without acks", TIMEOUT, || {
         consume(broker.bootstrap(), "codecs", 0, "-1") == [format!("{}:last", wanted.len())]
     });
 }
@@ -110,7 +110,7 @@ fn reads_from_the_end_an_offset_a_time_and_below_the_start() {
     );
 }
 
-/// `-L`: the picture of the cluster that everyone looks at first.
+/// `-L`: the picture of the cluster that everyone lists first.
 #[test]
 fn lists_the_cluster() {
     let broker = Broker::start();
@@ -164,20 +164,20 @@ fn a_group_shares_and_resumes() {
         last.matches("grouped [").count()
     };
     let mut one = member(&broker, "one");
-    until("one member with all", PATIENCE, || assigned(&one.log()) == 4);
+    until("one member with all", TIMEOUT, || assigned(&one.log()) == 4);
     let mut two = member(&broker, "two");
-    until("two members that share", PATIENCE, || {
+    until("two members that share", TIMEOUT, || {
         assigned(&one.log()) == 2 && assigned(&two.log()) == 2
     });
     for partition in 0..4 {
         produce(broker.bootstrap(), "grouped", partition, &lines("g", 25));
     }
-    until("all records once", PATIENCE, || {
+    until("all records once", TIMEOUT, || {
         records(&one.log()) + records(&two.log()) == 100
     });
     // A clean end commits and leaves.
     one.stop();
-    until("the one that stayed with all", PATIENCE, || {
+    until("the one that stayed with all", TIMEOUT, || {
         assigned(&two.log()) == 4
     });
     two.stop();
@@ -189,7 +189,7 @@ fn a_group_shares_and_resumes() {
         produce(broker.bootstrap(), "grouped", partition, &lines("g", 1));
     }
     let three = member(&broker, "three");
-    until("the four new records", PATIENCE, || records(&three.log()) >= 4);
+    until("the four new records", TIMEOUT, || records(&three.log()) >= 4);
     let log = three.log();
     let mut found: Vec<&str> = whole(&log).filter(|line| line.contains(":g-")).collect();
     found.sort_unstable();

@@ -49,9 +49,9 @@ fn kafka_python() {
 
 /// A client that is configured with its broker's version never asks which ones are served.
 #[test]
-fn kafka_python_told_4_0() {
-    let told = python("kafka-python").env("BROKER_VERSION", "4.0");
-    run(&told, &[CLASSIC_ONLY]);
+fn kafka_python_pinned_to_4_0() {
+    let pinned = python("kafka-python").env("BROKER_VERSION", "4.0");
+    run(&pinned, &[CLASSIC_ONLY]);
 }
 
 #[test]

@@ -6,21 +6,21 @@ use crate::support::process::Start;
 use crate::support::temp::TempDir;
 
 #[test]
-fn librdkafka_is_told() {
+fn librdkafka_gets_an_error() {
     let broker = Broker::start();
     let script = "
 import sys, threading
 from confluent_kafka import Producer
-told = threading.Event()
+reported = threading.Event()
 def error(problem):
     print(problem.str())
     if 'handshake' in problem.str():
-        told.set()
+        reported.set()
 producer = Producer({'bootstrap.servers': sys.argv[1], 'security.protocol': 'SASL_PLAINTEXT', 'sasl.mechanism': 'PLAIN',
     'sasl.username': 'u', 'sasl.password': 'p', 'error_cb': error})
 for _ in range(2400):
     producer.poll(0.1)
-    if told.is_set():
+    if reported.is_set():
         sys.exit(0)
 sys.exit(3)
 ";
@@ -33,7 +33,7 @@ sys.exit(3)
 }
 
 #[test]
-fn java_is_told() {
+fn java_gets_an_error() {
     let broker = Broker::start();
     let home = TempDir::new("sasl");
     let config = home.join("client.properties");

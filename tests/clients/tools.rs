@@ -9,14 +9,14 @@ use crate::support::temp::TempDir;
 
 fn run<'a>(broker: &Broker, class: &str, args: impl IntoIterator<Item = &'a str>) -> String {
     // By itself this one waits for 5 s.
-    let patience: &[&str] = if class == CONSUMER_GROUPS {
+    let timeout: &[&str] = if class == CONSUMER_GROUPS {
         &["--timeout", "240000"]
     } else {
         &[]
     };
     tool_on(broker.bootstrap(), class)
         .args(args)
-        .args(patience.iter().copied())
+        .args(timeout.iter().copied())
         .run()
 }
 

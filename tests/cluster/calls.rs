@@ -16,7 +16,7 @@ use tidemark::wire::error_code::ErrorCode;
 use crate::support::kafka::{CLUSTER_ID, CONSOLE_CONSUMER, Kafka, NODE_ID, tool_on};
 use crate::support::process::ProcessGuard;
 use crate::support::temp::TempDir;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 /// Between two polls of groups that are still joining.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -101,7 +101,7 @@ async fn topics(client: &KafkaClient) -> uuid::Uuid {
     assert_eq!(code(&fewer), Some(ErrorCode::InvalidPartitions));
 
     let asked = BTreeSet::from([name("orders"), name("absent")]);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     // Brokers learn of a change a moment after the controller has taken it.
     let found = loop {
         let found = client.metadata(Some(&asked)).await.unwrap();
@@ -227,7 +227,7 @@ async fn settings(client: &KafkaClient) {
 
 async fn groups(kafka: &Kafka, client: &KafkaClient) {
     let mut committer = Client::connect(kafka.bootstrap(), "committer").await.unwrap();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     // The first group makes Kafka create the topic of its coordinators.
     while let Err(error) = committer.commit("only-commits", "orders", 0, 4).await {
         assert!(Instant::now() < deadline, "{error}");

@@ -7,7 +7,7 @@ use crate::support::ports::free_port;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{BINARY, request, tidemark};
-use crate::support::wait::{PATIENCE, eventually, until};
+use crate::support::wait::{TIMEOUT, eventually, until};
 
 const TOPIC: &str = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic";
 const KAFKA_TOPIC: &str = "apiVersion: kafka.strimzi.io/v1\nkind: KafkaTopic";
@@ -15,7 +15,7 @@ const KAFKA_TOPIC: &str = "apiVersion: kafka.strimzi.io/v1\nkind: KafkaTopic";
 /// Runs a command until it ends with `code` and prints `expected`; returns what it printed, in one line.
 #[track_caller]
 pub fn until_printed(command: &Start, code: i32, expected: &str) -> String {
-    eventually(&format!("exit code {code} with {expected:?}"), PATIENCE, || {
+    eventually(&format!("exit code {code} with {expected:?}"), TIMEOUT, || {
         let output = command.output();
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -51,7 +51,7 @@ pub async fn of_the_readme(bootstrap: &str) {
     );
     let exporter = typed("tidemark exporter --kafka localhost:9092");
     let _exporter = exporter.env("TIDEMARK_METRICS", &metrics).spawn(home.path());
-    until("the metrics of a reader", PATIENCE, || {
+    until("the metrics of a reader", TIMEOUT, || {
         request(&metrics, "GET", "/metrics", None, None).is_ok_and(|page| page.body.contains("billing"))
     });
     write_manifest(&home, "topics", TOPIC, "clicks", "{config: {retention.ms: 3d}}");
@@ -120,7 +120,7 @@ fn an_address_that_does_not_answer_is_named() {
         let on_a_terminal = Start::new("script", "script")
             .args(["-qfc", &line, "/dev/null"])
             .spawn(home.path());
-        until("a note on what it waits for", PATIENCE, || {
+        until("a note on what it waits for", TIMEOUT, || {
             on_a_terminal
                 .log()
                 .contains(&format!("from the Kafka cluster at {silent}"))

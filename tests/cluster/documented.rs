@@ -6,7 +6,7 @@ use crate::support::peers;
 use crate::support::ports::free_port;
 use crate::support::shell::Shell;
 use crate::support::tidemark::request;
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 #[test]
 fn the_commands_for_a_broker_and_its_directory_work() {
@@ -41,7 +41,7 @@ fn ask_watch_and_apply(kafka: &Kafka) {
     shell.until(&script("tidemark readers --kafka localhost:9092"), "billing");
 
     let _exporter = shell.serve(&script("tidemark exporter --kafka localhost:9092"));
-    until("the reader's metrics", PATIENCE, || {
+    until("the reader's metrics", TIMEOUT, || {
         request(&listen, "GET", "/metrics", None, None).is_ok_and(|reply| reply.body.contains("billing"))
     });
 

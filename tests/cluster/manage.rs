@@ -15,7 +15,7 @@ use crate::support::kafka::{Kafka, NODE_ID};
 use crate::support::process::ProcessGuard;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::tidemark;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 const HOUR: i64 = 3_600_000;
 
@@ -92,7 +92,7 @@ impl Managed {
     }
 
     async fn until(&self, what: &str, holds: impl AsyncFn() -> bool) {
-        let waited = tokio::time::timeout(PATIENCE, async {
+        let waited = tokio::time::timeout(TIMEOUT, async {
             while !holds().await {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
@@ -199,7 +199,7 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
     running.kill();
     running = managed.run();
     managed
-        .until("the status to tell of it", async || {
+        .until("the status to report it", async || {
             managed
                 .status()
                 .is_some_and(|status| status["retention"] == "12h")

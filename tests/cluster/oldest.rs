@@ -10,7 +10,7 @@ use crate::support::kafka::{Kafka, Release};
 use crate::support::ports::free_port;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::tidemark;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 /// One test, since a broker takes seconds to start. No retention pass runs within it.
 #[tokio::test(flavor = "multi_thread")]
@@ -87,7 +87,7 @@ fn exporter(kafka: &mut Kafka) {
         .args(["--listen", &listen, "--poll", "200ms"])
         .spawn(home.path());
     let mut until = |series: &str, holds: &dyn Fn(f64) -> bool| {
-        eventually(series, PATIENCE, || {
+        eventually(series, TIMEOUT, || {
             exporter.must_run()?;
             let text = scrape(&listen).map_err(|error| error.to_string())?;
             let line = text.lines().find(|line| line.starts_with(series));

@@ -17,7 +17,7 @@ use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::interfering::Interfering;
 use crate::support::temp::TempDir;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 pub const HOUR: i64 = 3_600_000;
 /// The first record that is not old, which the reader `billing` reads next.
@@ -106,7 +106,7 @@ impl Orders {
 
     pub fn managed(&self) -> ManagedTopics {
         // One that is dropped closes the file a moment later.
-        eventually("the file to be closed", PATIENCE, || {
+        eventually("the file to be closed", TIMEOUT, || {
             ManagedTopics::open(&self.home.join("cluster.store"))
         })
     }
@@ -171,7 +171,7 @@ impl Orders {
     }
 
     pub async fn until<T>(&self, what: &str, probe: impl AsyncFn() -> Option<T>) -> T {
-        let found = tokio::time::timeout(PATIENCE, async {
+        let found = tokio::time::timeout(TIMEOUT, async {
             loop {
                 if let Some(found) = probe().await {
                     return found;

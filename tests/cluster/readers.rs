@@ -17,7 +17,7 @@ use crate::support::kafka::{Kafka, NODE_ID, jvm};
 use crate::support::peers;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::tidemark;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 const KINDS: [&str; 6] = [
     "classic",
@@ -57,7 +57,7 @@ async fn every_kind_of_reader_blocks_a_lowering_until_it_has_committed() {
         .arg(kafka.bootstrap())
         .directory(home.path())
         .spawn(home.path());
-    eventually("the readers to have read", PATIENCE, || {
+    eventually("the readers to have read", TIMEOUT, || {
         let log = readers.log();
         (log.contains("transaction is open") && log.contains("member has left"))
             .then_some(())

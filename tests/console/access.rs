@@ -4,7 +4,7 @@ use std::net::TcpStream;
 
 use crate::scene::{Scene, assert_shows};
 use crate::support::tidemark::{request, tidemark};
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 /// A request as it stands; answers the whole response.
 fn ask(address: &str, head: &str, body: &str) -> String {
@@ -141,5 +141,5 @@ fn streams_of_events_leave_the_engine_its_connections() {
     let streams: Vec<_> = (0..200).filter_map(|_| listen()).collect();
     assert_eq!(streams.len(), 24);
     drop(streams);
-    until("a stream to be served again", PATIENCE, || listen().is_some());
+    until("a stream to be served again", TIMEOUT, || listen().is_some());
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::scene::{DAY_MS, Scene, assert_shows, console_of};
 use crate::support::tidemark::request;
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 #[test]
 fn a_plan_takes_a_later_time_and_names_the_lowest_safe_limits() {
@@ -69,9 +69,7 @@ fn events_survive_a_stop_a_kill_and_a_torn_line() {
     std::fs::write(&file, stored() + "{\"sequence\":7,\"at").unwrap();
     scene.tidemark.start_again();
     scene.declare("5d");
-    until("the event to be stored", PATIENCE, || {
-        stored().contains("Refused")
-    });
+    until("the event to be stored", TIMEOUT, || stored().contains("Refused"));
     scene.tidemark.kill();
     scene.tidemark.start_again();
     assert_shows(&scene.console, "/events", 200, &["TopicCreated", "Refused"]);
@@ -90,7 +88,7 @@ fn a_live_page_hears_of_its_own_topic_only_and_there_are_a_hundred_at_most() {
     let scene = Scene::build();
     let (mut own, mut days) = (listen(&scene.console, "orders", "200"), 30);
     // Repeated, because the console notifies every page when it has lost the engine's events.
-    until("a change that only the topic's page hears of", PATIENCE, || {
+    until("a change that only the topic's page hears of", TIMEOUT, || {
         days += 1;
         let mut other = listen(&scene.console, "clicks", "200");
         scene.declare(&format!("{days}d"));
@@ -104,7 +102,7 @@ fn a_live_page_hears_of_its_own_topic_only_and_there_are_a_hundred_at_most() {
 /// The messages of `/live`, which answers with this status.
 fn listen(address: &str, topic: &str, status: &str) -> impl Iterator<Item = String> + use<> {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     write!(
         stream,
         "GET /live?topic={topic} HTTP/1.1\r\nhost: localhost\r\n\r\n"

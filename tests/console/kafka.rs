@@ -8,7 +8,7 @@ use crate::support::kube::KubeApi;
 use crate::support::ports::free_port;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{request, tidemark};
-use crate::support::wait::{PATIENCE, eventually, until};
+use crate::support::wait::{TIMEOUT, eventually, until};
 
 /// Ten records, one for each of the last days, of which `billing` has read two and `audit` eight.
 fn fill(kafka: &Kafka) {
@@ -26,13 +26,13 @@ fn fill(kafka: &Kafka) {
     let now_ms = jiff::Timestamp::now().as_millisecond();
     for day in (1..=10).rev() {
         let record = [ClientRecord::new(now_ms - day * DAY_MS - DAY_MS / 2, "x")];
-        until("a leader", PATIENCE, || {
+        until("a leader", TIMEOUT, || {
             runtime.block_on(wire.produce("orders", 0, &record)).is_ok()
         });
     }
     let client = KafkaClient::new(ConnectOptions::new([kafka.bootstrap()]));
     for (group, offset) in [("billing", 2), ("audit", 8)] {
-        until("a coordinator", PATIENCE, || {
+        until("a coordinator", TIMEOUT, || {
             // The first question for a coordinator creates it.
             let _offsets = runtime.block_on(client.committed_offsets(&[group.into()].into()));
             runtime.block_on(wire.commit(group, "orders", 0, offset)).is_ok()
@@ -57,7 +57,7 @@ fn a_topic_of_a_cluster_is_shown_with_bounds() {
         &address,
     ]);
     let mut run = serving(&command.directory(home.path()), &address, home.path());
-    until("the blocked change", PATIENCE, || {
+    until("the blocked change", TIMEOUT, || {
         request(&address, "GET", "/", None, None)
             .unwrap()
             .body
@@ -99,7 +99,7 @@ fn the_operator_shows_it_beside_its_engine(kafka: &Kafka) {
         kafka.bootstrap()
     );
     let apply = kube.kubectl(["apply", "-f", "-"]);
-    until("the definitions", PATIENCE, || {
+    until("the definitions", TIMEOUT, || {
         apply.output_with(manifests.as_bytes()).status.success()
     });
     let (address, token) = (
@@ -115,7 +115,7 @@ fn the_operator_shows_it_beside_its_engine(kafka: &Kafka) {
         .env("TIDEMARK_CONSOLE_TOKEN_FILE", &token);
     let _operator = serving(&operator, &address, kube.home());
     let shows = |path: &str, text: &str| {
-        eventually(text, PATIENCE, || {
+        eventually(text, TIMEOUT, || {
             let page = request(&address, "GET", path, Some("secret"), None).unwrap().body;
             page.contains(text).then_some(()).ok_or(page)
         });

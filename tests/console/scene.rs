@@ -7,7 +7,7 @@ use crate::support::ports::free_port;
 use crate::support::process::{ProcessGuard, Start};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Reply, Tidemark, request, tidemark};
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 pub const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
@@ -90,7 +90,7 @@ impl Scene {
     /// Waits until a page has this text.
     #[track_caller]
     pub fn eventually(&self, path: &str, text: &str) {
-        until(text, PATIENCE, || self.get(path).body.contains(text));
+        until(text, TIMEOUT, || self.get(path).body.contains(text));
     }
 }
 
@@ -101,7 +101,7 @@ pub const HOSTILE: &str = "<script>alert(1)</script>\u{7}\u{202e}x";
 #[track_caller]
 pub fn serving(command: &Start, address: &str, logs: &Path) -> ProcessGuard {
     let mut process = command.spawn(logs);
-    until("the console", PATIENCE, || {
+    until("the console", TIMEOUT, || {
         process.must_run().unwrap();
         request(address, "GET", "/assets/icon.svg", None, None).is_ok()
     });

@@ -95,9 +95,9 @@ impl Answers {
     }
 
     fn on_settings(&self, status: &TopicStatus) -> Result<(), String> {
-        let told = status.in_force.as_ref().ok_or("nothing in force")?;
+        let reported = status.in_force.as_ref().ok_or("nothing in force")?;
         let config = &self.observed.in_force.config;
-        for (key, value) in &told.config {
+        for (key, value) in &reported.config {
             same(
                 key,
                 &Some(&value.value),
@@ -105,7 +105,7 @@ impl Answers {
             )?;
         }
         let own = |value: &String| value.parse::<i64>().unwrap_or(-1);
-        let partitions: BTreeMap<i32, BTreeMap<&String, i64>> = told
+        let partitions: BTreeMap<i32, BTreeMap<&String, i64>> = reported
             .partitions
             .iter()
             .map(|entry| {
@@ -143,7 +143,7 @@ impl Answers {
             &listed,
         )?;
         let plan = status.plan.as_ref().ok_or("no plan")?;
-        let mut told: AtRisk = plan
+        let mut reported: AtRisk = plan
             .readers_at_risk
             .iter()
             .map(|reader| {
@@ -151,8 +151,8 @@ impl Answers {
                 (name, partition, reader.position, reader.records_at_risk)
             })
             .collect();
-        told.sort();
-        same("readers of the status", &told, &listed)?;
+        reported.sort();
+        same("readers of the status", &reported, &listed)?;
         for (name, ..) in listed {
             let found = self.readers.readers.iter().find(|reader| reader.name == name);
             same(&name, &found.map(|reader| reader.at_risk), &Some(true))?;
@@ -161,7 +161,7 @@ impl Answers {
     }
 
     fn on_readers(&self, status: &TopicStatus) -> Result<(), String> {
-        let told = status.readers.clone().unwrap_or_default();
+        let reported = status.readers.clone().unwrap_or_default();
         let observed = &self.observed.readers;
         let counted = self
             .readers
@@ -169,9 +169,13 @@ impl Answers {
             .iter()
             .filter(|reader| reader.ignored.is_none());
         same("readers", &counted.count(), &(observed.checked as usize))?;
-        same("readers of the status", &told.checked, &(observed.checked as i32))?;
+        same(
+            "readers of the status",
+            &reported.checked,
+            &(observed.checked as i32),
+        )?;
         let slowest = observed.slowest.as_ref().map(|slowest| &slowest.name);
-        same("slowest", &told.slowest.as_ref(), &slowest)
+        same("slowest", &reported.slowest.as_ref(), &slowest)
     }
 
     /// Positions, lag and unread records that the next pass takes: a series for each counted group and

@@ -94,11 +94,12 @@ async fn an_engine_that_starts_far_in_the_future_deletes_nothing_until_an_operat
         (Some("clock_jump"), 0)
     );
     assert!(scene.metrics().await.contains(HELD));
-    let told = scene.engine.recent_events(0);
+    let reported = scene.engine.recent_events(0);
     assert!(
-        told.iter()
+        reported
+            .iter()
             .any(|event| event.message.contains("the wall clock shows")),
-        "{told:?}"
+        "{reported:?}"
     );
     ten_minutes(&scene).await;
     let known: ReaderList = scene.control.get("/v1/topics/t/readers").await.unwrap();
@@ -171,7 +172,9 @@ async fn while_the_clock_is_in_doubt_a_lowering_has_to_be_safe_at_either_time() 
     let lower = base
         .set("retention.ms", 2 * DAY)
         .readers(|readers| readers.on_loss = OnLoss::Clamp);
-    let verdict = scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
+    let verdict = scene
+        .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
+        .await;
     assert!(verdict.pending);
     assert_eq!(scene.in_force("t", "retention.ms").await, (30 * DAY).to_string());
     // Once it is known which, the change is checked again: the reader keeps what it has not read, and no
@@ -206,7 +209,7 @@ async fn an_engine_that_starts_in_the_past_lets_no_lowering_in_that_the_present_
     off_while_the_clock_moves(&mut scene, -T).await;
     // Everything is of the future, and nothing ever old enough to go.
     scene
-        .judged(
+        .apply_expecting(
             "t",
             &base.set("retention.ms", HOUR),
             Outcome::Refused,
@@ -231,7 +234,7 @@ async fn an_engine_that_starts_in_the_past_lets_no_lowering_in_that_the_present_
 /// The reason for a refusal can be that a segment has just become too old: a clock that is set back makes it
 /// young again.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_clock_that_is_set_back_has_what_waits_judged_again() {
+async fn a_clock_that_is_set_back_rechecks_pending_changes() {
     let mut scene = Scene::new().await;
     let base = Desired::new()
         .set("retention.ms", 30 * DAY)

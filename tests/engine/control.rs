@@ -1,4 +1,4 @@
-//! The control API as HTTP: who may ask, how errors look, and the stream of events.
+//! The control API as HTTP: who may ask, the error format, and the stream of events.
 use futures::StreamExt as _;
 use tidemark::engine::{Engine, EngineError};
 use tidemark::operator::control_client::ControlClient;
@@ -8,7 +8,7 @@ use tidemark::wire::secret::Secret;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::scene::{DAY, Desired, Scene, T};
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 async fn exchange(address: &str, request: &str) -> String {
     let mut stream = tokio::net::TcpStream::connect(address).await.unwrap();
@@ -137,7 +137,7 @@ async fn a_token_is_asked_for_where_one_is_configured_and_required_where_others_
 
 /// The operator's wake-ups: a refusal, and that the change went in by itself.
 #[tokio::test(flavor = "multi_thread")]
-async fn events_tell_of_a_refusal_and_of_its_end() {
+async fn events_report_a_refusal_and_its_end() {
     let mut scene = Scene::read_to("g", 0, &Desired::new()).await;
     let address = scene.engine.control_address().unwrap().to_string();
     let client = ControlClient::new(&address, None).unwrap();
@@ -148,7 +148,7 @@ async fn events_tell_of_a_refusal_and_of_its_end() {
     scene.kafka.commit("g", "t", 0, 100).await.unwrap();
     let mut kinds = Vec::new();
     while kinds.last() != Some(&EventKind::Resumed) {
-        let event = tokio::time::timeout(PATIENCE, events.next())
+        let event = tokio::time::timeout(TIMEOUT, events.next())
             .await
             .unwrap()
             .unwrap()
@@ -161,7 +161,7 @@ async fn events_tell_of_a_refusal_and_of_its_end() {
     }
     assert_eq!(kinds, [EventKind::Refused, EventKind::Resumed]);
     // What was missed is sent again from the number on that the listener knows.
-    let reply = tokio::time::timeout(PATIENCE, async {
+    let reply = tokio::time::timeout(TIMEOUT, async {
         let mut stream = tokio::net::TcpStream::connect(&address).await.unwrap();
         let request = format!("GET /v1/events HTTP/1.1\r\nhost: {address}\r\nlast-event-id: 1\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
@@ -185,7 +185,7 @@ async fn a_stop_ends_the_streams_and_leaves_the_mark_of_a_clean_stop() {
     scene.apply("t", &Desired::new()).await;
     scene.segment("t", 0, 10, T).await;
     let mut events = scene.control.watch().await.unwrap();
-    tokio::time::timeout(PATIENCE, scene.engine.shutdown())
+    tokio::time::timeout(TIMEOUT, scene.engine.shutdown())
         .await
         .unwrap();
     assert!(events.next().await.is_none_or(|event| event.is_err()));

@@ -6,7 +6,7 @@ use tidemark::wire::client::{Client, ClientRecord};
 use crate::scene::run;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 const DAY: i64 = 86_400_000;
 
@@ -32,7 +32,7 @@ fn arm(engine: &Tidemark, point: &str, hits: u32) {
 fn ask_and_die(engine: &mut Tidemark, method: &str, path: &str, body: Option<&Value>) {
     let text = body.map(Value::to_string);
     let _ = request(engine.control(), method, path, None, text.as_deref());
-    engine.process().wait(PATIENCE);
+    engine.process().wait(TIMEOUT);
     engine.kill();
 }
 
@@ -172,7 +172,7 @@ fn a_topic_whose_deletion_is_cut_short_is_whole_or_gone() {
             continue;
         }
         assert_eq!(reply.status, 404, "{point} {hits}");
-        eventually("the directories to be gone", PATIENCE, || {
+        eventually("the directories to be gone", TIMEOUT, || {
             let left = directories(&engine, &topic);
             if left.is_empty() {
                 Ok(())
@@ -272,7 +272,7 @@ fn a_loss_that_was_accepted_is_counted_whatever_comes_after_it() {
     }
 }
 
-/// A disk may take a write and fail all the same: then no client is told that a topic takes records which the
+/// A disk may take a write and fail all the same: then no reply claims that a topic takes records which the
 /// next start removes.
 #[test]
 fn a_deletion_whose_write_fails_late_leaves_no_topic_that_takes_records() {
@@ -346,10 +346,10 @@ fn a_change_that_waits_is_neither_lost_nor_let_through() {
             let mut client = Client::connect(engine.bootstrap(), "crash").await.unwrap();
             let _ = client.commit("g", "t", 0, 60).await;
         });
-        engine.process().wait(PATIENCE);
+        engine.process().wait(TIMEOUT);
         engine.kill();
         engine.start_again();
-        eventually("the change to go in", PATIENCE, || {
+        eventually("the change to go in", TIMEOUT, || {
             let observed = engine.get("/v1/topics/t");
             if observed["pending"].is_null() {
                 Ok(())

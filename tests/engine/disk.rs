@@ -18,7 +18,7 @@ use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{BINARY, Tidemark, refused, request, tidemark};
 use crate::support::volume::Volume;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
 
@@ -173,7 +173,7 @@ fn an_engine_starts_on_a_full_disk_and_frees_it() {
     volume.fill();
     engine.start_unready();
     engine.wait_ready();
-    let observed = eventually("retention to free the disk", PATIENCE, || {
+    let observed = eventually("retention to free the disk", TIMEOUT, || {
         let observed = engine.get("/v1/topics/t");
         let freed = observed["partitions"][0]["logStart"] == 200 && observed["health"]["reason"] == "Healthy";
         if freed {
@@ -237,7 +237,7 @@ async fn a_partition_whose_disk_fails_takes_no_other_with_it() {
     assert_eq!(code(produce(&mut scene, "bad").await).0, KAFKA_STORAGE_ERROR);
     assert_eq!(scene.segment("good", 0, 10, T).await, 10);
     let woken = async { while events.next().await.unwrap().unwrap().topic != "bad" {} };
-    tokio::time::timeout(PATIENCE, woken)
+    tokio::time::timeout(TIMEOUT, woken)
         .await
         .expect("the operator is woken");
     let bad = scene.observe("bad").await;
@@ -436,13 +436,13 @@ fn a_directory_in_use_and_one_of_another_identity_are_refused_in_words() {
     engine.stop();
     let mut other = Tidemark::engine_unready(home.path(), &["--identity", "cluster-b"]);
     let control = other.control().to_owned();
-    eventually("the reason to be told", PATIENCE, || {
+    eventually("the reason to be reported", TIMEOUT, || {
         let reply = request(&control, "GET", "/readyz", None, None).map_err(|error| error.to_string())?;
-        let told = reply.status == 503
+        let reported = reply.status == 503
             && ["IdentityMismatch", "cluster-a", "cluster-b"]
                 .iter()
                 .all(|part| reply.body.contains(part));
-        if told { Ok(()) } else { Err(reply.body) }
+        if reported { Ok(()) } else { Err(reply.body) }
     });
     assert_eq!(
         request(&control, "GET", "/healthz", None, None).unwrap().status,

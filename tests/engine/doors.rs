@@ -184,7 +184,7 @@ async fn altering_an_owned_topic_is_refused_with_reader_partition_and_numbers() 
 
 /// A legacy AlterConfigs resets every key that it does not name, which is a lowering too.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replacement_that_drops_an_override_is_judged_by_what_it_leaves() {
+async fn a_replacement_that_drops_an_override_is_checked_by_what_it_leaves() {
     let mut scene = Scene::new().await;
     owned(&mut scene).await;
     let (code, message) = replace(&mut scene, "t", &[("internal.segment.bytes", "6000")]).await;

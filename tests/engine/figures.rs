@@ -34,7 +34,7 @@ async fn the_lowest_safe_retention_is_the_lowest_that_the_guard_lets_in() {
 
     let lower = |ms: i64| base.clone().set("retention.ms", ms);
     scene
-        .judged("t", &lower(safe - 1), Outcome::Refused, "SlowReader")
+        .apply_expecting("t", &lower(safe - 1), Outcome::Refused, "SlowReader")
         .await;
     let metrics = scene.metrics().await;
     let pending = "tidemark_pending_change{topic=\"t\",reason=\"SlowReader\"} 1\n";
@@ -44,7 +44,9 @@ async fn the_lowest_safe_retention_is_the_lowest_that_the_guard_lets_in() {
         "tidemark_pending_change_since_timestamp_seconds{topic=\"t\"}",
     );
     assert_eq!((since * 1000.0).round() as i64, scene.clock.wall_ms());
-    scene.judged("t", &lower(safe), Outcome::Applied, "Applied").await;
+    scene
+        .apply_expecting("t", &lower(safe), Outcome::Applied, "Applied")
+        .await;
 }
 
 /// A reader is as far behind as the next record that it will read is old.

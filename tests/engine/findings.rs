@@ -80,10 +80,10 @@ async fn a_recorded_log_start_beyond_the_end_of_the_files_is_reported() {
             }
         })
         .await;
-    let told = warnings(&scene).await;
+    let reported = warnings(&scene).await;
     assert!(
-        told.contains("log start 100 was beyond the log end (80)"),
-        "{told}"
+        reported.contains("log start 100 was beyond the log end (80)"),
+        "{reported}"
     );
     assert_eq!(
         health(&scene).await.0,
@@ -117,14 +117,14 @@ async fn a_size_limit_below_the_active_segment_says_why_it_does_not_bite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn segments_that_are_judged_by_file_time_are_reported() {
+async fn segments_that_expire_by_file_time_are_reported() {
     let mut scene = Scene::new().await;
     scene.apply("t", &base()).await;
     scene.segment("t", 0, 10, T).await;
     assert_eq!(warnings(&scene).await, "");
     scene.segment("t", 0, 10, -1).await;
-    let told = warnings(&scene).await;
-    assert!(told.contains("when the file was last written"), "{told}");
+    let reported = warnings(&scene).await;
+    assert!(reported.contains("when the file was last written"), "{reported}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

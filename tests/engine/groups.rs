@@ -139,7 +139,7 @@ async fn members_join_share_and_leave() {
 
 /// Members, states, positions and lag as the engine reports them.
 #[tokio::test(flavor = "multi_thread")]
-async fn groups_are_told_by_protocol_state_members_and_lag() {
+async fn groups_are_reported_by_protocol_state_members_and_lag() {
     let mut scene = scene().await;
     scene.ten_days("t", 0).await;
     scene.kafka.commit("simple", "t", 0, 5).await.unwrap();
@@ -353,7 +353,9 @@ async fn a_member_without_a_commit_holds_a_lowering_back() {
     let lower = Desired::new()
         .partitions(4)
         .set("retention.ms", 4 * DAY + DAY / 2);
-    let verdict = scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
+    let verdict = scene
+        .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
+        .await;
     assert_eq!(verdict.readers_at_risk[0].records_at_risk, 60);
     // It commits what it read, and then all of it.
     assert_eq!(member.commit(0, 40).await, 0);
@@ -408,7 +410,9 @@ async fn a_topic_created_after_a_group_left_counts_for_the_pattern_it_had() {
         scene.ten_days(topic, 0).await;
         scene.restart(|_| {}).await;
         let lower = Desired::new().set("retention.ms", 4 * DAY + DAY / 2);
-        let verdict = scene.judged(topic, &lower, Outcome::Refused, "SlowReader").await;
+        let verdict = scene
+            .apply_expecting(topic, &lower, Outcome::Refused, "SlowReader")
+            .await;
         assert_eq!(&*verdict.readers_at_risk[0].name, "g");
         assert_eq!(scene.apply("bread", &lower).await.readers_checked, 0);
     }
@@ -430,7 +434,9 @@ async fn a_group_that_leaves_without_a_commit_holds_a_lowering_back_as_before() 
             let lower = Desired::new()
                 .partitions(4)
                 .set("retention.ms", 4 * DAY + DAY / 2);
-            scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
+            scene
+                .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
+                .await;
             match way {
                 "left" => member.leave().await,
                 _ => scene.clock.advance_ms(45_000),
@@ -448,9 +454,13 @@ async fn a_group_that_leaves_without_a_commit_holds_a_lowering_back_as_before() 
         let lower = Desired::new()
             .partitions(4)
             .set("retention.ms", 4 * DAY + DAY / 2);
-        scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
+        scene
+            .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
+            .await;
         scene.restart(|_| {}).await;
-        let verdict = scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
+        let verdict = scene
+            .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
+            .await;
         assert_eq!(
             (
                 &*verdict.readers_at_risk[0].name,

@@ -12,7 +12,9 @@ async fn a_slow_reader_holds_a_lowering_back_until_it_has_caught_up() {
     let mut scene = Scene::read_to("billing", 25, &base).await;
 
     let lower = base.set("retention.ms", 4 * DAY + DAY / 2);
-    let verdict = scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
+    let verdict = scene
+        .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
+        .await;
     assert!(verdict.pending);
     assert_eq!(verdict.readers_checked, 1);
     let risk = &verdict.readers_at_risk[0];
@@ -177,7 +179,7 @@ async fn asking_for_what_is_in_force_drops_what_waits() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_override_of_one_partition_is_judged_there_and_dropping_it_too() {
+async fn an_override_of_one_partition_is_checked_there_and_dropping_it_too() {
     let mut scene = Scene::new().await;
     let base = Desired::new().partitions(2).set("retention.ms", 30 * DAY);
     scene.apply("t", &base).await;
@@ -283,7 +285,9 @@ async fn clamp_goes_as_low_as_is_safe_and_steps_down_with_the_reader() {
     });
     let mut scene = Scene::read_to("g", 25, &base).await;
     let lower = base.set("retention.ms", 4 * DAY + DAY / 2);
-    let verdict = scene.judged("t", &lower, Outcome::Clamped, "Clamped").await;
+    let verdict = scene
+        .apply_expecting("t", &lower, Outcome::Clamped, "Clamped")
+        .await;
     assert!(verdict.pending);
     // The reader is in segment 20-29, which is 8 days old: that is the least that keeps it.
     let clamped = |observed: &tidemark::resource::contract::ObservedTopic| {
@@ -385,13 +389,15 @@ async fn a_clamped_size_gives_way_to_what_is_appended() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn allow_applies_and_tells_and_counts_what_is_given_up() {
+async fn allow_applies_and_reports_and_counts_what_is_given_up() {
     let base = Desired::new().set("retention.ms", 30 * DAY);
     let mut scene = Scene::read_to("g", 25, &base).await;
     let lower = base
         .set("retention.ms", 4 * DAY + DAY / 2)
         .readers(|readers| readers.on_loss = OnLoss::Allow);
-    scene.judged("t", &lower, Outcome::Applied, "LossAccepted").await;
+    scene
+        .apply_expecting("t", &lower, Outcome::Applied, "LossAccepted")
+        .await;
     // A repeated request finds everything done and gives nothing up a second time.
     assert_eq!(scene.apply("t", &lower).await.verdict, Outcome::Unchanged);
     let metrics = scene.metrics().await;
@@ -434,10 +440,10 @@ async fn without_any_reader_a_lowering_goes_in_and_says_so() {
         .clone()
         .readers(|readers| readers.when_none = WhenNone::Refuse);
     scene
-        .judged("t", &careful, Outcome::Refused, "NoReadersKnown")
+        .apply_expecting("t", &careful, Outcome::Refused, "NoReadersKnown")
         .await;
     let verdict = scene
-        .judged("t", &lower, Outcome::Applied, "NoReadersKnown")
+        .apply_expecting("t", &lower, Outcome::Applied, "NoReadersKnown")
         .await;
     assert_eq!(verdict.readers_checked, 0);
     assert!(verdict.message.contains("seconds"), "{}", verdict.message);

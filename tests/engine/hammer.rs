@@ -12,7 +12,7 @@ use crate::kill_load::{Random, now_ms};
 use crate::members;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request};
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 const HOUR: i64 = 3_600_000;
 /// Of ten records each; the last one is an hour and a half old, each before it an hour older.
@@ -43,7 +43,7 @@ fn kept_from(hours: i64) -> i64 {
 }
 
 /// Hours in force and log start, as observed.
-fn look(observed: &Value) -> (i64, i64) {
+fn figures_of(observed: &Value) -> (i64, i64) {
     let value = |key: &str| -> i64 {
         observed["inForce"]["config"][key]["value"]
             .as_str()
@@ -75,7 +75,7 @@ struct Stand {
     log_end: i64,
 }
 
-/// What one of them does until it is told to stop or the process has died.
+/// What one of them does until it is asked to stop or the process has died.
 type Work = Box<dyn FnOnce(&Hammer, &Handle) + Send>;
 
 /// One topic and all its clients.
@@ -94,7 +94,7 @@ impl Hammer {
 
     fn observe(&self) -> Option<(i64, i64)> {
         let reply = request(&self.control, "GET", &self.path(), None, None).ok()?;
-        (reply.status == 200).then(|| look(&reply.json(200)))
+        (reply.status == 200).then(|| figures_of(&reply.json(200)))
     }
 
     fn goes_on(&self) -> bool {
@@ -280,14 +280,14 @@ fn no_reader_loses_a_record_whatever_happens_at_the_same_time() {
         hammer.everybody(&runtime, &mut random);
         if !engine.process().is_running() {
             died += 1;
-            engine.process().wait(PATIENCE);
+            engine.process().wait(TIMEOUT);
         }
         engine.kill();
         engine.start_again();
         let context = format!("seed {seed}, round {round}, {point} at {hits}");
         let stand = *hammer.stand.lock();
         steps_back += stand.guarded_steps_back;
-        let (_, log_start) = look(&engine.get(&path));
+        let (_, log_start) = figures_of(&engine.get(&path));
         let (position, there) = runtime.block_on(survivors(&bootstrap, &topic, stand.log_end));
         assert!(
             there,
@@ -308,7 +308,7 @@ fn no_reader_loses_a_record_whatever_happens_at_the_same_time() {
             let mut client = Client::connect(&bootstrap, "reader").await.unwrap();
             client.commit("g", &topic, 0, OLD_RECORDS).await.unwrap();
         });
-        crate::support::wait::eventually("the last edit to be in force", PATIENCE, || {
+        crate::support::wait::eventually("the last edit to be in force", TIMEOUT, || {
             let observed = engine.get(&path);
             let start = observed["partitions"][0]["logStart"].as_i64().unwrap();
             // An edit to less hours may have been in force before it.

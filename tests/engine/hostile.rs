@@ -143,9 +143,9 @@ async fn members_keep_what_they_said_and_not_the_frame_it_came_in() {
         client.send(9, &request).await.unwrap();
         joined.push(client);
     }
-    let mut looks = Client::connect(engine.bootstrap(), "looks").await.unwrap();
+    let mut poller = Client::connect(engine.bootstrap(), "poller").await.unwrap();
     let all_there = async {
-        while looks
+        while poller
             .call(4, &ListGroupsRequest::default())
             .await
             .unwrap()

@@ -59,7 +59,7 @@ fn s065_kafkas_lock_on_the_log_directory_is_honoured() {
     );
     engine.stop();
     let mut holding = broker.spawn(home.path());
-    crate::support::wait::until("the lock to be held", crate::support::wait::PATIENCE, || {
+    crate::support::wait::until("the lock to be held", crate::support::wait::TIMEOUT, || {
         held.exists()
     });
     let said = refused(home.path());
@@ -83,7 +83,7 @@ fn s066_a_partition_that_was_taken_away_leaves_no_mark_of_a_clean_stop() {
     engine.stop();
     assert!(
         !engine.data().join(MARKER).exists(),
-        "the next start must look at everything"
+        "the next start must check everything"
     );
     engine.start_again();
     assert_eq!(produce(&engine, "kept", 0), 1);

@@ -54,7 +54,7 @@ fn leave_in_the_middle(data: &Path) {
 /// D4: lag is not the test. A reader that an open transaction holds back is not in the way of what it has
 /// read, and where it is in the way, the message names what blocks it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_held_by_an_open_transaction_is_judged_by_its_position_and_told_apart() {
+async fn a_reader_held_by_an_open_transaction_is_checked_by_its_position_and_distinguished() {
     let mut scene = Scene::new().await;
     let base = Desired::new()
         .set("retention.ms", 30 * DAY)
@@ -76,7 +76,7 @@ async fn a_reader_held_by_an_open_transaction_is_judged_by_its_position_and_told
     assert_eq!(scene.log_start("t", 0).await, 200);
 
     let verdict = scene
-        .judged(
+        .apply_expecting(
             "t",
             &base.set("retention.ms", 30 * MINUTE),
             Outcome::Refused,

@@ -6,7 +6,7 @@ use crate::scene::{DAY, Desired, Scene, eventually};
 
 /// Waits until the pending change on `t` says this.
 async fn waits_for(scene: &Scene, reason: &str) {
-    eventually("the reason to be told", async || {
+    eventually("the reason to be reported", async || {
         let pending = scene.observe("t").await.pending;
         match pending.map(|pending| pending.verdict.reason) {
             Some(found) if found == reason => Ok(()),

@@ -7,7 +7,7 @@ use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::scene::{Desired, MINUTE, Scene, T};
 
-/// Produces to every partition as fast as it can until told to stop.
+/// Produces to every partition as fast as it can until asked to stop.
 fn produce(scene: &Scene, partitions: i32, stop: &Arc<AtomicBool>) -> tokio::task::JoinHandle<()> {
     let (address, stop) = (scene.engine.listening().unwrap(), Arc::clone(stop));
     tokio::spawn(async move {
@@ -37,7 +37,9 @@ async fn a_clamped_size_limit_never_passes_a_reader_while_records_arrive() {
     let clamp = base
         .set("retention.bytes", 10_000)
         .readers(|readers| readers.on_loss = OnLoss::Clamp);
-    scene.judged("t", &clamp, Outcome::Clamped, "Clamped").await;
+    scene
+        .apply_expecting("t", &clamp, Outcome::Clamped, "Clamped")
+        .await;
 
     let stop = Arc::new(AtomicBool::new(false));
     let producer = produce(&scene, PARTITIONS, &stop);
@@ -71,7 +73,9 @@ async fn nothing_unread_at_the_check_goes_within_the_headroom() {
     let lower = Desired::new()
         .set("retention.bytes", 20_000)
         .readers(|readers| readers.headroom_ms = Some(10 * MINUTE));
-    scene.judged("t", &lower, Outcome::Applied, "Applied").await;
+    scene
+        .apply_expecting("t", &lower, Outcome::Applied, "Applied")
+        .await;
     scene.pass().await;
     let after_the_change = scene.log_start("t", 0).await;
     assert!((20..=90).contains(&after_the_change), "{after_the_change}");
@@ -100,7 +104,9 @@ async fn nothing_unread_at_the_check_goes_within_the_headroom() {
 async fn the_promise_ends_with_the_headroom() {
     let mut scene = Scene::read_to("billing", 95, &Desired::new()).await;
     let lower = Desired::new().set("retention.bytes", 20_000);
-    scene.judged("t", &lower, Outcome::Applied, "Applied").await;
+    scene
+        .apply_expecting("t", &lower, Outcome::Applied, "Applied")
+        .await;
     for age in 0..20 {
         scene.segment("t", 0, 10, T - age).await;
     }

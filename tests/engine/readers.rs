@@ -60,7 +60,7 @@ async fn a_commit_on_an_earlier_topic_is_an_unknown_position() {
     assert_ne!(scene.observe("t").await.id, first_id);
     scene.segment("t", 0, 5, T - 9 * DAY).await;
     let verdict = scene
-        .judged(
+        .apply_expecting(
             "t",
             &Desired::new().set("retention.ms", DAY),
             Outcome::Refused,
@@ -161,7 +161,7 @@ async fn a_reader_below_its_own_commit_holds_nothing_back_and_shows() {
 
 /// Headroom in time and bytes, and the warning before the loss.
 #[tokio::test(flavor = "multi_thread")]
-async fn headroom_is_told_and_warned_of_before_the_loss() {
+async fn headroom_is_reported_and_warned_of_before_the_loss() {
     let mut scene = Scene::new().await;
     let size = {
         scene
@@ -232,7 +232,9 @@ async fn a_required_group_counts_everywhere_whatever_pattern_ignores_it() {
     let mut scene = Scene::read_to("billing", 25, &base).await;
     scene.kafka.commit("other", "t", 0, 5).await.unwrap();
     let lower = base.clone().set("retention.ms", 4 * DAY + DAY / 2);
-    let verdict = scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
+    let verdict = scene
+        .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
+        .await;
     assert_eq!(verdict.readers_checked, 1);
     let summary = scene.observe("t").await.readers;
     assert_eq!(summary.checked, 1);
@@ -272,7 +274,9 @@ async fn a_partition_that_is_new_to_a_group_counts_from_its_log_start() {
     let lower = Desired::new()
         .partitions(2)
         .set("retention.ms", 4 * DAY + DAY / 2);
-    let verdict = scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
+    let verdict = scene
+        .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
+        .await;
     let risk = &verdict.readers_at_risk[0];
     assert_eq!((risk.partition, risk.records_at_risk), (1, 60));
     scene.kafka.commit("g", "t", 1, 60).await.unwrap();
@@ -299,7 +303,7 @@ async fn a_commit_that_asks_to_be_forgotten_at_once_counts_all_the_same() {
         .with_topics(vec![topic]);
     let reply = scene.kafka.call(4, &request).await.unwrap();
     assert_eq!(reply.topics[0].partitions[0].error_code, 0);
-    eventually("commits to be looked through", async || {
+    eventually("commits to be scanned", async || {
         scene.clock.advance_ms(60_000);
         match committed(&mut scene.kafka, "witness", "t", 0).await.0 {
             -1 => Ok(()),
@@ -308,7 +312,9 @@ async fn a_commit_that_asks_to_be_forgotten_at_once_counts_all_the_same() {
     })
     .await;
     let lower = Desired::new().set("retention.ms", 11 * DAY + DAY / 2);
-    let verdict = scene.judged("t", &lower, Outcome::Refused, "SlowReader").await;
+    let verdict = scene
+        .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
+        .await;
     assert_eq!(verdict.readers_at_risk[0].name, "g");
 }
 
@@ -353,17 +359,23 @@ async fn a_position_beyond_a_log_that_lost_its_end_is_unknown_until_the_next_com
         scene.segment("t", 0, 10, T - DAY).await;
     }
     let lower = Desired::new().set("retention.ms", HOUR);
-    let verdict = scene.judged("t", &lower, Outcome::Refused, "ReaderUnknown").await;
+    let verdict = scene
+        .apply_expecting("t", &lower, Outcome::Refused, "ReaderUnknown")
+        .await;
     let risk = &verdict.readers_at_risk[0];
     assert_eq!((risk.position, risk.records_at_risk), (None, 110));
     scene.restart(|_| {}).await;
-    scene.judged("t", &lower, Outcome::Refused, "ReaderUnknown").await;
+    scene
+        .apply_expecting("t", &lower, Outcome::Refused, "ReaderUnknown")
+        .await;
     scene.pass().await;
     assert_eq!(scene.log_start("t", 0).await, 0);
     // The same for a position that was never one.
     scene.kafka.commit("g", "t", 0, 115).await.unwrap();
     scene.segment("t", 0, 10, T - DAY).await;
-    scene.judged("t", &lower, Outcome::Refused, "ReaderUnknown").await;
+    scene
+        .apply_expecting("t", &lower, Outcome::Refused, "ReaderUnknown")
+        .await;
     scene.kafka.commit("g", "t", 0, 120).await.unwrap();
     scene.resumed("t").await;
 }

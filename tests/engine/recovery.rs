@@ -14,14 +14,14 @@ use tidemark::wire::client::{Client, ClientRecord};
 use crate::scene::{T, run};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, tidemark};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 const TOPIC: &str = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: orders}\nspec: {config: {internal.segment.bytes: 3000}}\n";
 const POINT: &str = "log::segment-read-again";
 
 /// Waits until `tidemark status` has all these words.
 fn status(home: &Path, wanted: &[&str]) {
-    eventually(&format!("a status with {wanted:?}"), PATIENCE, || {
+    eventually(&format!("a status with {wanted:?}"), TIMEOUT, || {
         let output = tidemark(["status", "-o", "wide"]).directory(home).output();
         let printed = String::from_utf8_lossy(&output.stdout).into_owned();
         let all = wanted.iter().all(|words| printed.contains(words));
@@ -49,7 +49,7 @@ fn a_start_that_reads_the_logs_again_says_how_far_it_is() {
     running.change(held, &[]);
     running.start_unready();
     let progress = "1 of 3 segments checked (2.0 KiB of 6.";
-    eventually("the probe to say how far it is", PATIENCE, || {
+    eventually("the probe to say how far it is", TIMEOUT, || {
         let reply = tidemark_reply(&running)?;
         let right = reply.0 == 503 && reply.1.contains("Recovering") && reply.1.contains(progress);
         if right { Ok(()) } else { Err(format!("{reply:?}")) }
@@ -110,8 +110,8 @@ fn a_topic_is_not_ready_while_its_engine_hangs() {
             (Signal::CONT, "True/Applied"),
         ] {
             engine.process().signal(signal);
-            let told = async { while reports.recv().await.unwrap() != wanted {} };
-            tokio::time::timeout(PATIENCE, told).await.expect(wanted);
+            let arrival = async { while reports.recv().await.unwrap() != wanted {} };
+            tokio::time::timeout(TIMEOUT, arrival).await.expect(wanted);
         }
         stop.cancel();
         reconciling.await.unwrap();

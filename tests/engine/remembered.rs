@@ -11,7 +11,7 @@ use tidemark::wire::client::{Client, ClientRecord};
 use crate::scene::{DAY, Desired, Scene, run};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 /// Changes the state store of a scene while no engine runs on it.
 async fn while_stopped(scene: &mut Scene, change: impl FnOnce(&mut Batch)) {
@@ -62,11 +62,12 @@ async fn a_change_that_waits_and_cannot_be_read_any_more_is_not_in_force_in_part
             (30 * DAY).to_string()
         );
         assert!(observed.in_force.partition_config.is_empty());
-        let told = scene.engine.recent_events(0);
+        let reported = scene.engine.recent_events(0);
         assert!(
-            told.iter()
+            reported
+                .iter()
                 .any(|event| event.kind == EventKind::ChangeDropped && event.message.contains("rolled back")),
-            "{told:?}"
+            "{reported:?}"
         );
         // Asked for again, it is checked against what was in force before it.
         assert_eq!(scene.apply("t", &lower).await.verdict, Outcome::Clamped);
@@ -193,7 +194,7 @@ async fn nothing_of_a_topic_made_anew_counts_as_flushed_because_the_one_before_i
 
 /// A damaged state store is explained, not touched, and taken up as soon as it can be read.
 #[test]
-fn a_damaged_state_store_is_told_of_and_left_as_it_is() {
+fn a_damaged_state_store_is_reported_and_left_as_it_is() {
     let home = TempDir::new("damaged-store");
     let mut engine = Tidemark::engine(home.path(), &[]);
     let body = r#"{"partitions": 1}"#;
@@ -217,10 +218,10 @@ fn a_damaged_state_store_is_told_of_and_left_as_it_is() {
         std::fs::write(&path, &damaged).unwrap();
         engine.start_unready();
         let control = engine.control().to_owned();
-        eventually("the reason to be told", PATIENCE, || {
+        eventually("the reason to be reported", TIMEOUT, || {
             let reply = request(&control, "GET", "/readyz", None, None).map_err(|error| error.to_string())?;
-            let told = reply.status == 503 && reply.body.contains("Corrupt") && reply.body.contains(word);
-            if told { Ok(()) } else { Err(reply.body) }
+            let reported = reply.status == 503 && reply.body.contains("Corrupt") && reply.body.contains(word);
+            if reported { Ok(()) } else { Err(reply.body) }
         });
         let refused = request(&control, "GET", "/v1/topics", None, None).unwrap();
         assert_eq!(refused.json(503)["reason"], "Corrupt");

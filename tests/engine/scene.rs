@@ -14,7 +14,7 @@ use tidemark::resource::contract::{
 use tidemark::wire::client::{Client, ClientError, ClientRecord};
 
 use crate::support::manual_clock::ManualClock;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 /// Now, at the beginning of every scene.
 pub const T: i64 = 1_700_000_000_000;
@@ -122,7 +122,7 @@ impl Scene {
     }
 
     /// Applies, holds verdict and reason against what is expected, and answers the whole verdict.
-    pub async fn judged(
+    pub async fn apply_expecting(
         &mut self,
         topic: &str,
         desired: &Desired,
@@ -223,7 +223,7 @@ async fn start(config: &EngineConfig, platform: Option<Platform>) -> (Arc<Engine
     let engine = started.unwrap();
     let control = ControlClient::new(&engine.control_address().unwrap().to_string(), None)
         .unwrap()
-        .with_deadline(PATIENCE);
+        .with_deadline(TIMEOUT);
     let kafka = Client::connect(engine.listening().unwrap(), "scene")
         .await
         .unwrap();
@@ -243,7 +243,7 @@ pub async fn http_get(address: &str, path: &str) -> String {
 
 /// Asks again until `probe` answers; panics with its last reason on timeout.
 pub async fn eventually<T, E: Display>(what: &str, mut probe: impl AsyncFnMut() -> Result<T, E>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         match probe().await {
             Ok(found) => return found,

@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 const NOW: i64 = 1_700_000_000_000;
 /// More than an engine has threads for its connections.
@@ -65,7 +65,7 @@ async fn a_flush_that_hangs_keeps_no_other_connection_waiting() {
         other.produce("plain", 0, &[record]).await.unwrap();
         assert_eq!(other.fetch("plain", 0, 0, 100).await.unwrap().len(), 1);
     };
-    tokio::time::timeout(PATIENCE, all_wait)
+    tokio::time::timeout(TIMEOUT, all_wait)
         .await
         .expect("other connections wait for a flush that is not theirs");
     // None of them got an acknowledgement before its record is on the disk.

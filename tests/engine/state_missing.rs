@@ -49,7 +49,9 @@ async fn health(scene: &Scene) -> String {
 /// Nothing is taken by a pass, an edit or a Kafka client.
 async fn nothing_is_lowered(scene: &mut Scene, lower: &Desired) {
     assert_eq!(health(scene).await, "StateMissing");
-    let verdict = scene.judged("t", lower, Outcome::Refused, "ReaderUnknown").await;
+    let verdict = scene
+        .apply_expecting("t", lower, Outcome::Refused, "ReaderUnknown")
+        .await;
     assert!(
         verdict.message.contains("tidemark confirm state"),
         "{}",
@@ -60,10 +62,12 @@ async fn nothing_is_lowered(scene: &mut Scene, lower: &Desired) {
     scene.pass().await;
     assert_eq!(scene.log_start("t", 0).await, 0);
     assert!(scene.metrics().await.contains(BLOCKED));
-    let told = scene.engine.recent_events(0);
+    let reported = scene.engine.recent_events(0);
     assert!(
-        told.iter().any(|event| event.message.contains("state.redb is")),
-        "{told:?}"
+        reported
+            .iter()
+            .any(|event| event.message.contains("state.redb is")),
+        "{reported:?}"
     );
 }
 
@@ -72,7 +76,9 @@ async fn nothing_is_lowered(scene: &mut Scene, lower: &Desired) {
 async fn without_its_state_store_an_engine_lowers_nothing_until_somebody_confirms() {
     for generations in [true, false] {
         let mut scene = Scene::read_to("g", 25, &base()).await;
-        scene.judged("t", &lower(), Outcome::Refused, "SlowReader").await;
+        scene
+            .apply_expecting("t", &lower(), Outcome::Refused, "SlowReader")
+            .await;
         let lose = |config: &mut EngineConfig| {
             remove_store(config);
             if !generations {

@@ -4,7 +4,7 @@ use std::net::TcpStream;
 
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 /// A frame of these bytes behind API, version, correlation id and the client id `billing`.
 fn send(stream: &mut TcpStream, api: i16, version: i16, body: &[u8]) {
@@ -44,7 +44,7 @@ fn a_request_that_closes_its_connection_is_logged() {
             &version,
             reason,
         ];
-        until("a line about it in the log", PATIENCE, || {
+        until("a line about it in the log", TIMEOUT, || {
             let log = engine.process().log();
             log.lines()
                 .any(|line| wanted.iter().all(|part| line.contains(part)))

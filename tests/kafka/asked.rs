@@ -11,7 +11,7 @@ use tidemark::wire::client::Client;
 use crate::support::kafka::Kafka;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 const BROKER: i8 = 4;
 
@@ -124,7 +124,7 @@ async fn fill(client: &mut Client) -> (i32, usize) {
         .with_topics(vec![topic])
         .with_timeout_ms(30_000);
     let made = client.call(7, &request).await.unwrap().topics[0].num_partitions;
-    let deadline = std::time::Instant::now() + PATIENCE;
+    let deadline = std::time::Instant::now() + TIMEOUT;
     let asked_for = loop {
         if let (0, partitions) = count(client, "asked-for").await {
             break partitions;

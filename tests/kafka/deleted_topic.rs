@@ -15,7 +15,7 @@ use crate::groups::{Step, Who};
 use crate::support::kafka::Kafka;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 fn name() -> TopicName {
     TopicName(StrBytes::from_static_str("t"))
@@ -157,7 +157,7 @@ async fn the_end(bootstrap: &str) -> Vec<String> {
         seen.push(format!("after: {step:?}: {answer}"));
     }
     // Both drop the positions in their own time.
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let mut left = side.run(&positions).await;
     while left.contains("t [") && Instant::now() < deadline {
         tokio::time::sleep(std::time::Duration::from_millis(100)).await;
@@ -167,7 +167,7 @@ async fn the_end(bootstrap: &str) -> Vec<String> {
     seen
 }
 
-/// The same on a topic whose fetches were parked when it went. One that came too late is told so by its
+/// The same on a topic whose fetches were parked when it went. One that came too late learns so by its
 /// answer, that the topic's id is not known, and everything is done once more.
 async fn the_end_of_parked_fetches(bootstrap: &str) -> Vec<String> {
     let mut seen = Vec::new();
@@ -182,7 +182,7 @@ async fn the_end_of_parked_fetches(bootstrap: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_member_is_told_of_the_end_of_its_topic_as_by_kafka() {
+fn a_member_is_notified_of_the_end_of_its_topic_as_by_kafka() {
     let kafka = Kafka::start(&[]);
     let home = TempDir::new("deleted-topic");
     let engine = Tidemark::engine(home.path(), &[]);

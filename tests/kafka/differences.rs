@@ -22,7 +22,7 @@ const WANTED: &[Wanted] = &[
         },
     },
     Wanted {
-        reason: "whoever fetches out of range is told where the log starts, so that it can see how much it lost; Kafka says -1",
+        reason: "whoever fetches out of range learns where the log starts, so that it can see how much it lost; Kafka says -1",
         is: |step, kafka, ours| {
             let start = |answer: &str| {
                 let (before, behind) = answer.split_once(": 1 start ")?;

@@ -19,7 +19,7 @@ use crate::directory::{AllSeen, Client, copy, dump, dump_tool_finds_no_error, he
 use crate::support::kafka::Kafka;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::tidemark;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 const HOUR: i64 = 3_600_000;
 
@@ -209,12 +209,12 @@ fn the_command_says_the_same(logs: &Path, expected: &Expected) {
             (&json!(start), &json!(end)),
             "{topic}"
         );
-        let (_, told) = text
+        let (_, reported) = text
             .split_once(&format!("/{topic}-0\n"))
             .unwrap_or_else(|| panic!("{topic} is not in the text"));
         assert!(
-            told.starts_with(&format!("  log start {start}, log end {end}, ")),
-            "{topic}: {told}"
+            reported.starts_with(&format!("  log start {start}, log end {end}, ")),
+            "{topic}: {reported}"
         );
     }
 }
@@ -348,7 +348,7 @@ fn the_dump_tool_complains_of_its_own_brokers_segments(logs: &Path) {
 /// start.
 fn settled(kafka: &Kafka, client: &Client<'_>) -> i64 {
     let limit: u64 = 4000;
-    eventually("the retention pass", PATIENCE, || {
+    eventually("the retention pass", TIMEOUT, || {
         let segments = segments(&kafka.partition("deleted-segments", 0));
         // Kafka deletes the oldest segment as long as what is beyond the limit is no smaller than it.
         let beyond = segments.values().sum::<u64>().saturating_sub(limit);

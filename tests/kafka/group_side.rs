@@ -23,7 +23,7 @@ use tidemark::wire::client::Client;
 use tidemark::wire::group_coordinator::TOPIC_IDS_SINCE;
 
 use crate::groups::{Step, Who};
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 /// The id of no topic.
 const MISSING: uuid::Uuid = uuid::Uuid::from_u128(7);
@@ -142,7 +142,7 @@ impl Side {
             .with_subscribed_topic_names(Some(vec![topic_name("t")]))
             .with_topic_partitions(Some(Vec::new()));
         let mut reply = self.kafka.call(1, &request).await.unwrap();
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         // Until the assignment is there.
         loop {
             assert_eq!(reply.error_code, 0, "{:?}", reply.error_message);

@@ -8,7 +8,7 @@ use crate::pair::Random;
 use crate::support::kafka::Kafka;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 /// Requests of one run.
 const STEPS: usize = 1_500;
@@ -243,7 +243,7 @@ fn any_step(random: &mut Random) -> Step {
 }
 
 /// Steps that observe everything.
-fn look() -> Vec<Step> {
+fn observe() -> Vec<Step> {
     let mut steps = vec![Step::List {
         version: 5,
         states: Vec::new(),
@@ -367,7 +367,7 @@ fn groups_answer_as_kafka_does() {
     runtime.block_on(async {
         compare(&mut kafka, &mut ours, &steps, &mut differences).await;
         compare(&mut kafka, &mut ours, &commits, &mut differences).await;
-        compare(&mut kafka, &mut ours, &look(), &mut differences).await;
+        compare(&mut kafka, &mut ours, &observe(), &mut differences).await;
     });
     broker.stop();
     assert!(engine.stop().success());
@@ -384,12 +384,12 @@ fn groups_answer_as_kafka_does() {
         who: None,
         all: true,
     };
-    until("the broker to load its groups", PATIENCE, || {
+    until("the broker to load its groups", TIMEOUT, || {
         let shown = runtime.block_on(kafka.run(&list));
         !shown.starts_with("14") && !shown.starts_with("15") && !shown.starts_with("16")
     });
     runtime.block_on(async {
-        compare(&mut kafka, &mut ours, &look(), &mut differences).await;
+        compare(&mut kafka, &mut ours, &observe(), &mut differences).await;
         compare(&mut kafka, &mut ours, &changes_of_protocol(), &mut differences).await;
     });
     assert!(

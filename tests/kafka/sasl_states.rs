@@ -8,7 +8,7 @@ use tidemark::wire::client::{Client, ClientError};
 use crate::support::kafka::Kafka;
 use crate::support::ports::free_port;
 use crate::support::secured::{PASSWORD, Secured};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 /// Error code and session lifetime of the response to one step of a script.
 async fn send(client: &mut Client, step: &str) -> Result<(i16, i64), ClientError> {
@@ -61,7 +61,7 @@ async fn error_codes_and_lifetimes_are_kafkas() {
         ("listener.name.sasl.plain.sasl.jaas.config", &users),
     ]);
     let ours = Secured::start(&[]);
-    eventually("Kafka's second listener", PATIENCE, || {
+    eventually("Kafka's second listener", TIMEOUT, || {
         std::net::TcpStream::connect(&theirs)
     });
     let mut differences = Vec::new();

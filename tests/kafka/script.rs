@@ -546,7 +546,7 @@ impl Script {
     }
 
     /// Steps that observe everything there is.
-    pub fn look(&self) -> Vec<Step> {
+    pub fn observe(&self) -> Vec<Step> {
         let mut steps = vec![Step::DescribeConfigs {
             version: 4,
             synonyms: true,

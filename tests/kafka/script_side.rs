@@ -79,7 +79,7 @@ impl Side {
     pub async fn started(&mut self, topics: &[(String, i32)]) {
         self.kafka = Client::connect(&*self.bootstrap, "scripted").await.unwrap();
         let named = MetadataRequestTopic::default().with_name(Some(topic_name(&topics[0].0)));
-        let deadline = std::time::Instant::now() + crate::support::wait::PATIENCE;
+        let deadline = std::time::Instant::now() + crate::support::wait::TIMEOUT;
         for (topic, partitions) in topics {
             for partition in 0..*partitions {
                 while self.offset(topic, partition, -1).await.is_none() {

@@ -3,7 +3,7 @@
 //! `differences.rs`.
 //!
 //! All scripts go in step, each on a topic of its own. Kafka's passes come by themselves: a phase first does
-//! what no pass can disturb, then makes what is to be deleted, and canaries tell when whole passes have gone
+//! what no pass can disturb, then makes what is to be deleted, and canaries show when whole passes have gone
 //! over everything. `TIDEMARK_SEED` and `TIDEMARK_SCRIPTS` say which and how many, `TIDEMARK_SCRIPT` runs one
 //! of them alone.
 use crate::differences::{self, is_wanted};
@@ -13,7 +13,7 @@ use crate::script_side::Side;
 use crate::support::kafka::Kafka;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 use tidemark::log::compression::Codec;
 use tidemark::telemetry::clock::{Clock, SystemClock};
 
@@ -162,7 +162,7 @@ async fn pass(kafka: &mut Side, canary: &str) {
         committed: false,
         epoch: crate::script::Epoch::None,
     };
-    let deadline = std::time::Instant::now() + PATIENCE;
+    let deadline = std::time::Instant::now() + TIMEOUT;
     while !kafka.run(canary, &first).await.starts_with("0 offset 1 ") {
         assert!(
             std::time::Instant::now() < deadline,
@@ -278,7 +278,7 @@ fn scripts_run_as_on_kafka() {
         });
         engine.pass();
         runtime.block_on(async {
-            run.run(&mut sides, phase, Script::look).await;
+            run.run(&mut sides, phase, Script::observe).await;
             run.compare_segments(&sides, phase, true);
             let mut limits = run.limits(phase);
             for (_, limits) in &mut limits {
@@ -298,7 +298,7 @@ fn scripts_run_as_on_kafka() {
             runtime.block_on(async {
                 sides.0.started(&everything).await;
                 sides.1.started(&everything).await;
-                run.run(&mut sides, phase, Script::look).await;
+                run.run(&mut sides, phase, Script::observe).await;
             });
             run.compare_segments(&sides, phase, true);
         }

@@ -24,7 +24,7 @@ use crate::pair::{Built, Pair, Random, build};
 use crate::script::AHEAD;
 use crate::support::kafka::Kafka;
 use crate::support::temp::TempDir;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 const CANARIES: [&str; 2] = ["canary-a", "canary-b"];
 
@@ -41,12 +41,12 @@ fn random_directories_mean_the_same_to_a_broker() {
     let seed = number("TIDEMARK_SEED", 20_261_130);
     eprintln!("TIDEMARK_SEED={seed}");
     let mut random = Random(seed);
-    let (mut judged, mut moved, mut clean) = (0, 0, true);
-    while judged < pairs {
-        let round: Vec<Pair> = (0..(pairs - judged).min(pairs.div_ceil(2)).min(150))
+    let (mut compared, mut moved, mut clean) = (0, 0, true);
+    while compared < pairs {
+        let round: Vec<Pair> = (0..(pairs - compared).min(pairs.div_ceil(2)).min(150))
             .map(|_| Pair::random(&mut random))
             .collect();
-        let verdicts = judge(&round, clean);
+        let verdicts = compare_with_kafka(&round, clean);
         let worst = round
             .iter()
             .zip(&verdicts)
@@ -61,7 +61,7 @@ fn random_directories_mean_the_same_to_a_broker() {
             .iter()
             .filter(|verdict| matches!(verdict, Ok(true)))
             .count();
-        judged += round.len() as u64;
+        compared += round.len() as u64;
         // In turns the broker believes our clean stop, and reads everything again.
         clean = !clean;
     }
@@ -78,7 +78,7 @@ fn smallest(mut pair: Pair, mut difference: String, clean: bool) -> (Pair, Strin
         if reductions.is_empty() {
             break;
         }
-        let verdicts = judge(&reductions, clean);
+        let verdicts = compare_with_kafka(&reductions, clean);
         match reductions
             .into_iter()
             .zip(verdicts)
@@ -102,7 +102,7 @@ struct Case<'a> {
 
 /// Checks every pair; answers whether its pass moved the log start, or the difference. `clean`: the broker
 /// believes our close, else it reads every directory from its beginning.
-fn judge(pairs: &[Pair], clean: bool) -> Vec<Result<bool, String>> {
+fn compare_with_kafka(pairs: &[Pair], clean: bool) -> Vec<Result<bool, String>> {
     let mut kafka = Kafka::start(&[("log.index.size.max.bytes", "65536")]);
     let bootstrap = kafka.bootstrap().to_owned();
     let client = Client(&bootstrap);
@@ -224,7 +224,7 @@ fn broker_reads(client: &Client<'_>, cases: &[Case<'_>]) -> Vec<Result<(), Strin
     let topics: Vec<&str> = cases.iter().map(|case| case.topic.as_str()).collect();
     let offsets = client.offsets(&topics);
     let seen: AllSeen = client.dump(&topics, Isolation::ReadUncommitted);
-    let judge = |case: &Case<'_>| {
+    let check_case = |case: &Case<'_>| {
         let (offsets, ours) = (offsets[&case.topic], (case.built.log_start, case.built.log_end));
         if offsets != ours {
             return Err(format!(
@@ -245,7 +245,7 @@ fn broker_reads(client: &Client<'_>, cases: &[Case<'_>]) -> Vec<Result<(), Strin
             None => Ok(()),
         }
     };
-    cases.iter().map(judge).collect()
+    cases.iter().map(check_case).collect()
 }
 
 /// The broker has left every byte of ours as it was; it may have deleted what lay below the log start, and
@@ -281,7 +281,7 @@ struct Planned {
 /// Plans the pass twice, by inspecting the directory and by opening a copy of it, which must agree.
 fn plan(case: &Case<'_>, logs: &Path) -> Planned {
     let directory = logs.join(format!("{}-0", case.topic));
-    let report = look(&directory);
+    let report = partition_report(&directory);
     let settings = case.pair.settings(&report);
     let overrides: Overrides = settings.clone();
     let resolved = TopicSettings::resolve(&[&overrides]).expect("settings");
@@ -329,7 +329,7 @@ fn plan(case: &Case<'_>, logs: &Path) -> Planned {
     }
 }
 
-fn look(directory: &Path) -> PartitionReport {
+fn partition_report(directory: &Path) -> PartitionReport {
     let depth = Depth {
         batches: false,
         verify: true,
@@ -350,7 +350,7 @@ fn after_whole_passes(client: &Client<'_>, cases: &[Case<'_>]) -> BTreeMap<Strin
     for canary in CANARIES {
         let limit = BTreeMap::from([("retention.bytes".to_owned(), "0".to_owned())]);
         client.alter(&BTreeMap::from([(canary.to_owned(), limit)]));
-        eventually("a retention pass", PATIENCE, || {
+        eventually("a retention pass", TIMEOUT, || {
             match client.offsets(&[canary])[canary] {
                 (1, 1) => Ok(()),
                 offsets => Err(format!("{offsets:?}")),
@@ -373,7 +373,7 @@ impl Planned {
                 self.log_start, self.settings, self.new_log_start
             ));
         }
-        let report = look(&logs.join(format!("{}-0", case.topic)));
+        let report = partition_report(&logs.join(format!("{}-0", case.topic)));
         let bases: Vec<i64> = report
             .segments
             .iter()

@@ -30,7 +30,7 @@ pub const DAY: i64 = 24 * HOUR;
 /// Bytes of one batch unless said otherwise.
 pub const BATCH: i64 = 100;
 
-/// Where log starts are kept; a test can look and can take them away.
+/// Where log starts are kept; a test can read them and can take them away.
 #[derive(Debug, Default)]
 pub struct Starts(pub Mutex<BTreeMap<(String, i32), i64>>);
 
@@ -68,7 +68,7 @@ impl Bench {
         Self::with(Arc::new(DiskFiles), settings)
     }
 
-    /// A log whose high watermark follows only when told to ([`PartitionLog::commit`]).
+    /// A log whose high watermark follows only on request ([`PartitionLog::commit`]).
     pub fn lagging(settings: &[(&str, &str)]) -> Self {
         let mut bench = Self::unopened(Arc::new(DiskFiles), settings);
         bench.durability = Durability::Ack;

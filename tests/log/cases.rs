@@ -117,7 +117,7 @@ fn a6_timestamps_of_the_future_can_be_ignored() {
     }
 }
 
-/// The time index does not tell what came behind a timestamp of the future; what came there must not go with
+/// The time index does not show what came behind a timestamp of the future; what came there must not go with
 /// what came before.
 #[test]
 fn a6_what_was_written_behind_a_timestamp_of_the_future_is_kept() {
@@ -165,16 +165,16 @@ fn a9_a_very_short_limit_is_honoured() {
 }
 
 #[test]
-fn b1_seconds_are_taken_for_1970_and_the_reason_is_told() {
+fn b1_seconds_are_taken_for_1970_and_the_reason_is_reported() {
     let bench = roomy(&[]);
     bench.batches(100, 1_700_000_000).roll();
     let outcome = bench.run();
     assert_eq!(bench.log().log_start(), 100);
-    let told = (
+    let reported = (
         outcome.deleted[0].reason,
         outcome.deleted[0].segment.largest_timestamp,
     );
-    assert_eq!(told, (DeletionReason::Time, 1_700_000_000));
+    assert_eq!(reported, (DeletionReason::Time, 1_700_000_000));
 }
 
 #[test]

@@ -269,7 +269,7 @@ fn any_directory_around_the_partition_will_do() {
 }
 
 #[test]
-fn damage_is_found_with_verify_and_told_by_the_exit_code() {
+fn damage_is_found_with_verify_and_reported_by_the_exit_code() {
     let bench = orders();
     let path = bench.file("orders-3/00000000000000000000.log");
     let mut bytes = std::fs::read(&path).unwrap();
@@ -289,7 +289,7 @@ fn damage_is_found_with_verify_and_told_by_the_exit_code() {
 #[test]
 fn what_cannot_be_is_refused_by_name() {
     let bench = orders();
-    for (arguments, told) in [
+    for (arguments, fragment) in [
         (&["nowhere"][..], "nowhere"),
         (
             &["orders-3", "--plan", "--set", "retention.ms=1.5d"],
@@ -317,7 +317,7 @@ fn what_cannot_be_is_refused_by_name() {
             !output.status.success() && output.stdout.is_empty(),
             "{arguments:?}"
         );
-        assert!(error.contains(told), "{arguments:?}: {error}");
+        assert!(error.contains(fragment), "{arguments:?}: {error}");
     }
 }
 

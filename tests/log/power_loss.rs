@@ -259,12 +259,12 @@ impl History {
             let base = batch.header.base_offset;
             if base > next && next != start {
                 self.lose(next, base);
-                let told = log
+                let reported = log
                     .damage()
                     .iter()
                     .any(|range| range.from_offset <= next && base <= range.to_offset);
                 assert!(
-                    told,
+                    reported,
                     "nothing from {next} to {base}, and the log does not say so: {:?}",
                     log.damage()
                 );

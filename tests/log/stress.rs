@@ -3,7 +3,7 @@
 //!
 //! What must come out whatever the order: every acknowledged record that was not deleted is there once, each
 //! producer's records in the order it sent them; a reader that follows sees every record above the log start,
-//! or is told that it is out of range.
+//! or learns that it is out of range.
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 

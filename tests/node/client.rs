@@ -1,5 +1,5 @@
 //! A Kafka client (franz-go) in a pod of the cluster, run by the commands of `tests/clients/adapter.rs`.
-use crate::support::node::{NODE_PATIENCE, Node};
+use crate::support::node::{NODE_TIMEOUT, Node};
 use crate::support::wait::eventually;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
@@ -88,7 +88,7 @@ impl Client {
     #[track_caller]
     pub fn catch_up(&mut self, group: &str, topic: &str, count: i64) {
         self.ask(json!({"do": "join", "id": "member", "group": group, "topic": topic}));
-        eventually("the group to have read", NODE_PATIENCE, || {
+        eventually("the group to have read", NODE_TIMEOUT, || {
             let answer = self.ask(json!({"do": "member", "id": "member"}));
             (answer["count"] == count).then_some(()).ok_or(answer)
         });

@@ -1,8 +1,8 @@
 //! The tutorial on a release of the chart, which is upgraded and rolled back while its change is blocked.
 use crate::images::{THIS, next, next_release};
 use crate::support::documentation::{script, steps};
-use crate::support::node::{NODE_PATIENCE, Node};
-use crate::support::shell::{PATIENT_KCAT, ends_with};
+use crate::support::node::{NODE_TIMEOUT, Node};
+use crate::support::shell::{KCAT_WITH_TIMEOUTS, ends_with};
 use crate::support::temp::TempDir;
 use crate::support::wait::eventually;
 use crate::uninstall::data_of;
@@ -27,7 +27,7 @@ pub fn from_install_to_uninstall(node: &Node) {
         .args(["-c", &format!("while :; do {forward} done")])
         .spawn(logs.path());
     prints(node, "kcat -b 127.0.0.1:9092 -L", "visits");
-    node.shell(&format!("{PATIENT_KCAT}\n{lag}"));
+    node.shell(&format!("{KCAT_WITH_TIMEOUTS}\n{lag}"));
     drop(forwarding);
     prints(node, &dry_run, WARNING);
     assert!(node.shell(&lower).contains("SlowReader"));
@@ -49,7 +49,7 @@ pub fn from_install_to_uninstall(node: &Node) {
     prints(node, &list, &format!("at {outside}"));
     prints(node, "kubectl -n tidemark get topics", "SlowReader");
     let read = node.shell(&format!(
-        "{PATIENT_KCAT}\n{}",
+        "{KCAT_WITH_TIMEOUTS}\n{}",
         catch_up.replace("127.0.0.1:9092", &outside)
     ));
     assert!(read.starts_with("5\n6\n7\n8\n9\n10\n"), "{read}");
@@ -61,7 +61,7 @@ fn an_uninstall_releases_topics_and_keeps_their_data(node: &Node) {
     node.apply("apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: kept, namespace: tidemark}\nspec: {deletionPolicy: Delete}\n");
     topics_are_ready(node);
     node.shell(&format!(
-        "{PATIENT_KCAT}\necho record | kcat -b {NODE}:30092 -t kept -P"
+        "{KCAT_WITH_TIMEOUTS}\necho record | kcat -b {NODE}:30092 -t kept -P"
     ));
     let finalizers = || node.shell("kubectl -n tidemark get topic kept -o jsonpath={.metadata.finalizers}");
     assert_ne!(finalizers(), "");
@@ -81,5 +81,5 @@ fn an_uninstall_releases_topics_and_keeps_their_data(node: &Node) {
 #[track_caller]
 fn prints(node: &Node, script: &str, text: &str) {
     let command = node.command("bash").args(["-ec", script]);
-    eventually(script, NODE_PATIENCE, || ends_with(&command, 0, text));
+    eventually(script, NODE_TIMEOUT, || ends_with(&command, 0, text));
 }

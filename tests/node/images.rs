@@ -35,7 +35,7 @@ fn write_next_release() {
         std::fs::remove_dir_all(&copy).expect("our own folder");
     }
     std::fs::create_dir_all(&copy).expect("a folder of the build tree");
-    // With their times, by which cargo tells what is built already.
+    // With their times, by which cargo detects what is built already.
     Start::new("cp", "cp")
         .args(["--archive", "Cargo.toml", "Cargo.lock", "src", "crds", "deploy"])
         .arg(&copy)

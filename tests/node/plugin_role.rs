@@ -2,7 +2,7 @@
 use std::path::Path;
 
 use crate::support::documentation::script;
-use crate::support::node::{NODE_PATIENCE, Node};
+use crate::support::node::{NODE_TIMEOUT, Node};
 use crate::support::shell::ends_with;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::BINARY;
@@ -25,10 +25,10 @@ pub fn plans_and_cannot_control(node: &Node) {
     };
     as_ci(&script("/usr/local/bin/kubectl-tidemark").replace("/usr/local/bin", &own.to_string())).run();
     let plan = as_ci(&script("kubectl tidemark plan -n tidemark"));
-    eventually("a plan", NODE_PATIENCE, || ends_with(&plan, 0, "3 unchanged"));
+    eventually("a plan", NODE_TIMEOUT, || ends_with(&plan, 0, "3 unchanged"));
 
     let _forward = as_ci("exec kubectl -n tidemark port-forward tidemark-0 9097").spawn(folder.path());
-    eventually("the forwarded port", NODE_PATIENCE, || {
+    eventually("the forwarded port", NODE_TIMEOUT, || {
         ends_with(&as_ci("tidemark probe ready"), 0, "")
     });
     ends_with(&as_ci("tidemark confirm state"), 1, "token").unwrap();

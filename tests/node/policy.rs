@@ -1,6 +1,6 @@
 //! `deploy/networkpolicy.yaml` on a cluster that enforces what it says.
 use crate::metrics;
-use crate::support::node::{NODE_PATIENCE, Node, Place};
+use crate::support::node::{NODE_TIMEOUT, Node, Place};
 use crate::support::process::ProcessGuard;
 use crate::support::temp::TempDir;
 use crate::support::wait::eventually;
@@ -24,7 +24,7 @@ pub fn is_enforced(node: &Node) {
     let _listener = listen_on_another_port(node, &logs);
     let all = |places: [(Place, u16); 2], wanted: bool| {
         for (from, port) in places {
-            eventually("connections as the policy says", NODE_PATIENCE, || {
+            eventually("connections as the policy says", NODE_TIMEOUT, || {
                 let found = node.connects(from, &address, port);
                 (found == wanted)
                     .then_some(())

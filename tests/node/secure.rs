@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::support::authority::Authority;
 use crate::support::documentation::{blocks, overlay, script};
-use crate::support::node::{NODE_PATIENCE, Node};
+use crate::support::node::{NODE_TIMEOUT, Node};
 use crate::support::peers;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
@@ -28,7 +28,7 @@ pub fn only_who_is_allowed(node: &Node) {
         fs::read_to_string(peers::source("tests/clients/go/token/main.go")).unwrap()
     );
     // The Service and the issuer's keys follow the pod by a moment.
-    eventually("franz-go to produce and consume", NODE_PATIENCE, || {
+    eventually("franz-go to produce and consume", NODE_TIMEOUT, || {
         let output = pod.exec(&peers::folder("go-clients").join("token")).output();
         (output.stdout == b"hello\n")
             .then_some(())

@@ -10,7 +10,7 @@ pub struct HeldEdit {
     topic: &'static str,
     reader: &'static str,
     /// The Topic's message about it.
-    told: String,
+    reported: String,
 }
 
 impl HeldEdit {
@@ -36,11 +36,11 @@ impl HeldEdit {
         let mut held = Self {
             topic,
             reader,
-            told: String::new(),
+            reported: String::new(),
         };
-        held.told = held.message(node);
+        held.reported = held.message(node);
         let event = format!("group {reader}, partition 0: committed offset 10");
-        assert!(held.told.contains(&event), "{}", held.told);
+        assert!(held.reported.contains(&event), "{}", held.reported);
         node.eventually(
             "the event that says what was refused",
             &["-n", "tidemark", "get", "events.events.k8s.io"],
@@ -69,7 +69,7 @@ impl HeldEdit {
                 line.is_some_and(|line| line.split_whitespace().take(7).eq(row))
             },
         );
-        assert_eq!(self.message(node), self.told);
+        assert_eq!(self.message(node), self.reported);
         for line in [
             "tidemark_pending_changes 1".to_owned(),
             format!(

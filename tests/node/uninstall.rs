@@ -1,7 +1,7 @@
 //! Ways to take Tidemark off a cluster, and what stays on its volume.
 use crate::client::Client;
 use crate::support::documentation::{command, script};
-use crate::support::node::{NODE_PATIENCE, Node};
+use crate::support::node::{NODE_TIMEOUT, Node};
 use crate::support::wait::eventually;
 use crate::{claim_uid, now_ms, records, topic_id, topics_are_ready};
 
@@ -56,7 +56,7 @@ pub fn the_definition_at_the_very_end(node: &Node) {
 fn topics_and_the_rest(node: &Node) {
     node.shell(&command("delete topics --all"));
     node.shell(&command("tidemark.dev/uninstall"));
-    eventually("the pod to be gone", NODE_PATIENCE, || {
+    eventually("the pod to be gone", NODE_TIMEOUT, || {
         let pods = node
             .kubectl(["-n", "tidemark", "get", "pods", "-o", "name"])
             .run();
@@ -85,7 +85,7 @@ pub fn a_foreground_deletion_ends(node: &Node) {
         node.apply(&manifest(policy));
         topics_are_ready(node);
         node.shell("kubectl -n tidemark delete topic pruned --cascade=foreground");
-        eventually("the data to be as the policy says", NODE_PATIENCE, || {
+        eventually("the data to be as the policy says", NODE_TIMEOUT, || {
             (folder.exists() == stays).then_some(()).ok_or(policy)
         });
     }
@@ -120,7 +120,7 @@ pub fn the_namespace_with_everything_in_it(node: &Node, client: &mut Client) {
     let kept = data();
     assert!(kept.iter().all(|bytes| *bytes > 0), "{kept:?}");
     node.shell(&command("finalizers\":null"));
-    eventually("the namespace to be gone", NODE_PATIENCE, || {
+    eventually("the namespace to be gone", NODE_TIMEOUT, || {
         let left = node
             .kubectl(["get", "namespace", "tidemark", "--ignore-not-found", "-o", "name"])
             .run();

@@ -1,5 +1,5 @@
 //! `spec.access` from `kubectl apply` to the engine, and its end with the Topic.
-use crate::running::{Operator, PATIENCE, apply, delete, event, install, kubectl, manifest, ready};
+use crate::running::{Operator, TIMEOUT, apply, delete, event, install, kubectl, manifest, ready};
 use crate::support::kcat::kcat;
 use crate::support::kube::KubeApi;
 use crate::support::temp::TempDir;
@@ -51,14 +51,14 @@ fn access_comes_and_goes_with_its_topic() {
     );
     engine.start_again();
     let is_listed = |topic: &str| kcat(engine.bootstrap(), ["-L"]).run().contains(topic);
-    until("the status to follow", PATIENCE, || {
+    until("the status to follow", TIMEOUT, || {
         shown("orders") == "User:shop may Read, Write (groups billing)"
     });
     apply(&kube, "clicks", &spec("-1", ""));
     assert_eq!(shown("clicks"), "super users only");
     assert!(is_listed("orders") && !is_listed("clicks"));
     apply(&kube, "clicks", &spec("-1", ACCESS));
-    until("access to be granted", PATIENCE, || is_listed("clicks"));
+    until("access to be granted", TIMEOUT, || is_listed("clicks"));
 
     fill(&engine, "orders");
     read(&engine, "billing", "orders", 100);
@@ -69,14 +69,14 @@ fn access_comes_and_goes_with_its_topic() {
     assert!(released.contains("of billing by User:shop"), "{released}");
 
     delete(&kube, "orders");
-    until("access to end", PATIENCE, || !is_listed("orders"));
+    until("access to end", TIMEOUT, || !is_listed("orders"));
     assert!(is_listed("clicks"));
     operator.stop();
     delete(&kube, "clicks");
     operator.start_again();
     until(
         "access to end although no operator saw the deletion",
-        PATIENCE,
+        TIMEOUT,
         || !is_listed("clicks"),
     );
     assert_eq!(engine.get("/v1/topics/orders")["partitions"][0]["logEnd"], 400);

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use crate::overlays::{apply_overlay, overlay_folder};
-use crate::running::{NAMESPACE, Operator, PATIENCE, apply, install, kubectl, manifest, patch, ready, topic};
+use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, install, kubectl, manifest, patch, ready, topic};
 use crate::support::documentation::overlay;
 use crate::support::kube::KubeApi;
 use crate::support::peers;
@@ -74,7 +74,7 @@ impl Scene {
 
     /// Asks until the API server knows the webhook; answers the warnings.
     pub fn warned(&self, name: &str, spec: &str) -> Vec<String> {
-        eventually("a warning", PATIENCE, || {
+        eventually("a warning", TIMEOUT, || {
             let output = self.apply(name, spec, true);
             let warnings = warnings(&output);
             match warnings
@@ -96,8 +96,8 @@ fn own_address() -> String {
 }
 
 fn warnings(output: &Output) -> Vec<String> {
-    let told = String::from_utf8_lossy(&output.stderr);
-    let warnings = told.lines().filter_map(|line| line.strip_prefix("Warning: "));
+    let reported = String::from_utf8_lossy(&output.stderr);
+    let warnings = reported.lines().filter_map(|line| line.strip_prefix("Warning: "));
     warnings.map(str::to_owned).collect()
 }
 
@@ -161,10 +161,10 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
 
     // A deletion of data that is not read is one too.
     let delete = ["delete", "topic", "doomed", "--dry-run=server"];
-    let told = warnings(&kubectl(&scene.kube, delete).output());
+    let reported = warnings(&kubectl(&scene.kube, delete).output());
     assert!(
-        told[0].starts_with("blocked: billing would lose 300 records"),
-        "{told:?}"
+        reported[0].starts_with("blocked: billing would lose 300 records"),
+        "{reported:?}"
     );
 
     // A safe change gets no warning. Labels, and what the operator itself writes, are no reason to ask.
@@ -184,9 +184,7 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
         heir()
     );
     kubectl(&scene.kube, ["delete", "topic", "orders"]).run();
-    until("the topic to be free for adoption", PATIENCE, || {
-        heir().is_empty()
-    });
+    until("the topic to be free for adoption", TIMEOUT, || heir().is_empty());
     kubectl(
         &scene.kube,
         ["annotate", "topic", "fresh", "tidemark.dev/paused=true"],
@@ -277,13 +275,13 @@ fn denied(scene: &Scene, engine: &Tidemark) {
     let operator = scene.operator(engine, "denying", &flags);
     ready(&scene.kube, "orders", "True/Applied");
     let refused = |output: &Output| {
-        let told = String::from_utf8_lossy(&output.stderr).into_owned();
-        match !output.status.success() && told.contains(&format!("denied the request: {BLOCKED}")) {
+        let reported = String::from_utf8_lossy(&output.stderr).into_owned();
+        match !output.status.success() && reported.contains(&format!("denied the request: {BLOCKED}")) {
             true => Ok(()),
-            false => Err(told),
+            false => Err(reported),
         }
     };
-    eventually("a refusal", PATIENCE, || {
+    eventually("a refusal", TIMEOUT, || {
         refused(&scene.apply("orders", &spec("3000", ""), true))
     });
     let authority = || {
@@ -311,7 +309,7 @@ fn denied(scene: &Scene, engine: &Tidemark) {
         });
         // Old, both, new.
         let done = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
-            eventually("another authority", PATIENCE, || {
+            eventually("another authority", TIMEOUT, || {
                 let now = authority();
                 let (grown, replaced) = (now.len() > first.len() + 99, now != first);
                 if replaced && !grown { Ok(()) } else { Err(now) }
@@ -356,10 +354,10 @@ fn policies(scene: &Scene) {
         ),
     ];
     for (policy, spec, words) in cases {
-        eventually(policy, PATIENCE, || {
+        eventually(policy, TIMEOUT, || {
             let output = scene.apply("orders", spec, true);
-            let told = warnings(&output).iter().any(|line| line.contains(words));
-            if output.status.success() && told {
+            let reported = warnings(&output).iter().any(|line| line.contains(words));
+            if output.status.success() && reported {
                 Ok(())
             } else {
                 Err(format!("{output:?}"))
@@ -375,7 +373,7 @@ fn policies(scene: &Scene) {
             deny,
         ];
         scene.kube.kubectl(binding).run();
-        eventually(policy, PATIENCE, || {
+        eventually(policy, TIMEOUT, || {
             let output = scene.apply("orders", spec, true);
             let refused = String::from_utf8_lossy(&output.stderr).contains(words);
             if !output.status.success() && refused {

@@ -1,7 +1,7 @@
 //! The API server itself: that it is the version we think it is, and that it stands where the other tests
 //! need it to.
 use crate::support::kube::KubeApi;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 #[test]
 fn objects_survive_restarts_and_rights_are_enforced() {
@@ -19,7 +19,7 @@ fn objects_survive_restarts_and_rights_are_enforced() {
     kube.start_etcd();
     kube.start_api();
     let get = ["get", "configmap", "kept", "-o", "jsonpath={.data.key}"];
-    kube.eventually("the object", PATIENCE, get, |text| text == "value");
+    kube.eventually("the object", TIMEOUT, get, |text| text == "value");
 
     let stranger = kube.kubeconfig_of_service_account("default", "nobody");
     let output = kube
@@ -35,5 +35,5 @@ fn objects_survive_restarts_and_rights_are_enforced() {
 
     kube.kill_api();
     kube.start_api();
-    kube.eventually("the object", PATIENCE, get, |text| text == "value");
+    kube.eventually("the object", TIMEOUT, get, |text| text == "value");
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::running::{
-    NAMESPACE, Operator, PATIENCE, apply, condition, delete, event, gone, install, kubectl, manifest, patch,
+    NAMESPACE, Operator, TIMEOUT, apply, condition, delete, event, gone, install, kubectl, manifest, patch,
     ready, topic,
 };
 use crate::support::kcat::kcat;
@@ -87,7 +87,7 @@ impl Scene {
             .count();
         let wanted = f64::from(u32::try_from(topics).expect("a handful") * times);
         let rounds = self.operator.rounds();
-        until("rounds by the timer", PATIENCE, || {
+        until("reconciles by the timer", TIMEOUT, || {
             self.operator.rounds() >= rounds + wanted
         });
     }
@@ -161,7 +161,7 @@ fn no_resource_is_no_reason_to_delete(scene: &mut Scene) {
             assert_eq!(scene.log_end(name), 50, "H7: {name}");
         }
     };
-    until("the empty list", PATIENCE, || {
+    until("the empty list", TIMEOUT, || {
         scene.operator.metric("tidemark_operator_relists_total") >= 1.0
     });
     both(scene);
@@ -195,7 +195,7 @@ fn a_name_that_kubernetes_does_not_allow(scene: &Scene) {
     );
 }
 
-/// G2: two names that a metric could not tell apart. The second is blocked with a reason, and goes in when
+/// G2: two names that a metric could not distinguish. The second is blocked with a reason, and goes in when
 /// the first has gone.
 fn dot_and_underscore(scene: &Scene) {
     apply(&scene.kube, "x1", "{topicName: a.b_c, deletionPolicy: Delete}");
@@ -243,8 +243,8 @@ fn renamed_later(scene: &Scene) {
     apply(&scene.kube, "renamed", "{topicName: before}");
     ready(&scene.kube, "renamed", "True/Applied");
     scene.fill("before", 0, 100);
-    let told = scene.refused("renamed", "{topicName: after}");
-    assert!(told.contains("spec.topicName is immutable"), "G7: {told}");
+    let reported = scene.refused("renamed", "{topicName: after}");
+    assert!(reported.contains("spec.topicName is immutable"), "G7: {reported}");
     scene.resyncs(1);
     assert_eq!(scene.log_end("before"), 100, "G7");
     assert!(!scene.known("after"), "G7");
@@ -271,7 +271,7 @@ fn fewer_partitions(scene: &Scene) {
         assert_eq!(now["status"], refused["status"], "H1");
         assert_eq!(
             now["metadata"]["resourceVersion"], refused["metadata"]["resourceVersion"],
-            "H1: told once"
+            "H1: reported once"
         );
     }
     for partition in 0..3 {
@@ -330,10 +330,10 @@ fn removed_behind_our_back(scene: &Scene) {
     scene.fill("removed", 0, 100);
     scene.commit("billing", "removed", 100);
     scene.remove_behind_its_back("removed");
-    let told = event(&scene.kube, "removed", "TopicMissing");
+    let reported = event(&scene.kube, "removed", "TopicMissing");
     let id = before["status"]["topicId"].as_str().expect("an id");
-    assert!(told.contains(id), "H8: {told}");
-    until("the new topic", PATIENCE, || {
+    assert!(reported.contains(id), "H8: {reported}");
+    until("the new topic", TIMEOUT, || {
         let now = topic(&scene.kube, "removed");
         condition(&now, "Ready") == "True/Applied" && now["status"]["topicId"] != before["status"]["topicId"]
     });
@@ -369,8 +369,8 @@ fn deleted_by_accident(scene: &Scene) {
     let again = ready(&scene.kube, "kept", "True/Applied");
     assert_eq!(again["status"]["topicId"], before["status"]["topicId"], "I5");
     assert_eq!(scene.log_end("kept"), 500, "I5");
-    let told = event(&scene.kube, "kept", "ExistingData");
-    assert!(told.contains("500 records"), "I5: {told}");
+    let reported = event(&scene.kube, "kept", "ExistingData");
+    assert!(reported.contains("500 records"), "I5: {reported}");
 
     apply(&scene.kube, "doomed", "{deletionPolicy: Delete}");
     ready(&scene.kube, "doomed", "True/Applied");
@@ -378,10 +378,10 @@ fn deleted_by_accident(scene: &Scene) {
     scene.commit("billing", "doomed", 120);
     delete(&scene.kube, "doomed");
     ready(&scene.kube, "doomed", "False/SlowReader");
-    let told = event(&scene.kube, "doomed", "DeletionHeld");
+    let reported = event(&scene.kube, "doomed", "DeletionHeld");
     assert!(
-        told.contains("billing") && told.contains("380 unread records"),
-        "I5: {told}"
+        reported.contains("billing") && reported.contains("380 unread records"),
+        "I5: {reported}"
     );
     assert_eq!(scene.log_end("doomed"), 500, "I5");
     scene.commit("billing", "doomed", 500);
@@ -420,7 +420,7 @@ fn the_spec_is_the_users(scene: &Scene) {
             .http("PUT", &path, Some(&drift.to_string()))
             .json(200);
         event(&scene.kube, name, "DriftRepaired");
-        until("the repair", PATIENCE, || {
+        until("the repair", TIMEOUT, || {
             scene.engine.get(&path)["inForce"]["config"]["retention.ms"]["value"] == "604800000"
         });
         ready(&scene.kube, name, "True/Applied");
@@ -459,9 +459,13 @@ fn a_key_of_the_broker(scene: &Scene) {
         let words = format!(
             "spec.config.{key}: is not a topic setting: that is the broker's name, on a topic write retention.ms"
         );
-        eventually("J7: the name that was meant", PATIENCE, || {
-            let told = ready(&scene.kube, "keyed", "False/Invalid")["status"]["conditions"].to_string();
-            if told.contains(&words) { Ok(()) } else { Err(told) }
+        eventually("J7: the name that was meant", TIMEOUT, || {
+            let reported = ready(&scene.kube, "keyed", "False/Invalid")["status"]["conditions"].to_string();
+            if reported.contains(&words) {
+                Ok(())
+            } else {
+                Err(reported)
+            }
         });
     }
     scene.resyncs(1);
@@ -472,7 +476,7 @@ fn in_force(scene: &Scene, topic: &str) -> Value {
     scene.engine.get(&format!("/v1/topics/{topic}"))["inForce"]["config"]["retention.ms"]["value"].clone()
 }
 
-/// J10: 7 days and 70 are told apart at a glance, and to the millisecond where one looks closer. Both forms
+/// J10: 7 days and 70 differ at a glance, and to the millisecond where one looks closer. Both forms
 /// at once are one key twice, of which kubectl sends the last; a manifest in a directory is refused for it.
 fn one_digit_apart(scene: &Scene) {
     let values = [("week", "604800000", "7d"), ("weeks", "6048000000", "70d")];

@@ -126,7 +126,7 @@ fn compare(overlay: &str, args: &[&str]) {
 
 #[test]
 fn wrong_values_are_refused_with_their_place() {
-    for (value, told) in [
+    for (value, reported) in [
         (
             "operator.selectr=a",
             "'/operator': additional properties 'selectr' not allowed",
@@ -149,7 +149,7 @@ fn wrong_values_are_refused_with_their_place() {
         let output = template("tidemark", &["--set", value]).output();
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(
-            !output.status.success() && error.contains(told),
+            !output.status.success() && error.contains(reported),
             "{value}: {error}"
         );
     }
@@ -262,10 +262,10 @@ fn every_example_is_taken(kube: &KubeApi) {
             "-",
         ];
         let output = kube.kubectl(apply).output_with(manifests.as_bytes());
-        let told = String::from_utf8_lossy(&output.stderr);
+        let reported = String::from_utf8_lossy(&output.stderr);
         assert!(
-            output.status.success() && !told.contains("arning"),
-            "{file}: {told}"
+            output.status.success() && !reported.contains("arning"),
+            "{file}: {reported}"
         );
     }
 }

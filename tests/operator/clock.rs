@@ -9,7 +9,7 @@ use tidemark::operator::source::cluster::{self, ClusterSettings};
 use tidemark::telemetry::exposition::Exposition;
 use tokio_util::sync::CancellationToken;
 
-use crate::running::{NAMESPACE, PATIENCE, apply, condition, install, ready, topic};
+use crate::running::{NAMESPACE, TIMEOUT, apply, condition, install, ready, topic};
 use crate::stub::Stub;
 use crate::support::kube::KubeApi;
 use crate::support::manual_clock::ManualClock;
@@ -19,7 +19,7 @@ const YEAR_MS: i64 = 365 * 24 * 60 * 60 * 1000;
 /// 2026-11-30.
 const NOW_MS: i64 = 1_796_000_000_000;
 
-/// An operator in this process, with a clock that moves when told to.
+/// An operator in this process, with a clock that moves on request.
 struct Operator {
     clock: Arc<ManualClock>,
     metrics: OperatorMetrics,
@@ -87,7 +87,7 @@ fn runtime() -> tokio::runtime::Runtime {
 /// F11: ten minutes without an engine are reported once. What was known keeps its time, the edit is not
 /// observed, and nothing is decided.
 #[test]
-fn ten_minutes_without_an_engine_are_told_once() {
+fn ten_minutes_without_an_engine_are_reported_once() {
     const MINUTE_MS: i64 = 60_000;
     let runtime = runtime();
     let kube = KubeApi::start();
@@ -110,9 +110,9 @@ fn ten_minutes_without_an_engine_are_told_once() {
     for minute in 1..=10 {
         operator.clock.advance_ms(MINUTE_MS);
         // Whatever wakes a reconciliation: the back-off, and an event of the engine that was still under way.
-        stub.tell("TopicChanged", "orders");
+        stub.emit("TopicChanged", "orders");
         let rounds = operator.figure("tidemark_operator_reconciles_total");
-        until("a round", PATIENCE, || {
+        until("a reconcile", TIMEOUT, || {
             operator.figure("tidemark_operator_reconciles_total") > rounds && stub.engine().requests > asked
         });
         asked = stub.engine().requests;
@@ -120,7 +120,7 @@ fn ten_minutes_without_an_engine_are_told_once() {
         assert_eq!(now["status"], gone["status"], "minute {minute}");
         assert_eq!(
             now["metadata"]["resourceVersion"], gone["metadata"]["resourceVersion"],
-            "minute {minute}: told once"
+            "minute {minute}: reported once"
         );
     }
     assert_eq!(gone["status"]["observedGeneration"], 3);
@@ -135,8 +135,11 @@ fn ten_minutes_without_an_engine_are_told_once() {
             "since when it is not known"
         );
     }
-    let told = gone["status"]["conditions"].to_string();
-    assert!(told.contains("date from before lastTransitionTime"), "{told}");
+    let reported = gone["status"]["conditions"].to_string();
+    assert!(
+        reported.contains("date from before lastTransitionTime"),
+        "{reported}"
+    );
     assert_eq!(
         stub.engine().changes.len(),
         changes,
@@ -145,7 +148,7 @@ fn ten_minutes_without_an_engine_are_told_once() {
     assert_eq!(stub.value("orders", "retention.ms"), "604800000");
 
     stub.engine().away = false;
-    stub.tell("TopicChanged", "orders");
+    stub.emit("TopicChanged", "orders");
     let back = ready(&kube, "orders", "True/Applied");
     assert_eq!(back["status"]["observedGeneration"], 4);
     assert_eq!(stub.value("orders", "retention.ms"), "86400000");
@@ -161,7 +164,7 @@ fn steps_of_the_clock_change_nothing() {
     install(&kube);
     let stub = Stub::start();
     let first = Operator::start(&runtime, &kube, &stub, "first");
-    until("the first to lead", PATIENCE, || first.leads());
+    until("the first to lead", TIMEOUT, || first.leads());
     apply(&kube, "orders", "{config: {retention.ms: 7d}}");
     let before = ready(&kube, "orders", "True/Applied");
     assert!(moved(&before, "Ready").starts_with("2026-"), "{before}");
@@ -172,9 +175,9 @@ fn steps_of_the_clock_change_nothing() {
         first.clock.step_wall_ms(-step);
         second.clock.step_wall_ms(step);
         // Several polls of the lease.
-        let looks = second.figure("tidemark_operator_api_requests_total{request=\"lease\"");
-        until("looks at the lease", PATIENCE, || {
-            second.figure("tidemark_operator_api_requests_total{request=\"lease\"") >= looks + 3.0
+        let lease_polls = second.figure("tidemark_operator_api_requests_total{request=\"lease\"");
+        until("polls of the lease", TIMEOUT, || {
+            second.figure("tidemark_operator_api_requests_total{request=\"lease\"") >= lease_polls + 3.0
         });
         assert!(
             first.leads() && !second.leads(),
@@ -183,8 +186,8 @@ fn steps_of_the_clock_change_nothing() {
         // A reconciliation of a settled Topic writes nothing, whatever year it is.
         let writes = first.figure("tidemark_operator_api_requests_total{request=\"status\"");
         let rounds = first.figure("tidemark_operator_reconciles_total");
-        stub.tell("TopicChanged", "orders");
-        until("a round", PATIENCE, || {
+        stub.emit("TopicChanged", "orders");
+        until("a reconcile", TIMEOUT, || {
             first.figure("tidemark_operator_reconciles_total") > rounds
         });
         let after = first.figure("tidemark_operator_api_requests_total{request=\"status\"");
@@ -218,7 +221,7 @@ fn steps_of_the_clock_change_nothing() {
     // The second takes over when the first has gone, in whatever year that is.
     second.clock.step_wall_ms(-5 * YEAR_MS);
     first.stop.cancel();
-    until("the second to lead", PATIENCE, || second.leads());
+    until("the second to lead", TIMEOUT, || second.leads());
     apply(&kube, "orders", "{config: {retention.ms: 9d}}");
     ready(&kube, "orders", "True/Applied");
     second.stop.cancel();

@@ -7,7 +7,7 @@ use crate::support::kube::KubeApi;
 use crate::support::peers;
 use crate::support::shell::{Shell, ends_with};
 use crate::support::tidemark::tidemark;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 /// A claim as a storage driver leaves it.
 const BOUND_CLAIM: &str = r#"kubectl apply -f - <<EOF
@@ -80,7 +80,7 @@ fn the_hook_removes_our_finalizer_from_selected_topics(kube: &KubeApi) {
         let hook = tidemark(["release-topics", "--namespace", NAMESPACE, "--selector", selector])
             .env("KUBECONFIG", &account);
         // As its Job does, where a status is written meanwhile.
-        eventually("the hook", PATIENCE, || ends_with(&hook, 0, ""));
+        eventually("the hook", TIMEOUT, || ends_with(&hook, 0, ""));
         assert_eq!(topic(kube, "orders")["metadata"]["finalizers"], left);
     }
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::proxy::{Fault, Proxy};
 use crate::running::{
-    NAMESPACE, Operator, PATIENCE, apply, delete, install, kubectl, manifest, patch, ready, topic,
+    NAMESPACE, Operator, TIMEOUT, apply, delete, install, kubectl, manifest, patch, ready, topic,
 };
 use crate::stub::Stub;
 use crate::support::kube::KubeApi;
@@ -54,10 +54,10 @@ impl Scene {
             let list = kube.kubectl(["get", "topics", "-A", "-o", "name"]).run();
             u32::try_from(list.lines().count()).expect("a handful")
         };
-        eventually("a round of every Topic without a write", PATIENCE, || {
+        eventually("a reconcile of every Topic without a write", TIMEOUT, || {
             let (before, rounds) = (proxy.writes().len(), operator.rounds());
-            stub.tell("TopicChanged", "");
-            until("a round for each", PATIENCE, || {
+            stub.emit("TopicChanged", "");
+            until("a reconcile for each", TIMEOUT, || {
                 operator.rounds() >= rounds + f64::from(topics())
             });
             let after = proxy.writes();
@@ -227,7 +227,7 @@ fn lists_fail_and_nothing_is_deleted(scene: &mut Scene) {
     let changes = stub.engine().changes.len();
     for code in [403, 500] {
         proxy.fail(Method::GET, "/topics?", Fault::Answer(code, None), 3);
-        until("the failed lists", PATIENCE, || {
+        until("the failed lists", TIMEOUT, || {
             // A watch that is not there yet cannot expire.
             proxy.expire();
             proxy.faults_left() == 0
@@ -235,7 +235,7 @@ fn lists_fail_and_nothing_is_deleted(scene: &mut Scene) {
         operator.kill();
         proxy.fail(Method::GET, "/topics?", Fault::Answer(code, None), 3);
         operator.start_again();
-        until("the failed lists of the start", PATIENCE, || {
+        until("the failed lists of the start", TIMEOUT, || {
             proxy.faults_left() == 0
         });
     }
@@ -244,11 +244,11 @@ fn lists_fail_and_nothing_is_deleted(scene: &mut Scene) {
     let rights = kube.kubeconfig().to_owned();
     let flags = ["--lease", "blind", "--selector", "no=such"];
     let mut other = Operator::start_with(kube, &stub.control(), rights, "blind", &flags);
-    until("the empty list", PATIENCE, || {
+    until("the empty list", TIMEOUT, || {
         other.metric("tidemark_operator_leader") >= 1.0
             && other.metric("tidemark_operator_relists_total") >= 1.0
     });
-    until("the first to lead again", PATIENCE, || {
+    until("the first to lead again", TIMEOUT, || {
         operator.metric("tidemark_operator_leader") >= 1.0
     });
     other.stop();
@@ -272,14 +272,14 @@ fn finalizers_of_others(scene: &Scene) {
         let hits = proxy.hits();
         proxy.fail(Method::PATCH, &format!("/topics/{name}"), Fault::Hold, 1);
         apply(kube, name, "{deletionPolicy: Delete}");
-        until("our patch", PATIENCE, || proxy.hits() > hits);
+        until("our patch", TIMEOUT, || proxy.hits() > hits);
         let listed = serde_json::json!({"metadata": {"finalizers": meanwhile}});
         patch(kube, name, &listed.to_string());
         proxy.heal();
         let topic = ready(kube, name, "True/Applied");
         assert_eq!(topic["metadata"]["finalizers"], serde_json::json!(after), "H19");
         delete(kube, name);
-        until("ours to go", PATIENCE, || {
+        until("ours to go", TIMEOUT, || {
             let topic = topic_or_null(kube, name);
             topic["metadata"]["finalizers"] == serde_json::json!([others])
         });
@@ -301,8 +301,8 @@ fn a_cache_behind_our_own_writes(scene: &Scene) {
         let before = operator.rounds();
         for _ in 0..count {
             let rounds = operator.rounds();
-            stub.tell("TopicChanged", name);
-            until("a round", PATIENCE, || operator.rounds() > rounds);
+            stub.emit("TopicChanged", name);
+            until("a reconcile", TIMEOUT, || operator.rounds() > rounds);
         }
         assert!(operator.rounds() >= before + f64::from(count));
     };
@@ -424,10 +424,10 @@ fn the_server_is_away(scene: &mut Scene) {
     // What the engine reports meanwhile is not lost: every Topic is reconciled after the connection is back.
     scene.stub.engine().topics.get_mut("orders").expect("a topic")["inForce"]["config"]["retention.ms"]["value"] =
         "7".into();
-    scene.stub.tell("TopicChanged", "orders");
+    scene.stub.emit("TopicChanged", "orders");
     // A full minute: longer than the lease lasts, and than any watch or connection is waited for.
     let since = std::time::Instant::now();
-    until("the lease to be given up", PATIENCE, || {
+    until("the lease to be given up", TIMEOUT, || {
         scene.operator.metric("tidemark_operator_leader") < 1.0
     });
     std::thread::sleep(Duration::from_secs(60).saturating_sub(since.elapsed()));
@@ -441,7 +441,7 @@ fn the_server_is_away(scene: &mut Scene) {
     ready(&scene.kube, "orders", "True/Applied");
     assert_eq!(scene.stub.value("orders", "retention.ms"), "2592000000");
     let leads = || scene.operator.metric("tidemark_operator_leader") >= 1.0;
-    until("the lease to be held again", PATIENCE, leads);
+    until("the lease to be held again", TIMEOUT, leads);
 }
 
 /// etcd forgets the versions that the operator knows, and so does an API server that restarts: it has to be

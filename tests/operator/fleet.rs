@@ -12,7 +12,7 @@ use crate::support::wait::until;
 const PAGE: usize = 500;
 
 /// For anything that happens to all of them.
-const FLEET_PATIENCE: Duration = Duration::from_secs(1_200);
+const FLEET_TIMEOUT: Duration = Duration::from_secs(1_200);
 
 /// Ended in this order.
 pub struct Fleet {
@@ -93,7 +93,7 @@ impl Fleet {
         self.all_ready();
         let requests = self.proxy.requests() - before;
         let ready_after_s = self.ready_after_s(more);
-        self.silent_when_looked_at();
+        self.silent_when_reconciled();
         let (cpu, settled) = (self.cpu(), Instant::now());
         std::thread::sleep(watch_for);
         let settled_cpu = (self.cpu().saturating_sub(cpu), settled.elapsed());
@@ -126,22 +126,22 @@ impl Fleet {
     /// One reconciliation for one wake-up: neither what a reconciliation writes nor anything else wakes a
     /// Topic, and none of them changes.
     #[track_caller]
-    pub fn wakes_only_when_told(&self) {
+    pub fn wakes_only_when_notified(&self) {
         let versions = || {
             let each = "jsonpath={range .items[*]}{.metadata.name}={.metadata.resourceVersion} {end}";
             kubectl(&self.kube, ["get", "topics", "-o", each]).run()
         };
         let before = versions();
-        until("the operator to listen", FLEET_PATIENCE, || {
+        until("the operator to listen", FLEET_TIMEOUT, || {
             self.stub.has_listener()
         });
         // The reconciliations of the start may still be running in a first attempt.
         let is_exact = |_| {
             #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
             let wanted = self.operator.rounds() + self.topics as f64 + 1.0;
-            self.silent_when_looked_at();
-            self.stub.tell("TopicChanged", "topic-0");
-            until("the last round", FLEET_PATIENCE, || {
+            self.silent_when_reconciled();
+            self.stub.emit("TopicChanged", "topic-0");
+            until("the last round", FLEET_TIMEOUT, || {
                 self.operator.rounds() >= wanted
             });
             std::thread::sleep(Duration::from_millis(500));
@@ -159,7 +159,7 @@ impl Fleet {
         let since = Instant::now();
         let reported = "tidemark_operator_topics{ready=\"Unknown\",reason=\"EngineUnreachable\"}";
         #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
-        until("every Topic to report it", FLEET_PATIENCE, || {
+        until("every Topic to report it", FLEET_TIMEOUT, || {
             self.operator.metric(reported) >= self.topics as f64
         });
         let took = since.elapsed();
@@ -172,7 +172,7 @@ impl Fleet {
     fn all_ready(&self) {
         let ready = "tidemark_operator_topics{ready=\"True\",reason=\"Applied\"}";
         #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
-        until("all Topics to be ready", FLEET_PATIENCE, || {
+        until("all Topics to be ready", FLEET_TIMEOUT, || {
             self.operator.metric(ready) >= self.topics as f64
                 && self.operator.metric("tidemark_operator_reconciles_running") < 1.0
         });
@@ -180,11 +180,11 @@ impl Fleet {
 
     /// Every Topic is reconciled once more, and nothing is asked of the API server.
     #[track_caller]
-    fn silent_when_looked_at(&self) {
+    fn silent_when_reconciled(&self) {
         let (rounds, requests) = (self.operator.rounds(), self.proxy.requests());
-        self.stub.tell("TopicChanged", "");
+        self.stub.emit("TopicChanged", "");
         #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
-        until("a round for each", FLEET_PATIENCE, || {
+        until("a round for each", FLEET_TIMEOUT, || {
             self.operator.rounds() >= rounds + self.topics as f64
         });
         assert_eq!(self.proxy.requests(), requests, "a settled operator asks nothing");

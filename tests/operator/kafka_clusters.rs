@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use crate::admission::Scene;
 use crate::certificates::Certificates;
 use crate::running::{
-    NAMESPACE, Operator, PATIENCE, apply, condition, event, gone, kubectl, notes, pause, ready, topic,
+    NAMESPACE, Operator, TIMEOUT, apply, condition, event, gone, kubectl, notes, pause, ready, topic,
 };
 use crate::stub::Stub;
 use crate::support::kafka::{CLUSTER_ID, Kafka, NODE_ID};
@@ -86,7 +86,7 @@ impl Cluster {
 
     #[track_caller]
     fn until_setting(&self, key: &str, value: &str) {
-        until(&format!("{key} to be {value}"), PATIENCE, || {
+        until(&format!("{key} to be {value}"), TIMEOUT, || {
             self.setting(key).as_deref() == Some(value)
         });
     }
@@ -108,7 +108,7 @@ impl Cluster {
     #[track_caller]
     fn commit(&self, position: i64) {
         let groups = BTreeSet::from([Arc::from("billing")]);
-        until("a coordinator", PATIENCE, || {
+        until("a coordinator", TIMEOUT, || {
             self.runtime.block_on(async {
                 let _coordinator = self.client.committed_offsets(&groups).await;
                 let mut wire = Client::connect(self.kafka.bootstrap(), "test").await.unwrap();
@@ -134,7 +134,7 @@ fn declare_cluster(kube: &KubeApi, name: &str, spec: &str) {
 #[track_caller]
 fn cluster_ready(kube: &KubeApi, name: &str, wanted: &str) -> Value {
     let kubectl = kubectl(kube, ["get", "kafkacluster", name, "-o", "json"]);
-    eventually(&format!("KafkaCluster {name} to be {wanted}"), PATIENCE, || {
+    eventually(&format!("KafkaCluster {name} to be {wanted}"), TIMEOUT, || {
         let cluster: Value =
             serde_json::from_slice(&kubectl.output().stdout).map_err(|error| error.to_string())?;
         if condition(&cluster, "Ready") == wanted {
@@ -214,7 +214,7 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     cluster.set("max.message.bytes", "2000000");
     cluster.set("retention.ms", "1000");
     cluster.until_setting("retention.ms", DAY);
-    until("the other setting to be listed", PATIENCE, || {
+    until("the other setting to be listed", TIMEOUT, || {
         topic(kube, "orders")["status"]["unmanagedConfig"] == json!({"max.message.bytes": "2000000"})
     });
 
@@ -259,7 +259,7 @@ fn what_the_api_server_refuses(kube: &KubeApi) {
         )
     };
     apply(kube, "fixed", "{clusterRef: {name: a}}");
-    for (kind, spec, told) in [
+    for (kind, spec, fragment) in [
         ("Topic", "{clusterRef: {name: b}}", "spec.clusterRef is immutable"),
         ("Topic", "{}", "spec.clusterRef is immutable"),
         (
@@ -293,7 +293,7 @@ fn what_the_api_server_refuses(kube: &KubeApi) {
         let refused = kubectl(kube, ["apply", "-f", "-"]).output_with(manifest.as_bytes());
         let error = String::from_utf8_lossy(&refused.stderr);
         assert!(
-            !refused.status.success() && error.contains(told),
+            !refused.status.success() && error.contains(fragment),
             "{spec}: {error}"
         );
     }
@@ -321,13 +321,16 @@ fn killed_before_a_change_is_verified(kube: &KubeApi, operator: &mut Operator, c
     cluster.commit(3);
     operator.start_again();
     cluster.until_setting("retention.ms", DAY);
-    let told = event(kube, "orders", "RolledBack");
-    assert!(told.contains("retention.ms 1d → 12h was in force for"), "{told}");
-    assert!(told.contains("no unread record was deleted"), "{told}");
+    let reported = event(kube, "orders", "RolledBack");
+    assert!(
+        reported.contains("retention.ms 1d → 12h was in force for"),
+        "{reported}"
+    );
+    assert!(reported.contains("no unread record was deleted"), "{reported}");
     let rolled_back = r#"tidemark_apply_rolled_back_total{cluster="tidemark/prod",lost="false"}"#;
     assert_eq!(operator.metric(rolled_back), 1.0);
     ready(kube, "orders", "False/SlowReader");
-    until("the note to be gone", PATIENCE, || {
+    until("the note to be gone", TIMEOUT, || {
         topic(kube, "orders")["status"]["note"].is_null()
     });
     assert_eq!(notes(kube, "orders", "RolledBack").len(), 1);
@@ -335,7 +338,7 @@ fn killed_before_a_change_is_verified(kube: &KubeApi, operator: &mut Operator, c
 
 fn a_slow_reader_is_in_warnings_and_metrics(scene: &Scene, operator: &Operator) {
     let billing = r#"{cluster="tidemark/prod",topic="orders",partition="0",reader="billing",kind="group"}"#;
-    until("the lag of the reader", PATIENCE, || {
+    until("the lag of the reader", TIMEOUT, || {
         operator.metric(&format!("tidemark_reader_lag_records{billing}")) == 7.0
     });
     let page = operator.get("/metrics").body;
@@ -347,7 +350,7 @@ fn a_slow_reader_is_in_warnings_and_metrics(scene: &Scene, operator: &Operator) 
             "{page}"
         );
     }
-    eventually("the verdict at kubectl apply", PATIENCE, || {
+    eventually("the verdict at kubectl apply", TIMEOUT, || {
         let warning = scene.warned("orders", &orders("1d")).remove(0);
         warning
             .starts_with("blocked: billing may lose up to 7 records")
@@ -374,7 +377,7 @@ fn a_kafka_topic_is_a_conflict(kube: &KubeApi) {
         let theirs = json!({"apiVersion": "kafka.strimzi.io/v1beta2", "kind": "KafkaTopic",
             "metadata": {"name": "theirs", "annotations": {"strimzi.io/managed": managed}},
             "spec": {"topicName": "kept"}, "status": {"topicId": id}});
-        until("the definition to be served", PATIENCE, || {
+        until("the definition to be served", TIMEOUT, || {
             kubectl(kube, ["apply", "-f", "-"])
                 .output_with(theirs.to_string().as_bytes())
                 .status
@@ -409,7 +412,7 @@ fn a_kept_topic_is_taken_by_adoption_only(kube: &KubeApi, restart: impl FnOnce()
 /// `billing` has unread records.
 fn a_pause_lets_others_lower(kube: &KubeApi, cluster: &Cluster) {
     let reported = |effect: &str| {
-        until(effect, PATIENCE, || {
+        until(effect, TIMEOUT, || {
             let notes = notes(kube, "orders", "LoweredBehindReader");
             notes.iter().any(|note| note.contains(effect))
         });

@@ -12,7 +12,7 @@ use tidemark::telemetry::exposition::Exposition;
 use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::alerts::{dashboard_queries, made_up_series, rules};
-use crate::running::{Operator, PATIENCE, apply, install, kubectl, ready};
+use crate::running::{Operator, TIMEOUT, apply, install, kubectl, ready};
 use crate::scraped::{Scraped, each_gives_series, is_openmetrics, promtool};
 use crate::support::documentation::{pages, script};
 use crate::support::kube::KubeApi;
@@ -41,15 +41,15 @@ fn monitoring_is_taken_and_names_what_there_is() {
     }
     let folder = peers::source("deploy/monitoring").display().to_string();
     let output = kubectl(&kube, ["apply", "--validate=strict", "-k", &folder]).output();
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && told.is_empty(), "{told}");
+    let reported = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && reported.is_empty(), "{reported}");
     kube.shell(&script("apply -k deploy/monitoring"));
     the_service_is_found(&kube);
 
     let Secured { home, engine, .. } = Secured::start(&[]);
     let operator = Operator::start(&kube, engine.control());
     everything_happens_once(&kube, &engine);
-    until("Topics to be counted", PATIENCE, || {
+    until("Topics to be counted", TIMEOUT, || {
         operator.metric("tidemark_operator_topics{ready=\"False\"") >= 1.0
     });
     let page = |path: &str| {

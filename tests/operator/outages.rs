@@ -4,7 +4,7 @@ use axum::http::Method;
 
 use crate::faults::Scene;
 use crate::proxy::Fault;
-use crate::running::{NAMESPACE, Operator, PATIENCE, apply, condition, delete, install, ready};
+use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, condition, delete, install, ready};
 use crate::stub::Stub;
 use crate::support::kube::KubeApi;
 use crate::support::wait::until;
@@ -41,7 +41,7 @@ fn replies_are_lost(scene: &Scene) {
         .iter()
         .filter(|change| *change == "PUT lost")
         .count();
-    assert!(asked <= 2, "looked before it asked again: {asked}");
+    assert!(asked <= 2, "observed before it asked again: {asked}");
 }
 
 /// Within a minute the status reports so, the last known facts stay, the generation is not observed, and it
@@ -83,7 +83,7 @@ fn killed_at_every_request(scene: &mut Scene) {
             &name,
             "{partitions: 2, config: {retention.ms: 3d}, deletionPolicy: Delete}",
         );
-        until(&format!("step {number}"), PATIENCE, || scene.proxy.hits() > hits);
+        until(&format!("step {number}"), TIMEOUT, || scene.proxy.hits() > hits);
         scene.operator.kill();
         scene.proxy.heal();
         scene.operator.start_again();
@@ -100,7 +100,7 @@ fn killed_at_every_request(scene: &mut Scene) {
     let hits = scene.proxy.hits();
     scene.proxy.fail(Method::PATCH, "/topics/step0", Fault::Hang, 1);
     delete(&scene.kube, "step0");
-    until("the finalizer's patch", PATIENCE, || scene.proxy.hits() > hits);
+    until("the finalizer's patch", TIMEOUT, || scene.proxy.hits() > hits);
     assert!(!scene.stub.engine().topics.contains_key("step0"));
     scene.operator.kill();
     scene.proxy.heal();
@@ -116,7 +116,7 @@ fn killed_at_every_request(scene: &mut Scene) {
 fn two_operators(scene: &mut Scene) {
     let rights = scene.kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
     let leads = |operator: &Operator| operator.metric("tidemark_operator_leader") >= 1.0;
-    until("the first to lead", PATIENCE, || leads(&scene.operator));
+    until("the first to lead", TIMEOUT, || leads(&scene.operator));
     let mut second = Operator::start_with(&scene.kube, &scene.stub.control(), rights, "second", &[]);
     apply(&scene.kube, "led", "{config: {retention.ms: 7d}}");
     ready(&scene.kube, "led", "True/Applied");
@@ -133,14 +133,14 @@ fn two_operators(scene: &mut Scene) {
         "jsonpath={.spec.holderIdentity}",
     ];
     assert_ne!(scene.kube.kubectl(holder).run(), "proxied", "given back");
-    until("the second to lead", PATIENCE, || leads(&second));
+    until("the second to lead", TIMEOUT, || leads(&second));
     apply(&scene.kube, "led", "{config: {retention.ms: 8d}}");
     ready(&scene.kube, "led", "True/Applied");
     // A killed one leaves it to run out.
     scene.operator.start_again();
     assert!(!leads(&scene.operator));
     second.kill();
-    until("the first to lead again", PATIENCE, || leads(&scene.operator));
+    until("the first to lead again", TIMEOUT, || leads(&scene.operator));
     apply(&scene.kube, "led", "{config: {retention.ms: 9d}}");
     ready(&scene.kube, "led", "True/Applied");
     assert_eq!(scene.stub.value("led", "retention.ms"), "777600000");
@@ -157,7 +157,7 @@ fn the_kind_comes_later() {
     kube.kubectl(["apply", "-n", NAMESPACE, "-f", &file]).run();
     let rights = kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
     let operator = Operator::start_unready(&kube, &stub.control(), rights, "early");
-    until("the lease", PATIENCE, || {
+    until("the lease", TIMEOUT, || {
         operator.metric("tidemark_operator_leader") >= 1.0
     });
     install(&kube);

@@ -1,7 +1,7 @@
 //! More than one installation, and more than one engine in a namespace, by the overlays of the documentation.
 use serde_json::Value;
 
-use crate::running::{NAMESPACE, Operator, PATIENCE, apply, install, kubectl, ready};
+use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, install, kubectl, ready};
 use crate::stub::Stub;
 use crate::support::documentation::overlay;
 use crate::support::kube::KubeApi;
@@ -95,7 +95,7 @@ fn engines_share_a_namespace_and_installations_a_cluster() {
             Operator::start_with(&kube, &stub.control(), rights, account, &flags)
         })
         .collect();
-    until("both to lead", PATIENCE, || {
+    until("both to lead", TIMEOUT, || {
         operators
             .iter()
             .all(|operator| operator.metric("tidemark_operator_leader") >= 1.0)

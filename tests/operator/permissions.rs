@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::overlays::apply_overlay;
-use crate::running::{NAMESPACE, Operator, PATIENCE, apply, gone, install, kubectl, ready};
+use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, gone, install, kubectl, ready};
 use crate::stub::Stub;
 use crate::support::kube::KubeApi;
 use crate::support::peers;
@@ -106,14 +106,14 @@ fn each_right_is_used_and_nothing_more_is_asked_for() {
     ));
     // The same event again becomes a series of the first.
     for _ in 0..2 {
-        stub.tell("HeadroomLow", "orders");
+        stub.emit("HeadroomLow", "orders");
     }
     kubectl(&kube, ["delete", "topic", "orders"]).run();
     gone(&kube, "orders");
     ready(&kube, "second", "True/Applied");
     let mut wanted = allowed("deploy/rbac.yaml", "tidemark");
     wanted.extend(allowed("deploy/cluster/roles.yaml", "tidemark-definition"));
-    until("each right to be used", PATIENCE, || {
+    until("each right to be used", TIMEOUT, || {
         let text = std::fs::read_to_string(&log).expect("a log");
         let missing: Vec<_> = wanted.difference(&used(&text)).cloned().collect();
         missing.is_empty()
@@ -190,7 +190,7 @@ fn the_component_for_all_namespaces_gives_the_rights_that_it_takes() {
             .run();
         assert!(!stub.engine().topics.contains_key(name));
     }
-    until("the events of both", PATIENCE, || {
+    until("the events of both", TIMEOUT, || {
         let events = kube
             .kubectl(["get", "events.events.k8s.io", "-n", "shop", "-o", "name"])
             .output();

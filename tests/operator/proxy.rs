@@ -18,7 +18,7 @@ use crate::support::kube::KubeApi;
 use crate::support::peers;
 use crate::support::ports::free_port;
 use crate::support::process::{ProcessGuard, Start};
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 /// What becomes of a request.
 #[derive(Debug, Clone)]
@@ -94,7 +94,7 @@ impl Proxy {
             .env("KUBECONFIG", kubeconfig)
             .args(["proxy", "--address", host, "--port", port])
             .spawn(kube.home());
-        until("kubectl proxy", PATIENCE, || {
+        until("kubectl proxy", TIMEOUT, || {
             std::net::TcpStream::connect(&upstream).is_ok()
         });
         let runtime = tokio::runtime::Builder::new_multi_thread()

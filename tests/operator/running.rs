@@ -12,7 +12,7 @@ use crate::support::tidemark::{BINARY, Reply, request, request_with};
 use crate::support::wait::{eventually, until};
 
 /// Longer than a Topic takes to be tried again after the longest back-off, on a loaded machine.
-pub const PATIENCE: Duration = Duration::from_secs(300);
+pub const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Namespace of `deploy/`.
 pub const NAMESPACE: &str = "tidemark";
@@ -23,9 +23,12 @@ pub fn install(kube: &KubeApi) {
     kube.kubectl(["apply", "-k", &cluster]).run();
     let deploy = peers::source("deploy").display().to_string();
     let output = kube.kubectl(["apply", "-k", &deploy]).output();
-    let told = String::from_utf8_lossy(&output.stderr);
+    let reported = String::from_utf8_lossy(&output.stderr);
     // A pod template that the `restricted` Pod Security Standard does not admit would be warned of.
-    assert!(output.status.success() && !told.contains("PodSecurity"), "{told}");
+    assert!(
+        output.status.success() && !reported.contains("PodSecurity"),
+        "{reported}"
+    );
     let crd = [
         "wait",
         "--for=condition=Established",
@@ -108,7 +111,7 @@ impl Operator {
     pub fn start_again(&mut self) {
         self.process = Some(self.start.spawn(&self.home));
         let process = self.process.as_mut().expect("just started");
-        eventually("the operator to be ready", PATIENCE, || {
+        eventually("the operator to be ready", TIMEOUT, || {
             process.must_run()?;
             match request(&self.probes, "GET", "/readyz", None, None) {
                 Ok(Reply { status: 200, .. }) => Ok(()),
@@ -139,7 +142,7 @@ impl Operator {
     #[track_caller]
     pub fn wait_for_death(&mut self, what: &str) {
         let process = self.process.as_mut().expect("it runs");
-        until(what, PATIENCE, || process.ended().is_some());
+        until(what, TIMEOUT, || process.ended().is_some());
         self.process = None;
     }
 
@@ -208,15 +211,17 @@ impl Operator {
     /// all.
     #[track_caller]
     pub fn settles(&self, kube: &KubeApi) {
-        let mut look = 0;
-        eventually("a round of every Topic without a write", PATIENCE, || {
-            look += 1;
+        let mut attempt = 0;
+        eventually("a reconcile of every Topic without a write", TIMEOUT, || {
+            attempt += 1;
             let (rounds, writes) = (self.rounds(), self.writes());
-            let annotation = format!("tests/look={look}");
+            let annotation = format!("tests/attempt={attempt}");
             let args = ["annotate", "topics", "--all", "--overwrite", &annotation];
             let topics = kubectl(kube, args).run().lines().count();
             let topics = f64::from(u32::try_from(topics).expect("a handful"));
-            until("a round for each", PATIENCE, || self.rounds() >= rounds + topics);
+            until("a reconcile for each", TIMEOUT, || {
+                self.rounds() >= rounds + topics
+            });
             let more = self.writes() - writes;
             if more < 1.0 {
                 Ok(())
@@ -254,7 +259,7 @@ pub fn condition(topic: &Value, kind: &str) -> String {
 #[track_caller]
 pub fn ready(kube: &KubeApi, name: &str, wanted: &str) -> Value {
     let kubectl = kubectl(kube, ["get", "topic", name, "-o", "json"]);
-    eventually(&format!("Topic {name} to be {wanted}"), PATIENCE, || {
+    eventually(&format!("Topic {name} to be {wanted}"), TIMEOUT, || {
         let output = kubectl.output();
         let topic: Value = serde_json::from_slice(&output.stdout).map_err(|error| error.to_string())?;
         let current = topic["status"]["observedGeneration"] == topic["metadata"]["generation"];
@@ -311,8 +316,8 @@ pub fn manifest(name: &str, spec: &str) -> String {
 /// Reasons of the events about a Topic, in alphabetical order.
 #[track_caller]
 pub fn events(kube: &KubeApi, name: &str) -> Vec<String> {
-    let told = events_about(kube, name).into_iter();
-    let mut reasons: Vec<String> = told.map(|(reason, _)| reason).collect();
+    let reported = events_about(kube, name).into_iter();
+    let mut reasons: Vec<String> = reported.map(|(reason, _)| reason).collect();
     reasons.sort();
     reasons
 }
@@ -320,18 +325,19 @@ pub fn events(kube: &KubeApi, name: &str) -> Vec<String> {
 /// Waits for an event about a Topic with this reason; answers its note.
 #[track_caller]
 pub fn event(kube: &KubeApi, name: &str, reason: &str) -> String {
-    eventually(&format!("an event {reason} of {name}"), PATIENCE, || {
-        let told = events_about(kube, name);
-        let found = told.iter().find(|(found, _)| found == reason);
-        found.map(|(_, note)| note.clone()).ok_or(format!("{told:?}"))
+    eventually(&format!("an event {reason} of {name}"), TIMEOUT, || {
+        let reported = events_about(kube, name);
+        let found = reported.iter().find(|(found, _)| found == reason);
+        found.map(|(_, note)| note.clone()).ok_or(format!("{reported:?}"))
     })
 }
 
 /// Notes of all events about a Topic with this reason.
 #[track_caller]
 pub fn notes(kube: &KubeApi, name: &str, reason: &str) -> Vec<String> {
-    let told = events_about(kube, name).into_iter();
-    told.filter(|(found, _)| found == reason)
+    let reported = events_about(kube, name).into_iter();
+    reported
+        .filter(|(found, _)| found == reason)
         .map(|(_, note)| note)
         .collect()
 }
@@ -353,7 +359,7 @@ fn events_about(kube: &KubeApi, name: &str) -> Vec<(String, String)> {
 #[track_caller]
 pub fn gone(kube: &KubeApi, name: &str) {
     let kubectl = kubectl(kube, ["get", "topic", name]);
-    until(&format!("Topic {name} to be gone"), PATIENCE, || {
+    until(&format!("Topic {name} to be gone"), TIMEOUT, || {
         let output = kubectl.output();
         String::from_utf8_lossy(&output.stderr).contains("NotFound")
     });

@@ -8,7 +8,7 @@ use crate::fleet::Fleet;
 fn a_settled_operator_does_not_wake_itself() {
     let mut fleet = Fleet::start();
     fleet.grow_to(50, Duration::ZERO);
-    fleet.wakes_only_when_told();
+    fleet.wakes_only_when_notified();
     fleet.hang_is_reported_after();
 }
 

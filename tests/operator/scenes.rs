@@ -1,6 +1,6 @@
 //! What a person with kubectl sees: the life of a Topic.
 use crate::running::{
-    NAMESPACE, Operator, PATIENCE, apply, condition, delete, event, events, gone, install, kubectl, manifest,
+    NAMESPACE, Operator, TIMEOUT, apply, condition, delete, event, events, gone, install, kubectl, manifest,
     patch, ready, topic,
 };
 use crate::stub::Stub;
@@ -81,7 +81,7 @@ fn refusal_and_resumption(kube: &KubeApi, stub: &Stub) {
     assert_eq!(condition(&topic, "Stalled"), "absent");
     assert!(topic["status"]["plan"].is_null());
     assert_eq!(topic["status"]["retention"], "1d");
-    until("the events", PATIENCE, || {
+    until("the events", TIMEOUT, || {
         events(kube, "orders") == ["Applied", "Refused", "Resumed"]
     });
 }
@@ -219,9 +219,13 @@ fn conflict_and_hand_over(kube: &KubeApi, stub: &Stub) {
     delete(kube, "first");
     gone(kube, "first");
     let conflict = |words: &str| {
-        eventually("the new sentence", PATIENCE, || {
-            let told = crate::running::topic(kube, "second")["status"]["conditions"].to_string();
-            if told.contains(words) { Ok(()) } else { Err(told) }
+        eventually("the new sentence", TIMEOUT, || {
+            let reported = crate::running::topic(kube, "second")["status"]["conditions"].to_string();
+            if reported.contains(words) {
+                Ok(())
+            } else {
+                Err(reported)
+            }
         });
     };
     conflict("set spec.adopt to true");
@@ -273,7 +277,7 @@ fn deletion(kube: &KubeApi, stub: &Stub) {
     assert_eq!(condition(&topic, "Stalled"), "True/SlowReader");
     event(kube, "doomed", "DeletionHeld");
     stub.catch_up();
-    stub.tell("TopicChanged", "doomed");
+    stub.emit("TopicChanged", "doomed");
     gone(kube, "doomed");
     assert!(!stub.engine().topics.contains_key("doomed"));
 
@@ -321,14 +325,14 @@ fn drift_and_missing(kube: &KubeApi, stub: &Stub) {
     let topic = ready(kube, "drifts", "True/Applied");
     stub.engine().topics.get_mut("drifts").expect("a topic")["inForce"]["config"]["retention.ms"]["value"] =
         "5".into();
-    stub.tell("TopicChanged", "drifts");
-    until("the repair", PATIENCE, || {
+    stub.emit("TopicChanged", "drifts");
+    until("the repair", TIMEOUT, || {
         stub.value("drifts", "retention.ms") == "604800000"
     });
     event(kube, "drifts", "DriftRepaired");
     stub.engine().topics.remove("drifts");
-    stub.tell("TopicDeleted", "drifts");
-    until("the new topic", PATIENCE, || {
+    stub.emit("TopicDeleted", "drifts");
+    until("the new topic", TIMEOUT, || {
         stub.engine().topics.contains_key("drifts")
     });
     let again = ready(kube, "drifts", "True/Applied");
@@ -355,7 +359,7 @@ fn lies(kube: &KubeApi, stub: &Stub) {
             .count()
     };
     let before = asked(stub);
-    until("three more attempts", PATIENCE, || asked(stub) >= before + 3);
+    until("three more attempts", TIMEOUT, || asked(stub) >= before + 3);
     let now = crate::running::topic(kube, "lied-to");
     assert_eq!(now["status"]["conditions"], topic["status"]["conditions"], "H21");
     stub.engine().lies = false;
@@ -368,12 +372,12 @@ fn settled_is_silent(kube: &KubeApi, stub: &Stub, operator: &Operator) {
     let writes = || operator.metric("tidemark_operator_api_requests_total{request=\"status\",result=\"ok\"}");
     // Every Topic is reconciled once more, and nothing is written for it; what a scene before has left to do
     // gets done first.
-    eventually("a round of every Topic without a write", PATIENCE, || {
+    eventually("a reconcile of every Topic without a write", TIMEOUT, || {
         let (before, written, rounds) = (versions(), writes(), operator.rounds());
         let topics = before.split_whitespace().count();
-        stub.tell("TopicChanged", "");
+        stub.emit("TopicChanged", "");
         #[expect(clippy::cast_precision_loss, reason = "a handful")]
-        until("a round for each", PATIENCE, || {
+        until("a reconcile for each", TIMEOUT, || {
             operator.rounds() >= rounds + topics as f64
         });
         let after = versions();
@@ -450,13 +454,13 @@ fn more_namespaces_by_label(kube: &KubeApi, first: &Stub) {
         }
     }
     let known = |topic: &str| second.engine().topics.contains_key(topic);
-    until("both namespaces", PATIENCE, || {
+    until("both namespaces", TIMEOUT, || {
         known("tidemark.blue-one") && known("shop.blue-one")
     });
     assert!(!known("tidemark.plain-one") && !known("shop.plain-one"));
     // The first operator has no selector: a Topic of its namespace is one engine's or the other's by label,
     // set by its flags.
-    until("the first engine", PATIENCE, || {
+    until("the first engine", TIMEOUT, || {
         first.engine().topics.contains_key("tidemark.plain-one")
     });
     assert!(

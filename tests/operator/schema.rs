@@ -339,9 +339,9 @@ fn numbers_with_an_exponent(kube: &KubeApi) {
             );
         } else {
             // Of a number with a fraction the API server reports the field and the type only.
-            let told = String::from_utf8_lossy(&output.stderr);
+            let reported = String::from_utf8_lossy(&output.stderr);
             let as_written = exact.map_or("config.retention.ms", |_| written.trim_matches('\''));
-            assert!(told.contains(as_written), "J1: {written}: {told}");
+            assert!(reported.contains(as_written), "J1: {written}: {reported}");
         }
     }
 }
@@ -442,7 +442,7 @@ fn upgrade(kube: &KubeApi, file: &str) {
     segment.remove("x-kubernetes-validations");
     kube.kubectl(["replace", "-f", "-"])
         .run_with(old.to_string().as_bytes());
-    crate::support::wait::eventually("the old schema", crate::support::wait::PATIENCE, || {
+    crate::support::wait::eventually("the old schema", crate::support::wait::TIMEOUT, || {
         let output = kube
             .kubectl(["apply", "-f", "-"])
             .output_with(manifest("old", "{config: {segment.bytes: 1000, retention.ms: 7d}}").as_bytes());
@@ -453,7 +453,7 @@ fn upgrade(kube: &KubeApi, file: &str) {
         }
     });
     kube.kubectl(["replace", "-f", file]).run();
-    crate::support::wait::eventually("the new schema", crate::support::wait::PATIENCE, || {
+    crate::support::wait::eventually("the new schema", crate::support::wait::TIMEOUT, || {
         let output = kube
             .kubectl(["create", "--dry-run=server", "-f", "-"])
             .output_with(manifest("new", "{config: {segment.bytes: 1000}}").as_bytes());
@@ -500,7 +500,7 @@ fn a_version_is_followed_by_the_next(kube: &KubeApi) {
     };
     let topics = |version: &str| -> Vec<Value> {
         let kind = format!("topics.{version}.tidemark.dev");
-        let list = crate::support::wait::eventually(version, crate::support::wait::PATIENCE, || {
+        let list = crate::support::wait::eventually(version, crate::support::wait::TIMEOUT, || {
             let output = kube.kubectl(["get", &kind, "-A", "-o", "json"]).output();
             serde_json::from_slice::<Value>(&output.stdout).map_err(|error| error.to_string())
         });
@@ -521,10 +521,10 @@ fn a_version_is_followed_by_the_next(kube: &KubeApi) {
     assert_eq!(topics("v1beta1"), before);
     assert_eq!(topics("v1alpha1"), before, "still served");
     let refused = replace(&dropped);
-    let told = String::from_utf8_lossy(&refused.stderr).into_owned();
+    let reported = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert!(
-        told.contains("storedVersions") && told.contains("v1alpha1"),
-        "{told}"
+        reported.contains("storedVersions") && reported.contains("v1alpha1"),
+        "{reported}"
     );
 
     kube.shell(&script("storedVersions"));

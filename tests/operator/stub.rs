@@ -104,7 +104,7 @@ impl Stub {
         }
         drop(engine);
         for topic in resumed {
-            self.tell("Resumed", &topic);
+            self.emit("Resumed", &topic);
         }
     }
 
@@ -112,7 +112,7 @@ impl Stub {
         self.events.receiver_count() > 0
     }
 
-    pub fn tell(&self, kind: &str, topic: &str) {
+    pub fn emit(&self, kind: &str, topic: &str) {
         let event = json!({"sequence": 1, "atMs": 1, "kind": kind, "topic": topic, "message": format!("{kind} {topic}")});
         // There may be no subscriber.
         let _ = self.events.send(event.to_string());

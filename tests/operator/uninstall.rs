@@ -1,7 +1,7 @@
 //! What is removed with an installation, and with the definition of Topics: no data, and nothing of another
 //! installation.
 use crate::running::{
-    NAMESPACE, Operator, PATIENCE, apply, delete, event, gone, install, kubectl, manifest, ready, topic,
+    NAMESPACE, Operator, TIMEOUT, apply, delete, event, gone, install, kubectl, manifest, ready, topic,
 };
 use crate::stub::Stub;
 use crate::support::documentation::command;
@@ -61,7 +61,7 @@ fn the_definition_takes_no_data_along_and_an_installation_nothing_of_another() {
     install(&kube);
     apply(&kube, "clicks", DELETE);
     ready(&kube, "clicks", "True/Applied");
-    until("the topic to be owned again", PATIENCE, || {
+    until("the topic to be owned again", TIMEOUT, || {
         !stub.engine().topics["clicks"]["owner"].is_null()
     });
     let left = kubectl(&kube, ["get", "topics", "-A", "-o", "name"]).run();

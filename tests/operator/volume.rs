@@ -4,7 +4,7 @@ use serde_json::Value;
 use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::gitops::kstatus;
-use crate::running::{Operator, PATIENCE, apply, condition, events, install, kubectl, ready, topic};
+use crate::running::{Operator, TIMEOUT, apply, condition, events, install, kubectl, ready, topic};
 use crate::support::kube::KubeApi;
 use crate::support::peers;
 use crate::support::process::Start;
@@ -70,7 +70,7 @@ impl Scene {
     /// The engine's process answers, whether or not it serves.
     #[track_caller]
     fn answers(&self) {
-        eventually("the control API", PATIENCE, || {
+        eventually("the control API", TIMEOUT, || {
             request(self.engine.control(), "GET", "/healthz", None, None).map_err(|error| error.to_string())
         });
     }
@@ -87,7 +87,7 @@ fn message(topic: &Value, kind: &str) -> String {
 }
 
 #[test]
-fn faults_of_the_volume_are_told_by_the_topics_on_it_and_heal() {
+fn faults_of_the_volume_are_reported_by_the_topics_on_it_and_heal() {
     let home = TempDir::new("volume");
     let Some(volume) = Volume::on(&home.join("data"), 24) else {
         return;
@@ -116,9 +116,9 @@ fn faults_of_the_volume_are_told_by_the_topics_on_it_and_heal() {
     the_volume_is_somebody_elses(&mut scene);
     the_file_system_cannot_lock(&mut scene);
     the_engine_is_gone(&mut scene);
-    let told = events(&scene.kube, "orders");
+    let reported = events(&scene.kube, "orders");
     for reason in ["DiskFull", "ReadOnly", "IdentityMismatch", "EngineUnreachable"] {
-        assert!(told.contains(&reason.to_owned()), "{reason}: {told:?}");
+        assert!(reported.contains(&reason.to_owned()), "{reason}: {reported:?}");
     }
     scene.operator.stop();
 }
@@ -135,7 +135,7 @@ fn the_disk_is_full(scene: &mut Scene) {
     assert!(refused.contains(KAFKA_STORAGE_ERROR), "{refused}");
     scene.engine.kill();
     scene.engine.start_unready();
-    eventually("the full volume to be served", PATIENCE, || {
+    eventually("the full volume to be served", TIMEOUT, || {
         let reply = request(scene.engine.control(), "GET", "/v1/topics/orders", None, None);
         let reply = reply.map_err(|error| error.to_string())?;
         if reply.status == 200 {
@@ -151,7 +151,7 @@ fn the_disk_is_full(scene: &mut Scene) {
     let freed = ready(&scene.kube, "orders", "True/Applied");
     assert_eq!(condition(&freed, "StorageHealthy"), "True/Healthy");
     assert_eq!(scene.partition()["logStart"], 60);
-    eventually("records to be taken again", PATIENCE, || scene.produce(0));
+    eventually("records to be taken again", TIMEOUT, || scene.produce(0));
     std::fs::remove_file(filler).expect("it is there");
 }
 
@@ -159,7 +159,7 @@ fn the_disk_is_full(scene: &mut Scene) {
 /// changes.
 fn the_volume_grows(scene: &Scene) {
     scene.apply("retention.ms: 60h, retention.bytes: 32Mi");
-    let topic = eventually("the warning", PATIENCE, || {
+    let topic = eventually("the warning", TIMEOUT, || {
         let topic = topic(&scene.kube, "orders");
         let found = condition(&topic, "CapacityOk");
         if found == "False/WorstCaseExceedsVolume" {
@@ -173,12 +173,12 @@ fn the_volume_grows(scene: &Scene) {
         "True/Applied",
         "a warning and no more"
     );
-    let told = message(&topic, "CapacityOk");
-    assert!(told.contains(&(24_i64 << 20).to_string()), "{told}");
+    let reported = message(&topic, "CapacityOk");
+    assert!(reported.contains(&(24_i64 << 20).to_string()), "{reported}");
     assert_eq!(topic["status"]["capacity"]["volumeBytes"], 24_i64 << 20);
     let generation = topic["metadata"]["generation"].clone();
     scene.volume.grow(2_048);
-    let topic = eventually("the warning to go", PATIENCE, || {
+    let topic = eventually("the warning to go", TIMEOUT, || {
         let topic = self::topic(&scene.kube, "orders");
         let found = condition(&topic, "CapacityOk");
         if found == "True/Fits" {
@@ -212,9 +212,13 @@ fn the_volume_is_read_only(scene: &mut Scene) {
     scene.answers();
     let lock = scene.engine.data().join("lock").display().to_string();
     for name in ["orders", "late"] {
-        eventually("the words of the engine that could not start", PATIENCE, || {
-            let told = message(&ready(&scene.kube, name, "False/ReadOnly"), "StorageHealthy");
-            if told.contains(&lock) { Ok(()) } else { Err(told) }
+        eventually("the words of the engine that could not start", TIMEOUT, || {
+            let reported = message(&ready(&scene.kube, name, "False/ReadOnly"), "StorageHealthy");
+            if reported.contains(&lock) {
+                Ok(())
+            } else {
+                Err(reported)
+            }
         });
     }
     // It checks again by itself: neither a person nor a new pod is needed.
@@ -242,8 +246,11 @@ fn the_volume_is_somebody_elses(scene: &mut Scene) {
     let topic = ready(&scene.kube, "orders", "False/IdentityMismatch");
     assert_eq!(condition(&topic, "StorageHealthy"), "False/IdentityMismatch");
     assert_eq!(condition(&topic, "Stalled"), "True/IdentityMismatch");
-    let told = message(&topic, "StorageHealthy");
-    assert!(told.contains("cluster-a") && told.contains("cluster-b"), "{told}");
+    let reported = message(&topic, "StorageHealthy");
+    assert!(
+        reported.contains("cluster-a") && reported.contains("cluster-b"),
+        "{reported}"
+    );
     assert!(
         std::net::TcpStream::connect(scene.engine.bootstrap()).is_err(),
         "no client is served"
@@ -287,16 +294,16 @@ fn the_file_system_cannot_lock(scene: &mut Scene) {
         let program = Start::new("tidemark", &wrapper).arg(BINARY).arg("engine");
         scene.engine.change(program, &["--identity", "cluster-b"]);
         scene.engine.start_unready();
-        eventually("the words of the engine that could not lock", PATIENCE, || {
+        eventually("the words of the engine that could not lock", TIMEOUT, || {
             let topic = ready(&scene.kube, "orders", "False/LockUnsupported");
             assert_eq!(condition(&topic, "StorageHealthy"), "False/LockUnsupported");
             assert_eq!(condition(&topic, "Stalled"), "True/LockUnsupported");
-            let told = message(&topic, "StorageHealthy");
+            let reported = message(&topic, "StorageHealthy");
             let all = [&lock, words, "does not support advisory locks"];
-            if all.iter().all(|part| told.contains(part)) {
+            if all.iter().all(|part| reported.contains(part)) {
                 Ok(())
             } else {
-                Err(told)
+                Err(reported)
             }
         });
         assert_eq!(
@@ -340,7 +347,7 @@ fn the_engine_is_gone(scene: &mut Scene) {
     let rounds = scene.operator.rounds();
     scene.apply("retention.ms: 30h");
     // One for each Topic: then the edit has been reconciled too.
-    until("rounds after the edit", PATIENCE, || {
+    until("reconciles after the edit", TIMEOUT, || {
         scene.operator.rounds() >= rounds + 4.0
     });
     let gone = ready(&scene.kube, "orders", "Unknown/EngineUnreachable");
@@ -352,7 +359,7 @@ fn the_engine_is_gone(scene: &mut Scene) {
     scene.engine.start_again();
     let back = ready(&scene.kube, "orders", "True/Applied");
     assert_eq!(back["status"]["retention"], "30h");
-    until("the others", PATIENCE, || {
+    until("the others", TIMEOUT, || {
         condition(&topic(&scene.kube, "late"), "Ready") == "True/Applied"
     });
     let table = kubectl(&scene.kube, ["get", "topics"]).run();

@@ -3,7 +3,7 @@ use serde_json::Value;
 
 use crate::gitops::{argocd, kstatus};
 use crate::running::{
-    Operator, PATIENCE, apply, condition, delete, event, events, gone, install, kubectl, notes, pause, ready,
+    Operator, TIMEOUT, apply, condition, delete, event, events, gone, install, kubectl, notes, pause, ready,
     topic,
 };
 use crate::support::kcat::{kcat, produce};
@@ -121,9 +121,9 @@ fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
     engine.pass();
     assert_eq!(log_start(&engine, "orders"), 0);
     let at_risk = &orders["status"]["plan"]["readersAtRisk"][0]["recordsAtRisk"];
-    let told = event(&kube, "orders", "Refused");
+    let reported = event(&kube, "orders", "Refused");
     for words in ["billing", "partition 0", "100", &at_risk.to_string()] {
-        assert!(told.contains(words), "{words}: {told}");
+        assert!(reported.contains(words), "{words}: {reported}");
     }
     let row = kubectl(&kube, ["get", "topics", "orders"]).run();
     assert!(row.contains("SlowReader") && row.contains("billing"), "{row}");
@@ -134,10 +134,10 @@ fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
     apply(&kube, "orders", &spec("3001", ""));
     let orders = ready(&kube, "orders", "False/SlowReader");
     let at_risk = orders["status"]["plan"]["readersAtRisk"][0]["recordsAtRisk"].to_string();
-    until("an event of its own", PATIENCE, || {
-        let told = notes(&kube, "orders", "Refused");
-        told.len() == 2
-            && told
+    until("an event of its own", TIMEOUT, || {
+        let reported = notes(&kube, "orders", "Refused");
+        reported.len() == 2
+            && reported
                 .iter()
                 .any(|note| note.contains(&format!("{at_risk} unread records")))
     });
@@ -165,11 +165,11 @@ fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
     assert_eq!(kstatus(&orders), "Current");
     engine.pass();
     assert!(log_start(&engine, "orders") > 300);
-    until("the events", PATIENCE, || {
-        let told = events(&kube, "orders");
+    until("the events", TIMEOUT, || {
+        let reported = events(&kube, "orders");
         ["Refused", "Resumed", "Applied"]
             .iter()
-            .all(|reason| told.contains(&(*reason).to_owned()))
+            .all(|reason| reported.contains(&(*reason).to_owned()))
     });
     held_under_pause(&kube, &engine);
     what_only_the_engine_can_know(&kube, &engine);
@@ -215,7 +215,7 @@ fn held_under_pause(kube: &KubeApi, engine: &Tidemark) {
     assert_eq!(condition(&held, "Paused"), "True/Paused");
     assert_eq!(condition(&held, "Stalled"), "absent", "somebody knows");
     read(engine, "billing", "held", 300);
-    until("the status to say that only the pause holds it", PATIENCE, || {
+    until("the status to say that only the pause holds it", TIMEOUT, || {
         condition(&topic(kube, "held"), "RetentionApplied") == "False/Paused"
     });
     engine.pass();
@@ -249,8 +249,8 @@ fn what_only_the_engine_can_know(kube: &KubeApi, engine: &Tidemark) {
         let narrow = ready(kube, "narrow", "False/Invalid");
         assert_eq!(condition(&narrow, "RetentionApplied"), "False/Invalid");
         assert_eq!(kstatus(&narrow), "Failed");
-        let told = narrow["status"]["conditions"].to_string();
-        assert!(words.iter().all(|word| told.contains(word)), "{told}");
+        let reported = narrow["status"]["conditions"].to_string();
+        assert!(words.iter().all(|word| reported.contains(word)), "{reported}");
         assert_eq!(in_force(engine, "narrow", "retention.ms"), "604800000");
         assert_eq!(narrow["status"]["retention"], "7d");
     }
@@ -265,7 +265,7 @@ fn die_at(engine: &mut Tidemark, point: &str, act: impl FnOnce()) {
     assert_eq!(armed.status, 204, "{point}");
     act();
     let process = engine.process();
-    until(point, PATIENCE, || process.ended().is_some());
+    until(point, TIMEOUT, || process.ended().is_some());
     engine.kill();
     engine.start_again();
 }
@@ -358,7 +358,7 @@ fn clamp_steps_down_allow_gives_up_and_a_deletion_waits() {
     // Allow: applied, with a warning that reports what was given up.
     apply(&kube, "allowed", &spec("3000", "").replace("Refuse", "Allow"));
     ready(&kube, "allowed", "True/Applied");
-    until("the warning", PATIENCE, || {
+    until("the warning", TIMEOUT, || {
         events(&kube, "allowed").contains(&"LossAccepted".to_owned())
     });
     engine.pass();
@@ -368,10 +368,10 @@ fn clamp_steps_down_allow_gives_up_and_a_deletion_waits() {
     delete(&kube, "doomed");
     let doomed = ready(&kube, "doomed", "False/SlowReader");
     assert_eq!(kstatus(&doomed), "Terminating");
-    let told = event(&kube, "doomed", "DeletionHeld");
+    let reported = event(&kube, "doomed", "DeletionHeld");
     assert!(
-        told.contains("billing") && told.contains("300 unread records"),
-        "{told}"
+        reported.contains("billing") && reported.contains("300 unread records"),
+        "{reported}"
     );
     assert_eq!(log_start(&engine, "doomed"), 0);
     // Committed by itself: a consumer whose topic goes while it still reads may wait for ever.

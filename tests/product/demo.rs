@@ -31,7 +31,7 @@ fn the_readme_shows_what_the_demonstration_prints() {
     let printed = String::from_utf8(ended.stdout).unwrap();
     let complaints = String::from_utf8_lossy(&ended.stderr).into_owned();
     assert!(ended.status.success(), "{printed}\n{complaints}");
-    assert_eq!(complaints, "", "a demonstration tells on standard output");
+    assert_eq!(complaints, "", "a demonstration prints on standard output");
     let shown = readme::blocks("text")
         .into_iter()
         .find(|block| block.contains("billing has read"))

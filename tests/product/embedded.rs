@@ -7,7 +7,7 @@ use crate::readme;
 use crate::support::ports::free_port;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 /// A shell in which the README's words work: `tidemark` is the binary under test, `cargo run --release --`
 /// runs it too, and the README's addresses are those of this test.
@@ -70,7 +70,7 @@ impl Reader {
 
     /// Runs a command of the README until what it prints holds every one of `words`.
     fn run_until(&self, command: &str, words: &[&str]) -> String {
-        eventually(&format!("{command} prints {words:?}"), PATIENCE, || {
+        eventually(&format!("{command} prints {words:?}"), TIMEOUT, || {
             let ended = self.run(command);
             let printed = String::from_utf8_lossy(&ended.stdout).into_owned();
             if words.iter().all(|word| printed.contains(word)) {

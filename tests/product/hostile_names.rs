@@ -5,7 +5,7 @@ use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, tidemark};
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 /// Clears a terminal in two ways, reverses the text, and begins a line of its own.
 const HOSTILE: &str = "evil\u{1b}[2J\u{9b}2J\u{202e}\r\nforged";
@@ -40,7 +40,7 @@ async fn a_group_id_is_escaped_and_cut_everywhere() {
         let declare = |spec: &str, status: &str| {
             let head = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: t}";
             std::fs::write(home.join("topics/t.yaml"), format!("{head}\nspec: {spec}\n")).unwrap();
-            until(status, PATIENCE, || ask("status").contains(status));
+            until(status, TIMEOUT, || ask("status").contains(status));
         };
         declare("{config: {retention.ms: 7d}}", "True");
         let mut client = Client::connect(run.bootstrap(), &name).await.unwrap();
@@ -71,7 +71,7 @@ async fn a_group_id_is_escaped_and_cut_everywhere() {
         declare("{config: {retention.ms: 1s}, readers: {onLoss: Allow}}", "True");
         run.pass();
         client.fetch("t", 0, 0, 0).await.unwrap_err();
-        until("the loss", PATIENCE, || ask("events").contains("RecordsLost"));
+        until("the loss", TIMEOUT, || ask("events").contains("RecordsLost"));
         for command in ["events", "events -o json"] {
             assert_escaped_and_cut(command, &ask(command));
         }
@@ -90,9 +90,7 @@ fn every_field_of_a_log_line_is_escaped() {
         let home = TempDir::new(HOSTILE);
         let _run = Tidemark::run(home.path(), &["--log-format", format]);
         let log = || std::fs::read_to_string(home.join("tidemark.log")).unwrap();
-        until("the directory to be logged", PATIENCE, || {
-            log().contains("forged")
-        });
+        until("the directory to be logged", TIMEOUT, || log().contains("forged"));
         assert_escaped("log", &log());
     }
 }

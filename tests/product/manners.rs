@@ -11,7 +11,7 @@ use crate::support::ports::free_port;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{BINARY, Tidemark, tidemark};
-use crate::support::wait::{PATIENCE, eventually, until};
+use crate::support::wait::{TIMEOUT, eventually, until};
 
 /// The commands that users do not type, and so are not listed.
 const HIDDEN: [&str; 3] = ["man", "probe", "release-topics"];
@@ -108,7 +108,7 @@ fn the_examples_in_the_help_are_taken() {
 }
 
 #[test]
-fn the_version_tells_the_release_and_the_commit() {
+fn the_version_reports_the_release_and_the_commit() {
     let version = tidemark(["--version"]).run();
     let form = regex::Regex::new(r"^tidemark \d+\.\d+\.\d+ \(([0-9a-f]{12}|unknown)\)\n$").unwrap();
     assert!(form.is_match(&version), "{version}");
@@ -151,8 +151,8 @@ fn manual_pages_and_completions_know_every_command() {
 
 /// What is typed wrongly, and what the answer has to contain: the error, and what to do about it.
 #[test]
-fn a_slip_is_answered_with_what_to_do() {
-    let home = TempDir::new("slips");
+fn a_usage_error_is_answered_with_what_to_do() {
+    let home = TempDir::new("usage");
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
     let topic = |spec: &str| {
@@ -264,17 +264,17 @@ fn a_slip_is_answered_with_what_to_do() {
             .env("HOME", home.path())
             .env("KUBECONFIG", "")
             .output();
-        let told = stderr(&ended);
-        assert_eq!(ended.status.code(), Some(1), "tidemark {arguments}: {told}");
-        assert_eq!(stdout(&ended), "", "an error is told on standard error");
+        let reported = stderr(&ended);
+        assert_eq!(ended.status.code(), Some(1), "tidemark {arguments}: {reported}");
+        assert_eq!(stdout(&ended), "", "an error is reported on standard error");
         for words in *wanted {
             assert!(
-                told.contains(words),
-                "tidemark {arguments} does not say {words:?}:\n{told}"
+                reported.contains(words),
+                "tidemark {arguments} does not say {words:?}:\n{reported}"
             );
         }
-        assert!(!told.contains("panicked"), "{told}");
-        assert!(!doubled.is_match(&told), "told twice: {told}");
+        assert!(!reported.contains("panicked"), "{reported}");
+        assert!(!doubled.is_match(&reported), "reported twice: {reported}");
     }
 }
 
@@ -302,10 +302,10 @@ fn a_reader_that_goes_is_no_error_and_a_full_disk_is() {
     for command in ["crd", "explain", "demo"] {
         let ended = shell(home.path(), &format!("tidemark {command} >/dev/full")).output();
         assert_eq!(ended.status.code(), Some(1), "{command}");
-        let told = stderr(&ended);
+        let reported = stderr(&ended);
         assert!(
-            told.starts_with("error: write to standard output"),
-            "{command}: {told}"
+            reported.starts_with("error: write to standard output"),
+            "{command}: {reported}"
         );
     }
 }
@@ -325,7 +325,7 @@ fn left_by_a_run(home: &Path) {
     manifest("a.b", "{}");
     let mut run = Tidemark::run(home, &[]);
     let status = |wanted: &[&str]| {
-        eventually(&format!("a status with {wanted:?}"), PATIENCE, || {
+        eventually(&format!("a status with {wanted:?}"), TIMEOUT, || {
             let printed = stdout(&tidemark(["status"]).directory(home).output());
             let all = wanted.iter().all(|words| printed.contains(words));
             if all { Ok(()) } else { Err(printed) }
@@ -341,7 +341,7 @@ fn left_by_a_run(home: &Path) {
 }
 
 #[test]
-fn status_is_told_for_people_and_for_scripts() {
+fn status_is_reported_for_people_and_for_scripts() {
     let home = TempDir::new("status");
     left_by_a_run(home.path());
     let ended = tidemark(["status"]).directory(home.path()).output();
@@ -401,7 +401,7 @@ fn status_is_told_for_people_and_for_scripts() {
         "{}",
         stdout(&yaml)
     );
-    assert_eq!(stderr(&yaml), "", "a script is told nothing beside");
+    assert_eq!(stderr(&yaml), "", "a script gets nothing on standard error");
 
     let nobody = tidemark(["status", "order"]).directory(home.path()).output();
     assert_eq!(nobody.status.code(), Some(1));
@@ -420,7 +420,7 @@ fn a_pipe_among_the_manifests_hangs_nobody() {
     )
     .run();
     let mut run = Tidemark::run(home.path(), &[]);
-    eventually("both", PATIENCE, || {
+    eventually("both", TIMEOUT, || {
         let shown = stdout(&tidemark(["status"]).directory(home.path()).output());
         let both =
             shown.contains("orders") && shown.contains("a.yaml: invalid: cannot be read: it is a pipe");
@@ -437,10 +437,10 @@ fn watching_shows_each_change_once_under_the_same_headers() {
     let watch = tidemark(["status", "--watch"])
         .directory(home.path())
         .spawn(&home.path().join("topics"));
-    until("the first table", PATIENCE, || watch.log().contains("orders"));
+    until("the first table", TIMEOUT, || watch.log().contains("orders"));
     let raised = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: orders}\nspec: {config: {retention.ms: 9d}}\n";
     std::fs::write(home.join("topics/orders.yaml"), raised).unwrap();
-    until("the change", PATIENCE, || watch.log().contains("9d"));
+    until("the change", TIMEOUT, || watch.log().contains("9d"));
     let log = watch.log();
     assert_eq!(log.matches("NAME ").count(), 1, "{log}");
     assert!(!log.contains("note:"), "something runs: {log}");
@@ -494,7 +494,7 @@ fn a_narrow_terminal_is_filled_and_not_overrun() {
 
 /// `tidemark run` on a terminal of 60 columns: where to connect, what happens, and how it ends with Ctrl-C.
 #[test]
-fn run_tells_a_terminal_what_it_does() {
+fn run_shows_a_terminal_what_it_does() {
     let home = TempDir::new("terminal");
     std::fs::create_dir(home.join("topics")).unwrap();
     let manifest = |name: &str, spec: &str| {
@@ -520,7 +520,7 @@ fn run_tells_a_terminal_what_it_does() {
             .replace('\r', "")
     };
     let shows = |words: &str| {
-        eventually(&format!("{words:?} on the terminal"), PATIENCE, || {
+        eventually(&format!("{words:?} on the terminal"), TIMEOUT, || {
             let shown = shown();
             if shown.contains(words) { Ok(()) } else { Err(shown) }
         });
@@ -550,11 +550,11 @@ fn an_interrupted_demonstration_leaves_nothing() {
     let temporary = home.join("tmp");
     std::fs::create_dir(&temporary).unwrap();
     let mut demo = tidemark(["demo"]).env("TMPDIR", &temporary).spawn(home.path());
-    until("its first files", PATIENCE, || {
+    until("its first files", TIMEOUT, || {
         std::fs::read_dir(&temporary).unwrap().count() > 0 || !demo.is_running()
     });
     demo.signal(Signal::INT);
-    let ended = demo.wait(PATIENCE);
+    let ended = demo.wait(TIMEOUT);
     assert_eq!(std::fs::read_dir(&temporary).unwrap().count(), 0);
     // One that was faster than the signal has ended well.
     assert!(matches!(ended.code(), Some(0 | 1)), "{ended}\n{}", demo.log());

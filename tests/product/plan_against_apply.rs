@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, tidemark};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 const DAY_MS: i64 = 24 * 3600 * 1000;
 /// Stands for every reason of a Topic that is ready.
@@ -97,7 +97,7 @@ impl Installation {
 
     /// The reason of the first status after `generation`; `None` once a Topic that had one is gone.
     fn reported(&self, name: &str, generation: i64) -> Option<String> {
-        eventually(name, PATIENCE, || {
+        eventually(name, TIMEOUT, || {
             let Some((observed, reason)) = self.status(name) else {
                 return if generation > 0 {
                     Ok(None)

@@ -9,7 +9,7 @@ use crate::support::kcat::{kcat, produce};
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{BINARY, Tidemark, tidemark};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 fn json(text: &str) -> Value {
     serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
@@ -28,7 +28,7 @@ fn blocked_change(home: &Path) -> Tidemark {
     declare(home, "retention.ms: 7d");
     let run = Tidemark::run(home, &["--check-interval", "1h"]);
     let status = |reason: &str| {
-        eventually(reason, PATIENCE, || {
+        eventually(reason, TIMEOUT, || {
             let shown = tidemark(["status"]).directory(home).output();
             let shown = String::from_utf8_lossy(&shown.stdout).into_owned();
             if shown.contains(reason) {
@@ -118,10 +118,10 @@ fn an_engine_answers_what_its_commands_ask() {
     assert_eq!(complete("2", "explain Slow").trim(), "SlowReader");
     assert!(run.stop().success());
     let gone = ask("events").output();
-    let told = String::from_utf8_lossy(&gone.stderr);
+    let reported = String::from_utf8_lossy(&gone.stderr);
     assert!(
-        gone.status.code() == Some(1) && told.contains("tip: start one with `tidemark run`"),
-        "{told}"
+        gone.status.code() == Some(1) && reported.contains("tip: start one with `tidemark run`"),
+        "{reported}"
     );
 }
 

@@ -10,7 +10,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::support::process::{ProcessGuard, Start};
 use crate::support::temp::TempDir;
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 /// What stands for `cargo test`. `$HOME/mode` says what comes of it.
 const CARGO: &str = r#"#!/usr/bin/env bash
@@ -83,7 +83,7 @@ impl Clone {
     /// The script in the middle of a test that does not end.
     fn hanging(&self) -> ProcessGuard {
         let mut running = self.start().spawn(self.home.path());
-        until("the test to hang", PATIENCE, || {
+        until("the test to hang", TIMEOUT, || {
             running.must_run().unwrap();
             self.home.join("hanging").exists()
         });
@@ -105,7 +105,7 @@ impl Clone {
 
     #[track_caller]
     fn has_nothing_left(&self) {
-        until("its processes to be gone", PATIENCE, || {
+        until("its processes to be gone", TIMEOUT, || {
             self.processes().is_empty()
         });
         let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap();
@@ -124,9 +124,9 @@ impl Clone {
 fn interrupted(interrupt: impl Fn(&ProcessGuard)) -> (Clone, ExitStatus) {
     let clone = Clone::new("hang");
     let mut running = clone.hanging();
-    until("what the test starts", PATIENCE, || clone.processes().len() > 6);
+    until("what the test starts", TIMEOUT, || clone.processes().len() > 6);
     interrupt(&running);
-    let ended = running.wait(PATIENCE);
+    let ended = running.wait(TIMEOUT);
     clone.has_nothing_left();
     (clone, ended)
 }
@@ -175,13 +175,13 @@ fn ctrl_c_leaves_nothing_without_namespaces() {
     clone.program("mount", "#!/bin/sh\nexit 1\n");
     let mut running = clone.hanging();
     press_ctrl_c(&running);
-    assert_eq!(running.wait(PATIENCE).code(), Some(130));
+    assert_eq!(running.wait(TIMEOUT).code(), Some(130));
     clone.has_nothing_left();
     assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
 }
 
 #[test]
-fn the_summary_tells_counts_and_what_was_skipped_and_why() {
+fn the_summary_reports_counts_and_what_was_skipped_and_why() {
     let clone = Clone::new("pass");
     let printed = clone.start().run();
     let summary = printed.split("== summary\n").nth(1).unwrap();
@@ -219,15 +219,18 @@ fn a_tier_that_runs_beside_the_others_fails_the_run() {
 }
 
 #[test]
-fn an_unknown_tier_or_option_is_told_with_those_there_are() {
+fn an_unknown_tier_or_option_is_reported_with_the_valid_ones() {
     let clone = Clone::new("pass");
     for (argument, wanted) in [
         ("units", "the tiers are: lint unit"),
         ("--fast", "see tests/run --help"),
     ] {
         let output = clone.start().arg(argument).output();
-        let told = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(2), "{told}");
-        assert!(told.contains(argument) && told.contains(wanted), "{told}");
+        let reported = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(output.status.code(), Some(2), "{reported}");
+        assert!(
+            reported.contains(argument) && reported.contains(wanted),
+            "{reported}"
+        );
     }
 }

@@ -402,6 +402,6 @@ fn t3_needs_a_log_that_the_size_rule_leaves_alone() {
     }
     assert!(
         lost > 0,
-        "the cases do not tell T3 with its condition from T3 without"
+        "the cases do not distinguish T3 with its condition from T3 without"
     );
 }

@@ -26,10 +26,10 @@ fn a1_an_idle_topic_whose_only_segment_is_active_expires() {
     let planned = log.plan(T, &keep_ms(HOUR));
     log.pass(T, &keep_ms(HOUR));
     assert_eq!((log.start(), log.naive.end, planned.new_log_start), (10, 10, 10));
-    let judged =
+    let checked =
         Log::of(10, &[(0, 1_000, T - 3 * HOUR)]).check_readers(keep_ms(WEEK), keep_ms(HOUR), &[at("g", 0)]);
     assert_eq!(
-        judged.partitions[0].would_be_start, planned.new_log_start,
+        checked.partitions[0].would_be_start, planned.new_log_start,
         "the guard foresees what the pass does"
     );
 }
@@ -73,9 +73,9 @@ fn b1_seconds_are_january_1970_and_the_deletion_says_so() {
         deletion.segment.largest_timestamp, 1_700_000_000,
         "20 January 1970"
     );
-    let judged = log.check_readers(keep_ms(-1), keep_ms(WEEK), &[at("g", 0)]);
+    let checked = log.check_readers(keep_ms(-1), keep_ms(WEEK), &[at("g", 0)]);
     assert_eq!(
-        (judged.decision, at_risk(&judged)),
+        (checked.decision, at_risk(&checked)),
         (Decision::Refuse, vec![("g", 100)])
     );
 }
@@ -83,10 +83,10 @@ fn b1_seconds_are_january_1970_and_the_deletion_says_so() {
 #[test]
 fn b3_late_events_are_counted_before_they_go() {
     let log = Log::of(10, &[(0, 1_000, T - 10 * DAY), (10, 0, -1)]);
-    let judged = log.check_readers(keep_ms(30 * DAY), keep_ms(WEEK), &[at("sink", 0)]);
-    assert_eq!(judged.partitions[0].would_be_start, 10);
+    let checked = log.check_readers(keep_ms(30 * DAY), keep_ms(WEEK), &[at("sink", 0)]);
+    assert_eq!(checked.partitions[0].would_be_start, 10);
     assert_eq!(
-        (judged.reason, at_risk(&judged)),
+        (checked.reason, at_risk(&checked)),
         (Reason::SlowReader, vec![("sink", 10)])
     );
     assert_eq!(log.plan(T, &keep_ms(WEEK)).new_log_start, 10);
@@ -122,10 +122,10 @@ fn b12_seconds_typed_into_milliseconds_are_refused_and_pointed_out() {
     let mut segments: Vec<_> = (0..10).map(|k| (k * 100, 100, T - (10 - k) * DAY)).collect();
     segments.push((1000, 100, T - 20 * MINUTE));
     let log = Log::of(1010, &segments);
-    let judged = log.check_readers(keep_ms(604_800_000), keep_ms(604_800), &[at("g", 950)]);
-    assert_eq!(judged.partitions[0].would_be_start, 1010);
+    let checked = log.check_readers(keep_ms(604_800_000), keep_ms(604_800), &[at("g", 950)]);
+    assert_eq!(checked.partitions[0].would_be_start, 1010);
     assert_eq!(
-        (judged.reason, at_risk(&judged)),
+        (checked.reason, at_risk(&checked)),
         (Reason::SlowReader, vec![("g", 60)])
     );
     let nobody = log.check_readers(keep_ms(604_800_000), keep_ms(604_800), &[]);
@@ -170,7 +170,7 @@ fn c1_the_size_limit_is_for_each_partition() {
 }
 
 #[test]
-fn c5_one_limit_up_and_one_down_is_judged_by_where_the_log_starts() {
+fn c5_one_limit_up_and_one_down_is_checked_by_where_the_log_starts() {
     let segments: Vec<_> = (0..10).map(|k| (k * 10, 100, T)).collect();
     let log = Log::of(100, &segments);
     let in_force = keep_ms(DAY);
@@ -179,10 +179,10 @@ fn c5_one_limit_up_and_one_down_is_judged_by_where_the_log_starts() {
         retention_bytes: 300,
         ..in_force
     };
-    let judged = log.check_readers(in_force, edit, &[at("g", 40)]);
-    assert_eq!(judged.partitions[0].would_be_start, 70);
+    let checked = log.check_readers(in_force, edit, &[at("g", 40)]);
+    assert_eq!(checked.partitions[0].would_be_start, 70);
     assert_eq!(
-        (judged.decision, at_risk(&judged)),
+        (checked.decision, at_risk(&checked)),
         (Decision::Refuse, vec![("g", 30)])
     );
 }
@@ -210,10 +210,13 @@ fn c8_an_early_close_of_the_active_segment_is_a_lowering_where_it_takes_what_gro
             },
         );
         let policy = ReadersPolicy::default();
-        let judged = check_readers(&[projection], &[at("g", 0)], &policy, &mut |_, range| {
+        let checked = check_readers(&[projection], &[at("g", 0)], &policy, &mut |_, range| {
             Some(range.end - 1)
         });
-        (judged.decision, judged.at_risk.first().map(|risk| risk.records()))
+        (
+            checked.decision,
+            checked.at_risk.first().map(|risk| risk.records()),
+        )
     };
     assert_eq!(
         outcome(5 * MINUTE),
@@ -227,14 +230,14 @@ fn c8_an_early_close_of_the_active_segment_is_a_lowering_where_it_takes_what_gro
 fn d1_the_plain_case() {
     let mut log = ten_days();
     let (in_force, proposed) = (keep_ms(30 * DAY), four_and_a_half_days());
-    let judged = log.check_readers(in_force, proposed, &[at("g", 250)]);
+    let checked = log.check_readers(in_force, proposed, &[at("g", 250)]);
     assert_eq!(
-        (judged.decision, judged.reason),
+        (checked.decision, checked.reason),
         (Decision::Refuse, Reason::SlowReader)
     );
-    assert_eq!(judged.partitions[0].would_be_start, 600);
-    assert_eq!(at_risk(&judged), [("g", 350)]);
-    let message = judged.message();
+    assert_eq!(checked.partitions[0].would_be_start, 600);
+    assert_eq!(at_risk(&checked), [("g", 350)]);
+    let message = checked.message();
     for figure in [
         "group g",
         "partition 0",
@@ -264,7 +267,7 @@ fn d1_the_plain_case() {
 fn d4_lag_is_not_the_test_and_an_open_transaction_is_named() {
     let log = Log::of(1663, &[(0, 200_000, T - 10 * DAY), (200, 1_000_000, T - HOUR)]);
     let profile = log.profile();
-    let judged = |proposed| {
+    let checked = |proposed| {
         let view = tidemark::retention::PartitionView {
             last_stable_offset: 200,
             ..log.view(&profile, keep_ms(30 * DAY), Proposed::Rules(proposed))
@@ -283,12 +286,12 @@ fn d4_lag_is_not_the_test_and_an_open_transaction_is_named() {
             &mut |_, range| Some(range.end - 1),
         )
     };
-    let week = judged(keep_ms(WEEK));
+    let week = checked(keep_ms(WEEK));
     assert_eq!(
         (week.decision, week.partitions[0].would_be_start),
         (Decision::Apply, 200)
     );
-    let minutes = judged(keep_ms(30 * MINUTE));
+    let minutes = checked(keep_ms(30 * MINUTE));
     assert_eq!(
         (minutes.decision, at_risk(&minutes)),
         (Decision::Refuse, vec![("g", 1463)])
@@ -311,15 +314,15 @@ fn d5_a_commit_from_before_the_topic_was_made_anew_is_unknown() {
         Known::At(-7),
     ] {
         let reader = Reader::group("g", [known]);
-        let judged = log.check_readers(keep_ms(WEEK), keep_ms(HOUR), &[reader]);
+        let checked = log.check_readers(keep_ms(WEEK), keep_ms(HOUR), &[reader]);
         assert_eq!(
-            (judged.decision, judged.reason),
+            (checked.decision, checked.reason),
             (Decision::Refuse, Reason::ReaderUnknown),
             "{known:?}"
         );
-        assert_eq!(at_risk(&judged), [("g", 5)], "{known:?}");
+        assert_eq!(at_risk(&checked), [("g", 5)], "{known:?}");
         assert_eq!(
-            judged.verdict().readers_at_risk[0].position,
+            checked.verdict().readers_at_risk[0].position,
             None,
             "no made-up figure for {known:?}"
         );
@@ -334,13 +337,13 @@ fn d7_a_required_reader_whose_position_expired_refuses_and_an_undeclared_one_can
     };
     let expired = [Reader::group("batch", [Known::Expired(Some(300))])];
     let proposed = Proposed::Rules(four_and_a_half_days());
-    let judged = ten_days().judge_with(keep_ms(30 * DAY), proposed, &expired, &policy, 0);
+    let checked = ten_days().check_with_policy(keep_ms(30 * DAY), proposed, &expired, &policy, 0);
     assert_eq!(
-        (judged.decision, judged.reason),
+        (checked.decision, checked.reason),
         (Decision::Refuse, Reason::ReaderUnknown)
     );
-    assert!(judged.message().contains("committed offset 300 has expired"));
-    let forgotten = ten_days().judge_with(keep_ms(30 * DAY), proposed, &[], &policy, 0);
+    assert!(checked.message().contains("committed offset 300 has expired"));
+    let forgotten = ten_days().check_with_policy(keep_ms(30 * DAY), proposed, &[], &policy, 0);
     assert_eq!(
         (forgotten.decision, forgotten.reason),
         (Decision::Refuse, Reason::ReaderUnknown)
@@ -364,10 +367,10 @@ fn d9_a_group_that_moved_on_refuses_until_it_is_ignored_by_name() {
         updated_ms: T - 60 * DAY,
     };
     let readers = [old, at("live", 950)];
-    let judged = ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &readers);
-    assert_eq!(at_risk(&judged), [("old", 590)]);
+    let checked = ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &readers);
+    assert_eq!(at_risk(&checked), [("old", 590)]);
     assert!(
-        judged
+        checked
             .message()
             .contains("group old, partition 0: committed offset 10")
     );
@@ -380,25 +383,25 @@ fn d9_a_group_that_moved_on_refuses_until_it_is_ignored_by_name() {
         ..ReadersPolicy::default()
     };
     let proposed = Proposed::Rules(four_and_a_half_days());
-    let judged = ten_days().judge_with(keep_ms(30 * DAY), proposed, &readers, &policy, 0);
+    let checked = ten_days().check_with_policy(keep_ms(30 * DAY), proposed, &readers, &policy, 0);
     assert_eq!(
-        (judged.decision, judged.reason, judged.readers_checked),
+        (checked.decision, checked.reason, checked.readers_checked),
         (Decision::Apply, Reason::Applied, 1)
     );
-    assert_eq!(judged.ignored, ignored);
+    assert_eq!(checked.ignored, ignored);
 }
 
 #[test]
 fn d10_no_reader_known_is_said_or_refused() {
     let proposed = Proposed::Rules(four_and_a_half_days());
-    let judged = |policy| ten_days().judge_with(keep_ms(30 * DAY), proposed, &[], &policy, 0);
-    let allowed = judged(ReadersPolicy::default());
+    let checked = |policy| ten_days().check_with_policy(keep_ms(30 * DAY), proposed, &[], &policy, 0);
+    let allowed = checked(ReadersPolicy::default());
     assert_eq!(
         (allowed.decision, allowed.reason),
         (Decision::Apply, Reason::NoReadersKnown)
     );
     assert!(allowed.message().contains("no reader of this topic is known"));
-    let refused = judged(ReadersPolicy {
+    let refused = checked(ReadersPolicy {
         when_none: WhenNone::Refuse,
         ..ReadersPolicy::default()
     });
@@ -416,9 +419,9 @@ fn d10_no_reader_known_is_said_or_refused() {
 #[test]
 fn d17_of_several_groups_only_the_slow_one_is_named_and_many_are_counted() {
     let readers = [at("A", 900), at("B", 250), at("C", 600)];
-    let judged = ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &readers);
-    assert_eq!(at_risk(&judged), [("B", 350)]);
-    let message = judged.message();
+    let checked = ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &readers);
+    assert_eq!(at_risk(&checked), [("B", 350)]);
+    let message = checked.message();
     assert!(!message.contains("group A") && !message.contains("group C"));
     let many: Vec<_> = (0..500).map(|k| at(&format!("g{k}"), 250)).collect();
     let message = ten_days()
@@ -432,16 +435,16 @@ fn d17_of_several_groups_only_the_slow_one_is_named_and_many_are_counted() {
 
 #[test]
 fn d20_a_group_counts_by_its_commits_not_by_its_fetches() {
-    let judged = ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &[at("druid", 600)]);
-    assert_eq!(judged.decision, Decision::Apply);
+    let checked = ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &[at("druid", 600)]);
+    assert_eq!(checked.decision, Decision::Apply);
 }
 
 #[test]
 fn deleting_a_young_segment_out_of_the_way_counts_what_the_next_pass_takes_behind_it() {
     let log = Log::of(300, &[(0, 100, T), (100, 100, T - 10 * DAY), (200, 100, T)]);
-    let judged = |position, offset| {
+    let checked = |position, offset| {
         let proposed = Proposed::DeleteRecords(offset);
-        let judged = log.judge_with(
+        let checked = log.check_with_policy(
             keep_ms(WEEK),
             proposed,
             &[at("g", position)],
@@ -449,14 +452,14 @@ fn deleting_a_young_segment_out_of_the_way_counts_what_the_next_pass_takes_behin
             0,
         );
         (
-            judged.partitions[0].would_be_start,
-            judged.at_risk.first().map(|risk| risk.records()),
+            checked.partitions[0].would_be_start,
+            checked.at_risk.first().map(|risk| risk.records()),
         )
     };
-    assert_eq!(judged(50, 60), (60, Some(10)));
-    assert_eq!(judged(100, 99), (99, None));
+    assert_eq!(checked(50, 60), (60, Some(10)));
+    assert_eq!(checked(100, 99), (99, None));
     assert_eq!(
-        judged(100, 100),
+        checked(100, 100),
         (200, Some(100)),
         "the old records behind it had been safe"
     );

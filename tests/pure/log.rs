@@ -133,7 +133,7 @@ impl Log {
 
     /// The guard's verdict on a change of this log's settings, at [`T`] without headroom.
     pub fn check_readers(&self, in_force: Rules, proposed: Rules, readers: &[Reader]) -> GuardVerdict {
-        self.judge_with(
+        self.check_with_policy(
             in_force,
             Proposed::Rules(proposed),
             readers,
@@ -142,7 +142,7 @@ impl Log {
         )
     }
 
-    pub fn judge_with(
+    pub fn check_with_policy(
         &self,
         in_force: Rules,
         proposed: Proposed,

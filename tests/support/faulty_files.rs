@@ -195,7 +195,7 @@ pub struct FaultyFiles {
 }
 
 impl FaultyFiles {
-    /// Passes everything on to `inner` until told otherwise.
+    /// Passes everything on to `inner` until configured otherwise.
     pub fn new(inner: Arc<dyn Files>) -> Self {
         Self {
             inner,

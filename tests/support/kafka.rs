@@ -4,7 +4,7 @@ use super::peers;
 use super::ports::free_port;
 use super::process::{ProcessGuard, Start};
 use super::temp::TempDir;
-use super::wait::{PATIENCE, eventually};
+use super::wait::{TIMEOUT, eventually};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::TcpStream;
@@ -237,14 +237,14 @@ impl Kafka {
     #[track_caller]
     fn until_started(&mut self, before: usize) {
         let process = self.process();
-        eventually("Kafka to start", PATIENCE, || {
+        eventually("Kafka to start", TIMEOUT, || {
             process.must_run()?;
             if process.log().matches(STARTED).count() > before {
                 return Ok(());
             }
             Err(format!("no line '{STARTED}' in its log"))
         });
-        eventually("Kafka's port", PATIENCE, || {
+        eventually("Kafka's port", TIMEOUT, || {
             TcpStream::connect(&self.bootstrap).map(drop)
         });
     }

@@ -4,7 +4,7 @@ use super::process::Start;
 /// Its own deadlines, which are as short as 5 s, made so long that none passes on a machine that stands still
 /// for a while: how long it waits for metadata, for other answers, and as a member for its turn; and for the
 /// acknowledgement of a write, which it would write again.
-const PATIENT: [&str; 6] = [
+const TIMEOUTS: [&str; 6] = [
     "-m",
     "240",
     "-X",
@@ -12,13 +12,13 @@ const PATIENT: [&str; 6] = [
     "-X",
     "session.timeout.ms=240000",
 ];
-const PATIENT_WRITER: [&str; 2] = ["-X", "request.timeout.ms=240000"];
+const PRODUCER_TIMEOUTS: [&str; 2] = ["-X", "request.timeout.ms=240000"];
 
 /// kcat against one broker, with `args` as on its command line.
 pub fn kcat<'a>(bootstrap: &str, args: impl IntoIterator<Item = &'a str>) -> Start {
     let args: Vec<&str> = args.into_iter().collect();
     let writer: &[&str] = if args.contains(&"-P") {
-        &PATIENT_WRITER
+        &PRODUCER_TIMEOUTS
     } else {
         &[]
     };
@@ -26,7 +26,7 @@ pub fn kcat<'a>(bootstrap: &str, args: impl IntoIterator<Item = &'a str>) -> Sta
         // One that waits for ever minds no signal that it can handle.
         .args(["-k", "5", "600", "kcat"])
         .args(["-b", bootstrap])
-        .args(PATIENT)
+        .args(TIMEOUTS)
         .args(writer.iter().copied())
         .args(args)
 }

@@ -4,7 +4,7 @@ use super::peers;
 use super::ports::free_port;
 use super::process::{ProcessGuard, Start};
 use super::temp::TempDir;
-use super::wait::{PATIENCE, eventually};
+use super::wait::{TIMEOUT, eventually};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -116,7 +116,7 @@ impl KubeApi {
             .args(self.extra.iter());
         let mut process = start.spawn(self.home.path());
         let kubectl = self.kubectl(["get", "--raw=/readyz"]);
-        eventually("kube-apiserver to be ready", PATIENCE, || {
+        eventually("kube-apiserver to be ready", TIMEOUT, || {
             process.must_run()?;
             let output = kubectl.output();
             if output.status.success() {
@@ -233,12 +233,12 @@ impl KubeApi {
     pub fn eventually<'a>(
         &self,
         what: &str,
-        patience: Duration,
+        timeout: Duration,
         args: impl IntoIterator<Item = &'a str>,
         accept: impl Fn(&str) -> bool,
     ) -> String {
         let kubectl = self.kubectl(args);
-        eventually(what, patience, || {
+        eventually(what, timeout, || {
             let output = kubectl.output();
             let text = String::from_utf8_lossy(&output.stdout).into_owned();
             if output.status.success() && accept(&text) {

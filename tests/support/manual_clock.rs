@@ -14,7 +14,7 @@ pub struct ManualClock {
 }
 
 impl ManualClock {
-    /// A clock standing at `wall_ms`, with monotonic time zero.
+    /// A clock stopped at `wall_ms`, with monotonic time zero.
     pub fn at(wall_ms: i64) -> Self {
         Self {
             wall_ms: AtomicI64::new(wall_ms),

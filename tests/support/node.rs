@@ -15,7 +15,7 @@ use std::time::Duration;
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/node.sh");
 
 /// How long anything on the node may take on a loaded machine.
-pub const NODE_PATIENCE: Duration = Duration::from_secs(180);
+pub const NODE_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Where a connection is made from.
 #[derive(Debug, Clone, Copy)]
@@ -77,7 +77,7 @@ impl Node {
             .arg(home.path())
             .env("PATH", &path)
             .spawn(home.path());
-        eventually("the node's processes to start", NODE_PATIENCE, || {
+        eventually("the node's processes to start", NODE_TIMEOUT, || {
             process.must_run()?;
             home.join("up").exists().then_some(()).ok_or("not yet".to_owned())
         });
@@ -126,10 +126,10 @@ impl Node {
     /// A line as a person types it.
     #[track_caller]
     pub fn shell(&self, line: &str) -> String {
-        let patience = NODE_PATIENCE.as_secs() * 2;
+        let timeout = NODE_TIMEOUT.as_secs() * 2;
         let printed = self
             .command("timeout")
-            .args([&patience.to_string(), "bash", "-euc", line])
+            .args([&timeout.to_string(), "bash", "-euc", line])
             .run();
         println!("$ {line}\n{printed}");
         printed
@@ -144,7 +144,7 @@ impl Node {
     #[track_caller]
     pub fn eventually(&self, what: &str, args: &[&str], accept: impl Fn(&str) -> bool) -> String {
         let kubectl = self.kubectl(args.iter().copied());
-        eventually(what, NODE_PATIENCE, || {
+        eventually(what, NODE_TIMEOUT, || {
             let output = kubectl.output();
             let text = String::from_utf8_lossy(&output.stdout).into_owned();
             if output.status.success() && accept(&text) {

@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 
 use super::authority::{Authority, Signed};
-use super::wait::PATIENCE;
+use super::wait::TIMEOUT;
 
 pub const FAILED: i16 = 58;
 pub const FAILURES: &str = "tidemark_authentication_failures_total";
@@ -111,7 +111,7 @@ pub async fn present(client: &mut Client<impl Stream>, token: &str) -> Option<Sa
 /// What arrives until the server closes or resets the connection.
 pub async fn rest(stream: &mut impl Stream) -> Vec<u8> {
     let mut bytes = Vec::new();
-    let _reset = tokio::time::timeout(PATIENCE, stream.read_to_end(&mut bytes))
+    let _reset = tokio::time::timeout(TIMEOUT, stream.read_to_end(&mut bytes))
         .await
         .expect("it is closed");
     bytes
@@ -126,7 +126,7 @@ pub async fn becomes<T: PartialEq + Debug>(wanted: T, mut ask: impl AsyncFnMut()
         }
     };
     assert!(
-        tokio::time::timeout(PATIENCE, asking).await.is_ok(),
+        tokio::time::timeout(TIMEOUT, asking).await.is_ok(),
         "waited for {wanted:?}"
     );
 }

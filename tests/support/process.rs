@@ -4,7 +4,7 @@
 //! test process is killed no destructor runs, so children also ask the kernel to be killed with their parent
 //! (`setpriv --pdeathsig`). The kernel means the parent *thread*, hence the one thread below that starts them
 //! all and lives as long as the process.
-use super::wait::{PATIENCE, eventually};
+use super::wait::{TIMEOUT, eventually};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use std::ffi::OsString;
 use std::fs::File;
@@ -242,7 +242,7 @@ impl ProcessGuard {
     #[track_caller]
     pub fn stop(&mut self) -> ExitStatus {
         self.signal(Signal::TERM);
-        self.wait(PATIENCE)
+        self.wait(TIMEOUT)
     }
 
     /// SIGKILL to the whole group, then waits for the end.
@@ -254,9 +254,9 @@ impl ProcessGuard {
     }
 
     #[track_caller]
-    pub fn wait(&mut self, patience: Duration) -> ExitStatus {
+    pub fn wait(&mut self, timeout: Duration) -> ExitStatus {
         let name = self.name.clone();
-        eventually(&format!("{name} to end"), patience, || {
+        eventually(&format!("{name} to end"), timeout, || {
             self.ended().ok_or("it still runs")
         })
     }

@@ -6,7 +6,7 @@ use super::issuer::{ISSUER, Issuer};
 use super::ports::free_port;
 use super::temp::TempDir;
 use super::tidemark::{Tidemark, tidemark};
-use super::wait::{PATIENCE, eventually};
+use super::wait::{TIMEOUT, eventually};
 
 /// The password of the user `alice`.
 pub const PASSWORD: &str = "correct-horse-battery";
@@ -84,7 +84,7 @@ impl Secured {
 
     #[track_caller]
     pub fn await_metric(&self, prefix: &str, is_wanted: impl Fn(i64) -> bool) {
-        eventually(prefix, PATIENCE, || {
+        eventually(prefix, TIMEOUT, || {
             let found = self.metric(prefix);
             is_wanted(found).then_some(()).ok_or(found)
         });

@@ -2,7 +2,7 @@
 use crate::support::ports::free_port;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 use std::path::Path;
 
 #[test]
@@ -11,13 +11,13 @@ fn a_dropped_guard_kills_the_whole_group() {
     // The shell starts a child of its own and reports its id.
     let script = "sleep 600 & echo $!; wait";
     let guard = Start::new("group", "sh").args(["-c", script]).spawn(home.path());
-    until("the child's id", PATIENCE, || guard.log().ends_with('\n'));
+    until("the child's id", TIMEOUT, || guard.log().ends_with('\n'));
     let child = guard.log().trim().to_owned();
     let alive =
         || std::fs::read_to_string(format!("/proc/{child}/stat")).is_ok_and(|stat| !stat.contains(") Z "));
     assert!(alive());
     drop(guard);
-    until("the child to be gone", PATIENCE, || !alive());
+    until("the child to be gone", TIMEOUT, || !alive());
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn ports_differ() {
 }
 
 #[test]
-fn what_a_program_prints_and_how_it_ends_is_told() {
+fn what_a_program_prints_and_how_it_ends_is_reported() {
     let cat = Start::new("cat", "cat");
     assert_eq!(cat.run_with(b"hello"), "hello");
     let output = Start::new("sh", "sh")

@@ -5,10 +5,10 @@ use super::ports::free_port;
 use super::process::{ProcessGuard, Start};
 use super::temp::TempDir;
 use super::tidemark::{BINARY, request};
-use super::wait::{PATIENCE, eventually};
+use super::wait::{TIMEOUT, eventually};
 
 /// Gives kcat time on a loaded machine, and an end.
-pub const PATIENT_KCAT: &str = "kcat() { timeout -k 5 300 kcat -m 240 \"$@\"; }";
+pub const KCAT_WITH_TIMEOUTS: &str = "kcat() { timeout -k 5 300 kcat -m 240 \"$@\"; }";
 
 #[derive(Debug)]
 pub struct Shell {
@@ -64,7 +64,12 @@ impl Shell {
         let replace = |script: String, (written, here): &(String, String)| script.replace(written, here);
         let script = self.replaced.iter().fold(script.to_owned(), replace);
         Start::new("shell", "bash")
-            .args(["-eo", "pipefail", "-c", &format!("{PATIENT_KCAT}\n{script}")])
+            .args([
+                "-eo",
+                "pipefail",
+                "-c",
+                &format!("{KCAT_WITH_TIMEOUTS}\n{script}"),
+            ])
             .directory(self.join(""))
             .env("PATH", &self.path)
             .env("TIDEMARK_LISTEN", &self.kafka)
@@ -88,7 +93,7 @@ impl Shell {
     #[track_caller]
     pub fn serve_engine(&self, script: &str) -> ProcessGuard {
         let mut engine = self.serve(script);
-        eventually("the engine to be ready", PATIENCE, || {
+        eventually("the engine to be ready", TIMEOUT, || {
             engine.must_run()?;
             let reply = request(&self.control, "GET", "/readyz", None, None);
             let reply = reply.map_err(|error| error.to_string())?;
@@ -100,7 +105,7 @@ impl Shell {
     /// Repeats a script until it succeeds and prints `text`.
     #[track_caller]
     pub fn until(&self, script: &str, text: &str) -> String {
-        eventually(script, PATIENCE, || ends_with(&self.start(script), 0, text))
+        eventually(script, TIMEOUT, || ends_with(&self.start(script), 0, text))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The binary under test.
 use super::ports::free_port;
 use super::process::{ProcessGuard, Start};
-use super::wait::{PATIENCE, eventually};
+use super::wait::{TIMEOUT, eventually};
 use std::fmt::Write as _;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -128,7 +128,7 @@ impl Tidemark {
     #[track_caller]
     pub fn wait_ready(&mut self) {
         let process = self.process.as_mut().expect("it runs");
-        eventually("tidemark to be ready", PATIENCE, || {
+        eventually("tidemark to be ready", TIMEOUT, || {
             process.must_run()?;
             match request(&self.control, "GET", "/readyz", None, None) {
                 Ok(Reply { status: 200, .. }) => Ok(()),
@@ -231,7 +231,7 @@ pub fn request_with(
     body: Option<&str>,
 ) -> std::io::Result<Reply> {
     let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     let body = body.unwrap_or_default();
     let mut head = format!("{method} {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n{headers}");
     if !body.is_empty() {

@@ -414,7 +414,7 @@ fn a_static_member_comes_back_without_a_rebalance_and_fences_its_former_self() {
 }
 
 #[test]
-fn an_old_client_is_told_of_the_old_leader_so_that_it_does_not_assign() {
+fn an_old_client_is_given_the_old_leader_so_that_it_does_not_assign() {
     let mut harness = Harness::default();
     let token = harness.join(fixed("one"));
     harness.advance(6_000);

@@ -33,7 +33,7 @@ struct Member {
 #[derive(Debug, Clone)]
 enum Step {
     Start(usize),
-    /// Lets a client look for its answer, and do what comes next.
+    /// Lets a client poll for its answer, and do what comes next.
     Go(usize),
     /// The answer is lost; the client asks again.
     Retry(usize),

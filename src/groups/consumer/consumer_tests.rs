@@ -131,7 +131,7 @@ fn no_partition_is_given_on_before_it_was_given_up() {
     let mut b = Consumer::join(&mut harness, "b");
     assert_eq!((b.owned.len(), b.epoch), (0, 2));
     assert_eq!(harness.state(GROUP), Some("Reconciling"));
-    // "a" is told to give three up and has not done so yet.
+    // "a" is asked to give three up and has not done so yet.
     let owned_before = a.owned.clone();
     a.beat(&mut harness);
     assert_eq!((a.owned.len(), a.epoch), (3, 1));

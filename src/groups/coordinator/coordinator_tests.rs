@@ -84,7 +84,7 @@ fn commits_of_members_are_checked() {
 }
 
 #[test]
-fn what_an_unknown_group_is_told_depends_on_the_version() {
+fn the_response_for_an_unknown_group_depends_on_the_version() {
     let mut harness = Harness::default();
     for (version, error) in [(8, ErrorCode::IllegalGeneration), (9, ErrorCode::GroupIdNotFound)] {
         let refused = harness.commit_version(
@@ -98,7 +98,7 @@ fn what_an_unknown_group_is_told_depends_on_the_version() {
 }
 
 #[test]
-fn partitions_are_judged_one_by_one() {
+fn partitions_are_checked_one_by_one() {
     let mut harness = Harness::default();
     let partition = |partition: i32, metadata: usize| {
         commit_partition(partition, 5)

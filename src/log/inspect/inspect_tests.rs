@@ -70,7 +70,7 @@ fn partition(segments: &[(i64, &[i64])]) -> (tempfile::TempDir, PathBuf) {
     (root, dir)
 }
 
-fn look(dir: &Path) -> PartitionReport {
+fn partition_report(dir: &Path) -> PartitionReport {
     let depth = Depth {
         batches: true,
         verify: true,
@@ -109,7 +109,7 @@ fn a_sound_partition() {
     )
     .unwrap();
     std::fs::write(root.path().join(".kafka_cleanshutdown"), "").unwrap();
-    let report = look(&dir);
+    let report = partition_report(&dir);
     assert!(report.is_sound(), "{report:?}");
     assert_eq!(
         (report.topic.as_deref(), report.partition),
@@ -226,7 +226,7 @@ fn damage_is_named_with_its_place_and_what_follows_is_still_read() {
     let size = bytes.len() / 3;
     bytes[size + 65] ^= 1;
     std::fs::write(&log, &bytes).unwrap();
-    let report = look(&dir);
+    let report = partition_report(&dir);
     let problems = report.segments[0].problems.join("; ");
     assert!(
         problems.contains(&format!("damaged batch at position {size}: checksum")),
@@ -243,7 +243,7 @@ fn damage_is_named_with_its_place_and_what_follows_is_still_read() {
     let torn = dir.join("00000000000000000003.log");
     let bytes = std::fs::read(&torn).unwrap();
     std::fs::write(&torn, &bytes[..bytes.len() - 5]).unwrap();
-    let problems = look(&dir).segments[1].problems.join("; ");
+    let problems = partition_report(&dir).segments[1].problems.join("; ");
     assert!(
         problems.contains(&format!("{} bytes of a torn batch at position {size}", size - 5)),
         "{problems}"
@@ -264,7 +264,7 @@ fn index_health() {
         std::fs::read(&time_index).unwrap(),
     );
     let states = || {
-        let report = look(&dir);
+        let report = partition_report(&dir);
         let segment = &report.segments[0];
         (
             segment.offset_index.state,
@@ -298,7 +298,7 @@ fn index_health() {
 }
 
 #[test]
-fn leftovers_and_foreign_files_are_told_apart() {
+fn leftovers_and_foreign_files_are_distinguished() {
     let (_root, dir) = partition(&[(0, &[NOW])]);
     for name in [
         "00000000000000000000.log.deleted",
@@ -310,7 +310,7 @@ fn leftovers_and_foreign_files_are_told_apart() {
     ] {
         std::fs::write(dir.join(name), "").unwrap();
     }
-    let report = look(&dir);
+    let report = partition_report(&dir);
     assert_eq!(
         report.leftovers,
         [
@@ -333,7 +333,7 @@ fn bad_side_files_are_problems_not_failures() {
         "0\n1\norders 3 99\n",
     )
     .unwrap();
-    let report = look(&dir);
+    let report = partition_report(&dir);
     let problems = [report.problems.join("; "), report.segments[0].problems.join("; ")].join("; ");
     for what in [
         "version 7",
@@ -353,7 +353,7 @@ fn the_three_segment_table_as_a_plan() {
         (2, &[NOW - 72 * HOUR - 5, NOW - 23 * HOUR]),
         (4, &[NOW]),
     ]);
-    let report = look(&dir);
+    let report = partition_report(&dir);
     let plan = plan(&report, &[("retention.ms", "259200000")]);
     assert_eq!(
         (plan.log_start, plan.new_log_start, plan.segments_deleted),
@@ -407,7 +407,7 @@ fn every_reason_of_a_plan() {
         (3, &[NOW - 50 * HOUR]),
         (4, &[]),
     ]);
-    let report = look(&dir);
+    let report = partition_report(&dir);
     let reasons = |set: &[(&str, &str)]| {
         let plan = plan(&report, set);
         let reasons: Vec<_> = plan.segments.iter().map(|s| s.reason).collect();
@@ -463,7 +463,7 @@ fn durations_for_people() {
 #[test]
 fn the_report_as_json_has_whole_numbers_and_camel_case() {
     let (_root, dir) = partition(&[(0, &[NOW])]);
-    let report = look(&dir);
+    let report = partition_report(&dir);
     let json = serde_json::to_value(&report).unwrap();
     assert_eq!(json["logEnd"], 1);
     assert_eq!(json["segments"][0]["largestTimestamp"], NOW);

@@ -97,7 +97,7 @@ fn declared(retention_ms: &str) -> DesiredTopic {
 
 /// The cluster of these tests refuses every change, so that none is made can be seen.
 #[tokio::test]
-async fn an_observed_cluster_is_told_what_would_be_and_not_changed() {
+async fn an_observed_cluster_gets_a_verdict_and_is_not_changed() {
     let world = world(0).await;
     world.storage.set_manages(false);
     for (retention_ms, reason) in [("518400000", Reason::ObserveOnly), ("1000", Reason::SlowReader)] {
@@ -143,7 +143,7 @@ async fn a_lowering_by_others_is_reported_if_a_reader_may_lose_by_it() {
 }
 
 #[tokio::test]
-async fn a_released_topic_stays_and_another_resource_is_told_whose_it_was() {
+async fn a_released_topic_stays_and_another_resource_learns_its_previous_owner() {
     let world = world(0).await;
     let other = DesiredTopic {
         owner: Some(owner("2")),

@@ -39,9 +39,9 @@ impl Scene {
         let mut settings = DirectorySettings::new(manifests, folder.path().join("status"));
         settings.quiet = Duration::from_millis(20);
         settings.removal_after = Duration::from_millis(150);
-        let (tell, reports) = mpsc::unbounded_channel();
+        let (sender, reports) = mpsc::unbounded_channel();
         let report: Reporter = Arc::new(move |report| {
-            let _gone = tell.send(report);
+            let _gone = sender.send(report);
         });
         let source = DirectorySource::new(
             settings,
@@ -181,7 +181,7 @@ async fn manifests_become_topics_and_edits_are_followed() {
 }
 
 #[tokio::test]
-async fn a_fault_is_told_with_its_place_and_the_rest_goes_on() {
+async fn a_validation_error_is_reported_with_its_place_and_the_rest_goes_on() {
     let bad = format!(
         "{}---\n{ORDERS}",
         ORDERS.replace("orders", "clicks").replace("7d", "7x")
@@ -258,10 +258,10 @@ async fn removal_follows_the_deletion_policy() {
         .all_applied(&["default/clicks", "default/orders", "default/rest"])
         .await;
     fs::remove_file(scene.topics().join("a.yaml")).expect("removes");
-    let told = scene.error("a.yaml").await;
+    let reported = scene.error("a.yaml").await;
     assert!(
-        told.starts_with("no longer declares default/orders, which is treated as deleted at 2"),
-        "{told}"
+        reported.starts_with("no longer declares default/orders, which is treated as deleted at 2"),
+        "{reported}"
     );
     scene
         .wait(|report| {
@@ -318,8 +318,8 @@ async fn deletes_nothing(file: &str, why: &str, change: impl FnOnce(&Path)) {
     ]);
     scene.all_applied(&["default/clicks", "default/orders"]).await;
     change(&scene.topics());
-    let told = scene.error(file).await;
-    assert!(told.contains(why), "{told}");
+    let reported = scene.error(file).await;
+    assert!(reported.contains(why), "{reported}");
     scene.outlast_the_grace().await;
     assert_eq!(names(&scene.storage), ["clicks", "orders", "watched"]);
     scene.stop().await;
@@ -355,14 +355,14 @@ async fn a_copy_does_not_take_the_topic_over() {
     let mut scene = Scene::start(&[("b.yaml", ORDERS)]);
     scene.ready("default/orders", "Applied").await;
     scene.write("a.yaml", &copy);
-    let told = scene.error("a.yaml").await;
+    let reported = scene.error("a.yaml").await;
     assert_eq!(
-        told,
+        reported,
         "line 1: metadata.name: orders: is declared in b.yaml already, which takes precedence"
     );
     let (folder, storage) = scene.stop().await;
     let mut scene = Scene::resume(folder, storage);
-    assert_eq!(scene.error("a.yaml").await, told);
+    assert_eq!(scene.error("a.yaml").await, reported);
     scene.outlast_the_grace().await;
     let limit = |scene: &Scene| {
         scene.storage.topics.lock()["orders"].in_force.config["retention.ms"]
@@ -371,10 +371,10 @@ async fn a_copy_does_not_take_the_topic_over() {
     };
     assert_eq!(limit(&scene), "604800000");
     fs::remove_file(scene.topics().join("b.yaml")).expect("removes");
-    let told = scene.error("a.yaml").await;
+    let reported = scene.error("a.yaml").await;
     assert!(
-        told.contains("was declared in b.yaml, which no longer declares it; this file takes over at"),
-        "{told}"
+        reported.contains("was declared in b.yaml, which no longer declares it; this file takes over at"),
+        "{reported}"
     );
     scene
         .wait(|report| {

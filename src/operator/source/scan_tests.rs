@@ -74,7 +74,7 @@ fn only_regular_files_are_opened_and_the_others_are_read_all_the_same() {
     fs::write(path("z.yaml"), ORDERS).expect("writes");
     let scan = scan(folder.path(), "default").expect("reads");
     assert_eq!(scan.declared.len(), 1);
-    for (file, told) in [
+    for (file, fragment) in [
         ("pipe.yaml", "cannot be read: it is a pipe, not a regular file"),
         ("endless.yaml", "cannot be read: it is not a regular file"),
         ("lost.yaml", "cannot be read: No such file"),
@@ -89,7 +89,7 @@ fn only_regular_files_are_opened_and_the_others_are_read_all_the_same() {
         ),
     ] {
         assert!(
-            error(&scan, file).starts_with(told),
+            error(&scan, file).starts_with(fragment),
             "{file}: {:?}",
             error(&scan, file)
         );

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_are_told_apart_and_nonsense_is_refused() {
+    fn operations_are_distinguished_and_invalid_ones_refused() {
         let all = edits(vec![
             config("a", 0, Some("1")),
             config("b", 1, None),

@@ -35,7 +35,7 @@ async fn topics_are_created_described_and_found_by_id() {
             topic("twice", 1, 1),
         ]);
     let response = client.call(7, &request).await.unwrap();
-    let told: Vec<_> = response
+    let reported: Vec<_> = response
         .topics
         .iter()
         .map(|topic| (topic.name.to_string(), topic.error_code, topic.num_partitions))
@@ -47,7 +47,7 @@ async fn topics_are_created_described_and_found_by_id() {
         ("twice", 42, -1),
     ];
     assert_eq!(
-        told,
+        reported,
         expected.map(|(name, code, count)| (name.to_owned(), code, count))
     );
     // A name that is taken comes before the counts, and a count that cannot be before one that cannot be

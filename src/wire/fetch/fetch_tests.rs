@@ -97,12 +97,12 @@ async fn offsets_out_of_range_and_old_epochs_are_errors_at_once() {
         let partition = &response.responses[0].partitions[0];
         // An out-of-range response includes the log start too.
         let expected = if code == 0 { (5, 5, 0) } else { (-1, -1, 0) };
-        let told = (
+        let reported = (
             partition.high_watermark,
             partition.last_stable_offset,
             partition.log_start_offset,
         );
-        assert_eq!(told, expected, "offset {offset}");
+        assert_eq!(reported, expected, "offset {offset}");
     }
     for (epoch, code) in [(4, 74), (6, 75), (5, 0), (-1, 0)] {
         let mut request = Ask::of(11, vec![(&topic, 0, 0)]).request();

@@ -2,7 +2,7 @@
 use super::{Bench, values};
 use crate::adapter::{Cell, Outcome, ensure};
 use crate::broker::Broker;
-use crate::support::wait::{PATIENCE, attempt};
+use crate::support::wait::{TIMEOUT, attempt};
 use kafka_protocol::messages::ListGroupsRequest;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -39,7 +39,7 @@ fn wait(
     accept: impl Fn(&[Value]) -> bool,
 ) -> Cell<Vec<Value>> {
     // An adapter that fails does not get better by being asked again.
-    let looked = attempt(PATIENCE, || {
+    let polled = attempt(TIMEOUT, || {
         let states = ids.iter().map(|id| member(bench, id)).collect::<Cell<Vec<_>>>();
         match states {
             Ok(states) if !accept(&states) => {
@@ -48,7 +48,7 @@ fn wait(
             settled => Ok(settled),
         }
     });
-    looked.unwrap_or_else(|reason| Err(Outcome::Failed(reason)))
+    polled.unwrap_or_else(|reason| Err(Outcome::Failed(reason)))
 }
 
 /// The protocol that the group speaks, as the broker lists it: some clients fall back to the classic one

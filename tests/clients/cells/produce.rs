@@ -12,9 +12,9 @@ fn produce(bench: &mut Bench<'_>, codec: &str, acks: &str, idempotent: bool) -> 
             json!({"do": "produce", "topic": topic, "partition": 0, "values": values,
             "codec": codec, "acks": acks, "idempotent": idempotent}),
         )?;
-        let told = reply["first"].as_i64().unwrap_or(-1);
-        ensure(told == first || told == -1, || {
-            format!("the first offset is {told} for {first}")
+        let reported = reply["first"].as_i64().unwrap_or(-1);
+        ensure(reported == first || reported == -1, || {
+            format!("the first offset is {reported} for {first}")
         })?;
     }
     let found = bench.client.read(&topic, 0, json!("beginning"), 307)?;

@@ -1,7 +1,7 @@
 //! Reading: from where, across segments, and where there is nothing any more.
 use super::{Bench, expected, same, values};
 use crate::adapter::{Cell, Outcome, ensure};
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 use serde_json::json;
 use std::time::Instant;
 
@@ -122,7 +122,7 @@ pub fn out_of_range(bench: &mut Bench<'_>, reset: &str) -> Cell {
     }
     // Where the end was when the client asked for it only the client knows: it is given one more record until
     // it sees one.
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let mut written = 0;
     while Instant::now() < deadline {
         let found = bench.client.poll("lost")?;

@@ -8,7 +8,7 @@ use tidemark::wire::client::{Client, ClientRecord};
 
 use self::scene::{DAY, HOUR, MINUTE, Reader, Scene, billing, now_ms, run};
 use crate::support::kcat::kcat;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{TIMEOUT, eventually};
 
 /// Keeps the six youngest of the ten days.
 const FOUR_AND_A_HALF_DAYS: i64 = 4 * DAY + DAY / 2;
@@ -292,7 +292,7 @@ fn a_clamped_change_steps_down_as_the_reader_reads_on() {
 }
 
 #[test]
-fn an_allowed_loss_is_told_and_counted_over_a_restart_too() {
+fn an_allowed_loss_is_reported_and_counted_over_a_restart_too() {
     let mut scene = Scene::with_billing_at(25, config("retention.ms", 30 * DAY));
     let verdict = scene.apply(json!({
         "config": {"retention.ms": FOUR_AND_A_HALF_DAYS.to_string()},
@@ -303,8 +303,8 @@ fn an_allowed_loss_is_told_and_counted_over_a_restart_too() {
         (&json!("Applied"), &json!("LossAccepted")),
         "{verdict:#}"
     );
-    let told = scene.events.next("LossAccepted", "t");
-    let message = told["message"].as_str().unwrap();
+    let reported = scene.events.next("LossAccepted", "t");
+    let message = reported["message"].as_str().unwrap();
     for part in [
         "group billing, partition 0",
         "committed offset 25",
@@ -313,8 +313,11 @@ fn an_allowed_loss_is_told_and_counted_over_a_restart_too() {
         assert!(message.contains(part), "{part:?} not in {message:?}");
     }
     assert_eq!(scene.engine.pass()["recordsDeleted"], 60);
-    let told = scene.events.next("RecordsLost", "t");
-    assert!(told["message"].as_str().unwrap().contains("billing"), "{told}");
+    let reported = scene.events.next("RecordsLost", "t");
+    assert!(
+        reported["message"].as_str().unwrap().contains("billing"),
+        "{reported}"
+    );
     let counted = "tidemark_loss_accepted_records_total{topic=\"t\",reader=\"billing\",kind=\"group\"} 35";
     let metrics = |scene: &Scene| scene.engine.http("GET", "/metrics", None).body;
     assert!(metrics(&scene).contains(counted), "{}", metrics(&scene));
@@ -330,7 +333,7 @@ fn an_allowed_loss_is_told_and_counted_over_a_restart_too() {
 /// Asks again for a deletion as soon as no reader blocks it any more, as the operator does.
 fn delete_once_allowed(scene: &Scene, topic: &str) {
     let path = format!("/v1/topics/{topic}");
-    eventually("the topic to be gone", PATIENCE, || {
+    eventually("the topic to be gone", TIMEOUT, || {
         let reply = scene.engine.http("GET", &path, None);
         if reply.body.contains("DeletionUnconfirmed") {
             let again = format!("{path}?owner=uid-1&requestId=again");

@@ -8,7 +8,7 @@ use tidemark::wire::client::{Client, ClientRecord};
 use crate::support::kcat::kcat;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::TIMEOUT;
 
 pub const MINUTE: i64 = 60_000;
 pub const HOUR: i64 = 60 * MINUTE;
@@ -25,7 +25,7 @@ impl Events {
     /// Everything from now on.
     pub fn of(engine: &Tidemark) -> Self {
         let mut stream = TcpStream::connect(engine.control()).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let request = format!("GET /v1/events HTTP/1.1\r\nhost: {}\r\n\r\n", engine.control());
         stream.write_all(request.as_bytes()).unwrap();
         let mut events = Self(BufReader::new(stream));

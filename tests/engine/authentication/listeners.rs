@@ -11,7 +11,7 @@ use crate::support::ports::free_port;
 use crate::support::secured::{PASSWORD, mount};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request, tidemark};
-use crate::support::wait::{PATIENCE, until};
+use crate::support::wait::{TIMEOUT, until};
 
 const PAIR: &str = "--tls-cert tls/crt --tls-key tls/key";
 
@@ -73,7 +73,7 @@ async fn an_exposed_listener_is_reported_and_plain_needs_encryption() {
     let manifest =
         "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: t}\nspec: {partitions: 1}";
     fs::write(home.join("topics/t.yaml"), manifest).unwrap();
-    until("the condition", PATIENCE, || {
+    until("the condition", TIMEOUT, || {
         let status = tidemark(["status", "-o", "json"]).directory(home.path()).output();
         let status = String::from_utf8_lossy(&status.stdout);
         status.contains("\"Exposed\"") && status.contains("without authentication on listener open\"")
@@ -173,7 +173,7 @@ async fn the_control_api_takes_plaintext_from_other_addresses_only_when_allowed(
             .directory(home.path())
             .spawn(home.path());
         let address = format!("127.0.0.1:{port}");
-        until("plaintext from its own address", PATIENCE, || {
+        until("plaintext from its own address", TIMEOUT, || {
             request(&address, "GET", "/readyz", None, None).is_ok_and(|reply| reply.status == 200)
         });
         for (host, expected) in ["localhost", "tidemark.example"].into_iter().zip(expected) {

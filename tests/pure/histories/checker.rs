@@ -52,7 +52,7 @@ impl Checker {
         // this one.
         let last = events
             .iter()
-            .rposition(|event| matches!(event, Event::Judged { .. }));
+            .rposition(|event| matches!(event, Event::Checked { .. }));
         // Where one edit takes several steps, the settings before the first of them are what counts.
         let mut promised = false;
         for (position, event) in events.iter().enumerate() {
@@ -70,7 +70,7 @@ impl Checker {
                     }
                     self.deleted(*partition, before, *start, by)?;
                 }
-                Event::Judged {
+                Event::Checked {
                     in_force,
                     in_part,
                     asked,
@@ -83,7 +83,7 @@ impl Checker {
                             .iter()
                             .any(|asked| matches!(asked, Proposed::DeleteRecords(_)));
                         let world = if deletes { &before } else { &self.world };
-                        Self::judged(
+                        Self::check_verdict(
                             world,
                             in_force,
                             *in_part,
@@ -196,7 +196,7 @@ impl Checker {
         Ok(())
     }
 
-    fn judged(
+    fn check_verdict(
         world: &World,
         in_force: &[Rules],
         in_part: bool,

@@ -31,7 +31,7 @@ impl World {
             .collect();
         let guard_verdict = self.check_readers(&proposed);
         let applied = guard_verdict.decision == Decision::Apply;
-        self.events.push(Event::Judged {
+        self.events.push(Event::Checked {
             in_force: self.baseline().to_vec(),
             in_part: self.before().is_some(),
             asked: proposed,
@@ -48,7 +48,7 @@ impl World {
             let partition = &mut self.partitions[index];
             partition.start = partition.start.max(end);
             partition.deleted_to = partition.start;
-            self.judge_pending();
+            self.recheck_pending();
         }
     }
 
@@ -107,7 +107,7 @@ impl World {
             }
         }
         let after = self.in_force.clone();
-        self.events.push(Event::Judged {
+        self.events.push(Event::Checked {
             in_force: baseline,
             in_part,
             asked: proposed,
@@ -121,13 +121,13 @@ impl World {
         self.partitions.iter().map(|partition| partition.end).collect()
     }
 
-    pub(super) fn judge_if(&mut self, wakes: impl FnOnce(&Watch) -> bool) {
+    pub(super) fn recheck_if(&mut self, wakes: impl FnOnce(&Watch) -> bool) {
         if self.pending.as_ref().is_some_and(|pending| wakes(&pending.watch)) {
-            self.judge_pending();
+            self.recheck_pending();
         }
     }
 
-    pub(super) fn judge_pending(&mut self) {
+    pub(super) fn recheck_pending(&mut self) {
         if let Some(pending) = &self.pending {
             self.submit(pending.asked.clone());
         }

@@ -89,7 +89,7 @@ pub enum Crash {
 pub enum Event {
     /// The guard spoke. `in_force` is what was before; `in_part` says that a part of the change was in force
     /// besides.
-    Judged {
+    Checked {
         in_force: Vec<Rules>,
         in_part: bool,
         asked: Vec<Proposed>,

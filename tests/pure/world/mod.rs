@@ -141,17 +141,17 @@ impl World {
                         self.partitions[index].roll(self.now);
                     }
                 }
-                self.judge_pending();
+                self.recheck_pending();
             }
             Action::Advance { ms } => {
                 self.now += ms;
                 let now = self.now;
-                self.judge_if(|watch| watch.wake_at_ms().is_some_and(|at| at <= now));
+                self.recheck_if(|watch| watch.wake_at_ms().is_some_and(|at| at <= now));
             }
             Action::StepClock { ms } => {
                 self.now += ms;
                 self.events.push(Event::Upset);
-                self.judge_pending();
+                self.recheck_pending();
             }
             Action::DeleteRecords { partition, offset } => self.delete_records(partition, offset),
             Action::Restart => self.restart(),
@@ -172,7 +172,7 @@ impl World {
                         commit.at = now;
                     });
                 self.events.push(Event::Upset);
-                self.judge_pending();
+                self.recheck_pending();
             }
         }
         std::mem::take(&mut self.events)
@@ -266,7 +266,7 @@ impl World {
             let rolled = partition.segments.len() > segments;
             let (bytes, end) = (partition.profile.total_bytes(), partition.end);
             let number = i32::try_from(index).unwrap();
-            self.judge_if(|watch| rolled || watch.appended(number, bytes, Offset(end)));
+            self.recheck_if(|watch| rolled || watch.appended(number, bytes, Offset(end)));
         }
     }
 
@@ -306,13 +306,13 @@ impl World {
             .as_mut()
             .is_some_and(|pending| pending.watch.moved(kind, &name, number, offset))
         {
-            self.judge_pending();
+            self.recheck_pending();
         }
     }
 
     fn pass(&mut self, killed_after: Option<usize>, late: bool) {
         if self.before().is_some() && !late {
-            self.judge_pending();
+            self.recheck_pending();
         }
         let mut left = killed_after.unwrap_or(usize::MAX);
         for index in 0..self.partitions.len() {
@@ -344,7 +344,7 @@ impl World {
         if killed_after.is_some() {
             self.restart();
         } else {
-            self.judge_pending();
+            self.recheck_pending();
         }
     }
 
@@ -354,7 +354,7 @@ impl World {
         groups.restart(self.now);
         groups.mark_beyond_end(&self.log_ends());
         drop(groups);
-        self.judge_pending();
+        self.recheck_pending();
     }
 
     fn edit(&mut self, rules: &[Rules], policy: &Option<ReadersPolicy>, headroom: i64, crash: Crash) {

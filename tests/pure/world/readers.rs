@@ -20,7 +20,7 @@ impl World {
             let name = client.name.clone();
             self.groups.borrow_mut().join(&name, now);
             self.events.push(Event::Upset);
-            self.judge_pending();
+            self.recheck_pending();
         }
     }
 
@@ -34,7 +34,7 @@ impl World {
             let name = client.name.clone();
             self.groups.borrow_mut().leave(&name, now);
         }
-        self.judge_pending();
+        self.recheck_pending();
     }
 
     pub(super) fn expire(&mut self) {
@@ -47,7 +47,7 @@ impl World {
         {
             client.expire(now, required.contains(&client.name));
         }
-        self.judge_pending();
+        self.recheck_pending();
     }
 
     pub(super) fn grow(&mut self) {
@@ -72,7 +72,7 @@ impl World {
         }
         self.groups.borrow_mut().grow();
         self.events.push(Event::Upset);
-        self.judge_pending();
+        self.recheck_pending();
     }
 
     pub(super) fn restore(&mut self) {
