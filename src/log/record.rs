@@ -66,6 +66,7 @@ impl<'a> Iterator for RecordHeaders<'a> {
 pub(crate) struct FieldReader<'a>(pub &'a [u8]);
 
 impl<'a> FieldReader<'a> {
+    #[inline]
     pub fn take(&mut self, length: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.0.split_at_checked(length)?;
         self.0 = rest;
@@ -76,7 +77,20 @@ impl<'a> FieldReader<'a> {
         self.take(N)?.try_into().ok()
     }
 
+    #[inline]
     fn unsigned(&mut self, most: usize) -> Option<u64> {
+        // Nearly all have one or two bytes.
+        let (value, rest) = match self.0 {
+            [low @ ..0x80, rest @ ..] => (u64::from(*low), rest),
+            [low, high @ ..0x80, rest @ ..] => (u64::from(low & 0x7f) | u64::from(*high) << 7, rest),
+            _ => return self.long_unsigned(most),
+        };
+        self.0 = rest;
+        Some(value)
+    }
+
+    #[inline]
+    fn long_unsigned(&mut self, most: usize) -> Option<u64> {
         let mut value = 0_u64;
         for (place, byte) in self.0.iter().take(most).enumerate() {
             value |= u64::from(byte & 0x7f) << (7 * place);
@@ -88,17 +102,20 @@ impl<'a> FieldReader<'a> {
         None
     }
 
+    #[inline]
     pub fn varint(&mut self) -> Option<i32> {
         let raw = u32::try_from(self.unsigned(5)? & u64::from(u32::MAX)).ok()?;
         Some((raw >> 1) as i32 ^ -((raw & 1) as i32))
     }
 
+    #[inline]
     pub fn varlong(&mut self) -> Option<i64> {
         let raw = self.unsigned(10)?;
         Some((raw >> 1) as i64 ^ -((raw & 1) as i64))
     }
 
     /// A varint length (negative for null) and that many bytes: outer `None` for broken, inner for null.
+    #[inline]
     pub fn bytes(&mut self) -> Option<Option<&'a [u8]>> {
         match usize::try_from(self.varint()?) {
             Ok(length) => self.take(length).map(Some),

@@ -61,11 +61,7 @@ impl<'a> OpenBatch<'a> {
         if self.header.magic < 2 {
             Records::Legacy(legacy::LegacyRecords::new(&self.header, &self.payload))
         } else {
-            Records::Current(CurrentRecords {
-                header: self.header,
-                rest: &self.payload,
-                index: 0,
-            })
+            Records::Current(CurrentRecords::new(self.header, &self.payload))
         }
     }
 }
@@ -99,6 +95,17 @@ pub struct CurrentRecords<'a> {
 }
 
 impl<'a> CurrentRecords<'a> {
+    /// `records` are not compressed.
+    pub(crate) fn new(header: BatchHeader, records: &'a [u8]) -> Self {
+        Self {
+            header,
+            rest: records,
+            index: 0,
+        }
+    }
+
+    // Inlined up to the loop of the caller: returning a record through memory takes longer than reading it.
+    #[inline(always)]
     fn read(&mut self) -> Result<Record<'a>, BatchError> {
         let index = self.index;
         let bad = |what: &str| BatchError::BadRecord {
@@ -125,6 +132,7 @@ impl<'a> CurrentRecords<'a> {
         Ok(record)
     }
 
+    #[inline(always)]
     fn read_body(header: &BatchHeader, index: i32, body: &mut FieldReader<'a>) -> Option<Record<'a>> {
         let attributes = i8::from_be_bytes([*body.take(1)?.first()?]);
         let timestamp_delta = body.varlong()?;
@@ -149,6 +157,7 @@ impl<'a> CurrentRecords<'a> {
 impl<'a> Iterator for CurrentRecords<'a> {
     type Item = Result<Record<'a>, BatchError>;
 
+    #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
         if self.index < 0 {
             return None;

@@ -14,7 +14,7 @@ use crate::log::batch::{self, BatchError, BatchHeader, BatchSlice, HEADER_LEN};
 use crate::log::compression::{self, Codec};
 use crate::log::error::{AppendError, MAX_RECORD_ERRORS, RecordError};
 use crate::log::record_stream::{self, RecordFacts};
-use crate::log::records::{OpenBatch, RecordWriter};
+use crate::log::records::{CurrentRecords, OpenBatch, RecordWriter};
 use crate::resource::settings::{CompressionType, TimestampType, TopicSettings};
 
 /// The topic's settings as far as they bear on appending. Times in ms, sizes in bytes.
@@ -176,15 +176,15 @@ fn walk(
     cap: usize,
     mut each: impl FnMut(RecordFacts),
 ) -> Result<(), BatchError> {
+    let records = sent.bytes.get(HEADER_LEN..).unwrap_or_default();
     if codec != Codec::None {
-        let records = sent.bytes.get(HEADER_LEN..).unwrap_or_default();
         return record_stream::walk(&sent.header, codec, records, cap, |facts| {
             each(facts);
             ControlFlow::Continue(())
         });
     }
     let plain = as_sent(sent);
-    for record in OpenBatch::open(&plain, cap)?.records() {
+    for record in CurrentRecords::new(plain.header, records) {
         let record = record?;
         each(RecordFacts {
             index: record.index,
@@ -382,6 +382,7 @@ impl Findings {
         });
     }
 
+    #[cold]
     fn add_error(&mut self, index: i32, message: impl FnOnce() -> String) {
         self.count += 1;
         if self.errors.len() < MAX_RECORD_ERRORS {
