@@ -7,6 +7,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
+use axum::serve::ListenerExt as _;
 use futures::StreamExt as _;
 use http_body_util::BodyExt as _;
 use hyper_util::client::legacy::Client;
@@ -109,7 +110,11 @@ impl Proxy {
             .block_on(tokio::net::TcpListener::bind("127.0.0.1:0"))
             .expect("a port");
         let address = listener.local_addr().expect("bound").to_string();
-        let http: Http = runtime.block_on(async { Client::builder(TokioExecutor::new()).build_http() });
+        // Head and body are passed on separately, and the body would wait 40 ms for an acknowledgement.
+        let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
+        let mut connector = HttpConnector::new();
+        connector.set_nodelay(true);
+        let http: Http = runtime.block_on(async { Client::builder(TokioExecutor::new()).build(connector) });
         let (frozen, thaws) = watch::channel(false);
         let router = Router::new().fallback(pass).with_state(Shared {
             faults: Arc::clone(&faults),
