@@ -195,3 +195,6 @@ impl Engine {
         Ok(self.passes.run())
     }
 }
+
+#[cfg(test)]
+mod engine_tests;
