@@ -216,12 +216,13 @@ impl DataDirectory {
 }
 
 /// The generation of the state store that `identity.json` in `root` names, of a directory that no engine has
-/// open.
-pub fn recorded_generation(root: &Path) -> Option<u64> {
-    read_identity(&root.join("identity.json"))
-        .ok()
-        .flatten()?
-        .state_generation
+/// open. `None` if the file is missing or names none.
+///
+/// # Errors
+/// The file exists and cannot be read.
+pub fn recorded_generation(root: &Path) -> Result<Option<u64>, DataDirectoryError> {
+    let identity = read_identity(&root.join("identity.json"))?;
+    Ok(identity.and_then(|identity| identity.state_generation))
 }
 
 /// Names in a log directory that are not partitions and are no reason for a warning.

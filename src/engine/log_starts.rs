@@ -38,7 +38,7 @@ impl DurableLogStarts {
     /// Reads both. A checkpoint that cannot be read counts as empty, as in Kafka, and is reported.
     ///
     /// # Errors
-    /// The store cannot be read.
+    /// The store cannot be read, or an entry is malformed: ignoring it could bring deleted records back.
     pub fn load(store: Store, files: Arc<dyn Files>, logs: &Path) -> Result<Self, StoreError> {
         let checkpoint = logs.join(LOG_START_CHECKPOINT);
         let written = match checkpoints::read_offsets(files.as_ref(), &checkpoint) {
@@ -51,12 +51,9 @@ impl DurableLogStarts {
         let mut known = written.clone().unwrap_or_default();
         for (key, value) in store.scan(Table::LogStarts)? {
             let Some((topic, partition)) = decode_key(&key) else {
-                continue;
+                return Err(store.malformed(Table::LogStarts, &key, "the key names no partition"));
             };
-            let start = std::str::from_utf8(&value)
-                .ok()
-                .and_then(|text| text.parse().ok())
-                .unwrap_or(0);
+            let start: i64 = store.parse_number(Table::LogStarts, &key, &value)?;
             let entry = known.entry((topic, partition)).or_insert(start);
             *entry = (*entry).max(start);
         }

@@ -13,6 +13,7 @@ use std::time::Duration;
 use rustix::fs::FlockOperation;
 use uuid::Uuid;
 
+use crate::engine::data_directory::{self, DataDirectoryError};
 use crate::engine::guard::{declare, planned, spec_changes};
 use crate::engine::log_starts::DurableLogStarts;
 use crate::engine::refusal::Refusal;
@@ -54,6 +55,8 @@ pub enum OfflineError {
         "{0} is older than the last stop of the engine, so the positions of readers are unknown; see `tidemark explain StateMissing`"
     )]
     StateMissing(PathBuf),
+    #[error(transparent)]
+    DataDirectory(#[from] DataDirectoryError),
     #[error(transparent)]
     Log(#[from] LogError),
     /// An invalid request.
@@ -98,10 +101,11 @@ impl AtRest {
             return Err(OfflineError::NoDataDirectory(data.to_owned()));
         }
         let lock = lock(data)?;
+        let recorded = data_directory::recorded_generation(data)?.unwrap_or(0);
         let copy = scratch.join("state.redb");
         fs::copy(&state, &copy).map_err(|cause| OfflineError::Io { path: state, cause })?;
         let store = Store::open(&copy)?;
-        if state_check::is_behind(data, &store)? {
+        if state_check::generation_of(&store)? < recorded {
             return Err(OfflineError::StateMissing(data.join("state.redb")));
         }
         let mut records = BTreeMap::new();

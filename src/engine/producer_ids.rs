@@ -30,9 +30,7 @@ impl ProducerIds {
     /// # Errors
     /// The store cannot be read.
     pub fn load(store: Store, first: i64) -> Result<Self, StoreError> {
-        let recorded = store
-            .get(Table::Engine, KEY.as_bytes())?
-            .and_then(|value| std::str::from_utf8(&value).ok()?.parse().ok());
+        let recorded = store.get_number(Table::Engine, KEY.as_bytes())?;
         let next = recorded.unwrap_or(first);
         Ok(Self {
             store,

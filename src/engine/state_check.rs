@@ -10,12 +10,11 @@
 //! the doubt outlives restarts. It ends when an administrator confirms the store, or when the right file is
 //! put back.
 use std::collections::HashSet;
-use std::path::Path;
 
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use crate::engine::data_directory::{self, DataDirectory};
+use crate::engine::data_directory::DataDirectory;
 use crate::engine::events::Events;
 use crate::resource::contract::{EventKind, Health};
 use crate::resource::reason::Reason;
@@ -38,15 +37,15 @@ struct StateDoubt {
 }
 
 impl StateCheck {
-    /// Compares the store with `identity.json`. `topics` are those that this start found; `empty` is whether
-    /// the store knew none of them.
+    /// Compares the generation of the store, `stored`, with `identity.json`. `topics` are those that this
+    /// start found; `empty` is whether the store knew none of them.
     pub fn new(
         directory: &DataDirectory,
         store: &Store,
+        stored: u64,
         topics: HashSet<Uuid>,
         empty: bool,
-    ) -> Result<Self, StoreError> {
-        let stored = generation_of(store)?;
+    ) -> Self {
         let recorded = directory.state_generation();
         let lost = match recorded {
             Some(recorded) => stored < recorded,
@@ -56,7 +55,7 @@ impl StateCheck {
         let check = Self::default();
         if !lost || topics.is_empty() {
             check.advance(directory, store);
-            return Ok(check);
+            return check;
         }
         if recorded.is_none()
             && let Err(error) = directory.record_state_generation(1)
@@ -78,7 +77,7 @@ impl StateCheck {
             topics.len()
         );
         *check.doubt.lock() = Some(StateDoubt { message, topics });
-        Ok(check)
+        check
     }
 
     /// Why what is known of a topic cannot be believed, if so.
@@ -132,16 +131,11 @@ impl StateCheck {
     }
 }
 
-/// Whether a store is behind the one that was last used in `data`, where no engine has that directory open.
-pub(crate) fn is_behind(data: &Path, store: &Store) -> Result<bool, StoreError> {
-    let recorded = data_directory::recorded_generation(data).unwrap_or(0);
-    Ok(generation_of(store)? < recorded)
-}
-
-fn generation_of(store: &Store) -> Result<u64, StoreError> {
-    let value = store.get(Table::Engine, GENERATION.as_bytes())?;
-    let text = value.and_then(|value| String::from_utf8(value).ok());
-    Ok(text.and_then(|text| text.parse().ok()).unwrap_or(0))
+/// The generation of a store; 0 before its first use.
+pub(crate) fn generation_of(store: &Store) -> Result<u64, StoreError> {
+    Ok(store
+        .get_number(Table::Engine, GENERATION.as_bytes())?
+        .unwrap_or(0))
 }
 
 fn begin_generation(directory: &DataDirectory, store: &Store) -> Result<(), StoreError> {

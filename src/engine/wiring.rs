@@ -25,7 +25,7 @@ use crate::engine::removals::Removals;
 use crate::engine::resources::Resources;
 use crate::engine::retention_passes::{PassState, RetentionPasses};
 use crate::engine::scrape::Scrape;
-use crate::engine::state_check::StateCheck;
+use crate::engine::state_check::{StateCheck, generation_of};
 use crate::engine::stop::Running;
 use crate::engine::topics::alter;
 use crate::engine::topics::catalog::Catalog;
@@ -120,6 +120,7 @@ impl<'a> Wiring<'a> {
         let logs = directory.logs();
         let log_starts = DurableLogStarts::load(store.clone(), Arc::clone(&files), &logs)?;
         let is_new_store = store.scan(Table::Topics)?.is_empty();
+        let generation = generation_of(&store)?;
         let producer_ids = producer_ids(&config, &store, is_new_store, files.as_ref(), &logs)?;
         let mut scan = TopicScan::take(&config, files.as_ref(), &store, &logs)?;
         let authorizer = authorizer(&config, control.metrics(), &scan);
@@ -135,7 +136,7 @@ impl<'a> Wiring<'a> {
         // Nothing is changed before everything stored could be read.
         scan.take_marker(files.as_ref(), &logs)?;
         let found = scan.records().map(|record| record.id).collect();
-        let state_check = StateCheck::new(&directory, &store, found, is_new_store)?;
+        let state_check = StateCheck::new(&directory, &store, generation, found, is_new_store);
         let earlier = Earlier::load(&store, is_new_store)?;
         groups.postpone_expiration(earlier.away_ms(config.clock.wall_ms()));
         let hold = (!config.kafka_exact).then_some(config.clock_jump_hold);

@@ -13,6 +13,7 @@ mod writer;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::str::FromStr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -259,6 +260,28 @@ impl Store {
             Ok(table.get(key)?.map(|value| value.value().to_vec()))
         })
         .map(Option::flatten)
+    }
+
+    /// The value of one key as a decimal number. Any other value is an error.
+    pub fn get_number<T: FromStr>(&self, table: Table, key: &[u8]) -> Result<Option<T>, StoreError> {
+        let value = self.get(table, key)?;
+        value
+            .map(|value| self.parse_number(table, key, &value))
+            .transpose()
+    }
+
+    /// [`Self::get_number`] for an entry that was read already.
+    pub fn parse_number<T: FromStr>(&self, table: Table, key: &[u8], value: &[u8]) -> Result<T, StoreError> {
+        let number = std::str::from_utf8(value).ok().and_then(|text| text.parse().ok());
+        number.ok_or_else(|| self.malformed(table, key, "the value is not a valid number"))
+    }
+
+    /// The error for an entry that cannot be decoded.
+    pub fn malformed(&self, table: Table, key: &[u8], why: &str) -> StoreError {
+        StoreError::Unreadable {
+            path: self.shared.path.clone(),
+            reason: format!("{} {}: {why}", table.name(), key.escape_ascii()),
+        }
     }
 
     /// Every entry of a table, in the order of its keys.
