@@ -125,9 +125,15 @@ impl Damage {
             }
         };
         let mut damage = Self::default();
-        for line in checkpoints::parse_lines(&text, 5).unwrap_or_default() {
+        let lines = checkpoints::parse_lines(&text, 5).unwrap_or_else(|error| {
+            tracing::warn!(path = %path.display(), %error, "ignoring a malformed list of damaged ranges");
+            Vec::new()
+        });
+        for line in lines {
             if let Some(range) = DamagedRange::parse(&line) {
                 damage.add(range);
+            } else {
+                tracing::warn!(path = %path.display(), "ignoring a malformed damaged range");
             }
         }
         damage

@@ -1,7 +1,6 @@
 //! `GET /v1/events`: server-sent events, from the one after `Last-Event-ID` on, or from now on;
 //! `GET /v1/events/history`: those that are kept.
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::Json;
@@ -32,7 +31,7 @@ pub(super) async fn history(
 pub(super) async fn stream(
     State(control): State<Control>,
     headers: HeaderMap,
-) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Failure> {
+) -> Result<Sse<impl Stream<Item = Result<Event, serde_json::Error>>>, Failure> {
     let Some(engine) = control.engine() else {
         return Err(Failure::not_ready(&control.waiting()));
     };
@@ -45,7 +44,7 @@ pub(super) async fn stream(
     let state = (VecDeque::from(past), live, control, 0_usize);
     let events = stream::unfold(state, |(mut past, mut live, control, turn)| async move {
         if let Some(event) = past.pop_front() {
-            return Some((Ok(encode(&event)), (past, live, control, turn)));
+            return Some((encode(&event), (past, live, control, turn)));
         }
         let next = tokio::select! {
             () = control.shared.stop.cancelled() => return None,
@@ -57,7 +56,7 @@ pub(super) async fn stream(
             }
         };
         match next {
-            Ok(event) => Some((Ok(encode(&event)), (past, live, control, turn))),
+            Ok(event) => Some((encode(&event), (past, live, control, turn))),
             // A listener that fell behind finds the stream ended: it connects again and observes the state
             // instead.
             Err(broadcast::error::RecvError::Lagged(_) | broadcast::error::RecvError::Closed) => None,
@@ -77,7 +76,8 @@ async fn observed(control: &Control, turn: usize) {
     }
 }
 
-fn encode(event: &EngineEvent) -> Event {
-    let data = serde_json::to_string(event).unwrap_or_default();
-    Event::default().id(event.sequence.to_string()).data(data)
+/// An error ends the stream.
+fn encode(event: &EngineEvent) -> Result<Event, serde_json::Error> {
+    let data = serde_json::to_string(event)?;
+    Ok(Event::default().id(event.sequence.to_string()).data(data))
 }
