@@ -13,8 +13,9 @@ use tokio_util::sync::CancellationToken;
 use super::control_client::{ControlClient, segment};
 use super::storage::{Storage, StorageError};
 use crate::resource::contract::{
-    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, PlanQuery, PositionQuery, ReaderList,
-    ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicOverviews, TopicQuery, Verdict,
+    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, PlanQuery, PositionQuery, Problem,
+    ProblemCode, ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicOverviews,
+    TopicQuery, Verdict,
 };
 
 /// The answer to a call of [`InspectStorage`].
@@ -93,15 +94,17 @@ fn registered((storage, stop): &RegisteredStorage) -> Option<Arc<dyn InspectStor
     storage.upgrade().filter(|_| !stop.is_cancelled())
 }
 
-fn with_query(path: &str, query: impl Serialize) -> String {
-    format!(
-        "{path}?{}",
-        serde_urlencoded::to_string(query).unwrap_or_default()
-    )
+fn with_query(path: &str, query: impl Serialize) -> Result<String, StorageError> {
+    let query = serde_urlencoded::to_string(query).map_err(|error| {
+        let detail = format!("cannot encode the query of {path}: {error}");
+        StorageError::Refused(Box::new(Problem::new(ProblemCode::Internal, detail)))
+    })?;
+    Ok(format!("{path}?{query}"))
 }
 
-fn get<T: DeserializeOwned>(client: &ControlClient, path: String) -> Inspected<'_, T> {
+fn get<T: DeserializeOwned>(client: &ControlClient, path: Result<String, StorageError>) -> Inspected<'_, T> {
     Box::pin(async move {
+        let path = path?;
         let text = client.text(&path).await?;
         serde_json::from_slice(text.as_bytes())
             .map_err(|error| StorageError::InvalidAnswer(error.to_string()))
@@ -152,7 +155,7 @@ impl InspectStorage for ControlClient {
         query: PlanQuery,
     ) -> Inspected<'a, Verdict> {
         let path = with_query(&format!("/v1/topics/{}/plan", segment(topic)), query);
-        Box::pin(async move { self.post(&path, Some(desired)).await })
+        Box::pin(async move { self.post(&path?, Some(desired)).await })
     }
 
     fn changes(&self) -> Inspected<'_, BoxStream<'static, Result<EngineEvent, StorageError>>> {
