@@ -178,10 +178,6 @@ impl DataDirectory {
         }
     }
 
-    pub fn root(&self) -> &Path {
-        &self.root
-    }
-
     pub fn logs(&self) -> PathBuf {
         self.root.join("logs")
     }
