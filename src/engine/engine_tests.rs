@@ -6,6 +6,7 @@ use crate::engine::Engine;
 use crate::engine::config::EngineConfig;
 use crate::engine::offline::AtRest;
 use crate::log::names;
+use crate::resource::contract::{DesiredTopic, PartitionConfig};
 use crate::resource::reason::Reason;
 use crate::store::{Batch, Store, Table};
 use crate::telemetry::manual_clock::ManualClock;
@@ -63,4 +64,25 @@ async fn an_offline_plan_accepts_a_missing_identity_but_no_unreadable_one() {
     assert!(error.contains("identity.json"), "{error}");
     std::fs::remove_file(&identity).unwrap();
     open().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rejected_declaration_adds_no_partitions() {
+    let data = tempfile::tempdir().unwrap();
+    let engine = Engine::start(config(data.path())).await.unwrap();
+    let partitions = || engine.topics.catalog.by_name("t").unwrap().record.partitions;
+    let overriding = |partition| DesiredTopic {
+        partitions: Some(3),
+        partition_config: vec![PartitionConfig {
+            partition,
+            config: [("retention.ms".to_owned(), "864000000".to_owned())].into(),
+        }],
+        ..DesiredTopic::default()
+    };
+    engine.guard.apply("t", &DesiredTopic::default()).unwrap();
+    engine.guard.apply("t", &overriding(3)).unwrap_err();
+    assert_eq!(partitions(), 1);
+    engine.guard.apply("t", &overriding(2)).unwrap();
+    assert_eq!(partitions(), 3);
+    engine.shutdown().await;
 }
