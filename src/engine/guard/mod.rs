@@ -216,10 +216,9 @@ impl Guard {
         if let Some(answer) = topic.record.stale_answer(&desired.request_id) {
             return Ok(answer.clone());
         }
-        let (topic, not_applied) = self.grow(&lock, topic, desired.partitions, is_dry_run)?;
-        // A dry run has not added the partitions.
-        let grown = desired.partitions.filter(|_| not_applied.is_empty());
-        declare::check_partitions(&target, grown.unwrap_or(topic.record.partitions))?;
+        let (partitions, not_applied) = self.check_growth(&lock, &topic, desired.partitions)?;
+        declare::check_partitions(&target, partitions)?;
+        let topic = self.grow(&lock, topic, partitions, is_dry_run)?;
         let declaration = DeclaredTopic::new(desired, target, &self.config.defaults, not_applied);
         self.change_or_plan(&lock, &topic, Change::Declare(Box::new(declaration)), plan)
     }
@@ -250,27 +249,40 @@ impl Guard {
         Ok(verdict)
     }
 
-    /// Brings a topic to the declared number of partitions; a number that it cannot have is answered beside
-    /// the verdict on the rest.
+    /// Partitions cannot be removed again, so the whole request is validated before this.
     fn grow(
         &self,
         lock: &TopicLock<'_>,
         topic: Arc<TopicState>,
-        declared: Option<i32>,
+        partitions: i32,
         is_dry_run: bool,
-    ) -> Result<(Arc<TopicState>, Vec<NotApplied>), Refusal> {
+    ) -> Result<Arc<TopicState>, Refusal> {
+        if is_dry_run || partitions == topic.record.partitions {
+            return Ok(topic);
+        }
+        self.topics.grow(lock, &topic, partitions, None, false)
+    }
+
+    /// The number of partitions that a topic will have; a declared number that it cannot have is answered
+    /// beside the verdict on the rest.
+    fn check_growth(
+        &self,
+        lock: &TopicLock<'_>,
+        topic: &TopicState,
+        declared: Option<i32>,
+    ) -> Result<(i32, Vec<NotApplied>), Refusal> {
         let now = topic.record.partitions;
         let Some(count) = declared.filter(|count| *count != now) else {
-            return Ok((topic, Vec::new()));
+            return Ok((now, Vec::new()));
         };
-        match self.topics.grow(lock, &topic, count, None, is_dry_run) {
-            Ok(grown) => Ok((if is_dry_run { topic } else { grown }, Vec::new())),
+        match self.topics.grow(lock, topic, count, None, true) {
+            Ok(_) => Ok((count, Vec::new())),
             Err(Refusal::InvalidPartitions(message)) => {
                 let reason = match count < now {
                     true => Reason::PartitionDecrease,
                     false => Reason::Invalid,
                 };
-                Ok((topic, vec![NotApplied { reason, message }]))
+                Ok((now, vec![NotApplied { reason, message }]))
             }
             Err(refusal) => Err(refusal),
         }
