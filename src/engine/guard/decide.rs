@@ -3,6 +3,7 @@
 use crate::engine::guard::accepted_losses::AcceptedLosses;
 use crate::engine::guard::evaluation::Evaluation;
 use crate::engine::guard::layers;
+use crate::engine::guard::movers::Movers;
 use crate::engine::guard::pending::{PendingRecord, Target};
 use crate::engine::topics::promises::PromiseRecord;
 use crate::engine::topics::record::{Layers, TopicRecord};
@@ -87,6 +88,7 @@ pub(crate) struct ChangeFacts<'a> {
 pub(crate) struct PendingFacts<'a> {
     pub record: &'a PendingRecord,
     pub reason: Reason,
+    pub movers: &'a Movers,
 }
 
 /// What happens to the topic.
@@ -152,11 +154,18 @@ impl Transition {
         pending: PendingUpdate,
         event: Option<(EventKind, String)>,
     ) -> Self {
+        Self {
+            events: event.into_iter().collect(),
+            ..Self::unchecked(TopicChange::Record(Box::new(record)), pending)
+        }
+    }
+
+    /// A change that needs no check: it deletes no data, or its topic is not guarded.
+    pub fn unchecked(topic: TopicChange, pending: PendingUpdate) -> Self {
         let verdict = Verdict::of(Outcome::Applied, Reason::Applied, String::new());
         Self {
-            topic: TopicChange::Record(Box::new(record)),
+            topic,
             pending,
-            events: event.into_iter().collect(),
             is_counted: false,
             ..Self::unchanged(verdict)
         }
@@ -164,14 +173,20 @@ impl Transition {
 }
 
 pub(crate) fn decide(change: Change, facts: &ChangeFacts<'_>) -> Transition {
-    match change {
+    let mut transition = match change {
         Change::Declare(declaration) => declare(*declaration, facts),
         Change::Alter(layers) => alter(layers, facts),
         Change::Resume(layers) => resume(&layers, facts),
         Change::EngineDefaults(target, layers) => engine_defaults(target, &layers, facts),
         Change::Delete(by) => delete(&by, facts),
         Change::DeleteRecords { partition, offset } => delete_records(partition, offset, facts),
+    };
+    if let (Some(pending), PendingUpdate::Drop, Outcome::Applied) =
+        (facts.pending, &transition.pending, transition.verdict.verdict)
+    {
+        transition.events.extend(pending.movers.event(&facts.record.name));
     }
+    transition
 }
 
 /// The resource of a topic is deleted and its data is kept.

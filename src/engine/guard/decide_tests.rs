@@ -213,6 +213,7 @@ impl Model {
         let evaluation = self.evaluate(proposed, &policy);
         let part = Proposed::Rules(Self::rules(&self.record.layers));
         let part_in_force = (is_paused && self.record.before.is_some()).then(|| self.evaluate(part, &policy));
+        let movers = Movers::default();
         let transition = decide(
             change,
             &ChangeFacts {
@@ -222,6 +223,7 @@ impl Model {
                 pending: self.pending.as_ref().map(|(record, reason)| PendingFacts {
                     record,
                     reason: *reason,
+                    movers: &movers,
                 }),
                 now_ms: self.now_ms,
                 headroom_ms: policy.headroom_ms.unwrap_or(0),

@@ -136,16 +136,12 @@ impl Guard {
             pending: pending.as_ref().map(|pending| PendingFacts {
                 record: &pending.record,
                 reason: pending.verdict.reason,
+                movers: &pending.movers,
             }),
             now_ms: self.config.clock.wall_ms(),
             headroom_ms: self.checker.headroom_ms(policy),
         };
-        let mut transition = decide(change, &facts);
-        if let (Some(pending), PendingUpdate::Drop, Outcome::Applied) =
-            (&pending, &transition.pending, transition.verdict.verdict)
-        {
-            transition.events.extend(pending.movers.event(&topic.record.name));
-        }
+        let transition = decide(change, &facts);
         if plan.is_some() {
             return Ok(transition.verdict);
         }
@@ -305,6 +301,9 @@ impl Guard {
     /// The only place where a change of an existing topic takes effect: the record, the pending change and
     /// accepted losses in one write, then the settings in force. The caller holds the commit lock, and emits
     /// the events after releasing it.
+    ///
+    /// The exceptions are creating a topic and adding partitions: neither can delete a record, so they go
+    /// straight to the registry.
     fn commit(
         &self,
         lock: &TopicLock<'_>,
@@ -470,8 +469,8 @@ impl Guard {
         if self.checker.is_guarded(&topic) {
             return allowed(self.change(&lock, &topic, Change::Delete(DeletedBy::Client), false)?);
         }
-        self.topics.delete(&lock, &topic, Batch::new())?;
-        self.pending.remove(name);
+        let transition = Transition::unchecked(TopicChange::Delete, PendingUpdate::Drop);
+        self.commit_unchecked(&lock, &topic, transition)?;
         Ok(())
     }
 
@@ -491,8 +490,8 @@ impl Guard {
             let change = Change::DeleteRecords { partition, offset };
             allowed(self.change(&lock, &topic, change, false)?)?;
         } else {
-            let _commit_lock = self.commit_lock.exclusive();
-            log.delete_records(offset)?;
+            let change = TopicChange::DeleteRecords { partition, offset };
+            self.commit_unchecked(&lock, &topic, Transition::unchecked(change, PendingUpdate::Keep))?;
         }
         self.pending.wake(name);
         Ok(log.log_start())
