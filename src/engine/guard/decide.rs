@@ -189,6 +189,14 @@ pub(crate) fn decide(change: Change, facts: &ChangeFacts<'_>) -> Transition {
     transition
 }
 
+/// A Kafka client sets the settings of a topic that is not guarded.
+pub(crate) fn alter_unguarded(record: &TopicRecord, layers: Layers, now_ms: i64) -> Transition {
+    let mut altered = record.clone();
+    altered.layers = layers;
+    altered.last_applied_ms = now_ms;
+    Transition::of_record(altered, PendingUpdate::Keep, None)
+}
+
 /// The resource of a topic is deleted and its data is kept.
 pub(crate) fn release(record: &TopicRecord) -> Transition {
     let mut released = record.clone();

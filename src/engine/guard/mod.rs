@@ -190,32 +190,20 @@ impl Guard {
         Ok(verdict.with_changes(others))
     }
 
-    fn declare(
-        &self,
-        name: &str,
-        desired: &DesiredTopic,
-        plan: Option<PlanQuery>,
-    ) -> Result<Verdict, Refusal> {
-        let is_dry_run = plan.is_some();
+    fn declare(&self, name: &str, spec: &DesiredTopic, plan: Option<PlanQuery>) -> Result<Verdict, Refusal> {
         let lock = self.topics.lock()?;
-        let target = declare::target(desired)?;
         let Some(topic) = self.topics.catalog.by_name(name) else {
-            // What is declared is the same on every engine: `num.partitions` is for topics that clients
-            // create.
-            let partitions = desired.partitions.unwrap_or(1);
-            self.topics.check_new(name, partitions)?;
-            declare::check_partitions(&target, partitions)?;
-            let declaration = DeclaredTopic::new(desired, target, &self.config.defaults, Vec::new());
-            return self.create(&lock, name, partitions, declaration, is_dry_run);
+            return self.create(&lock, name, spec, plan.is_some());
         };
-        declare::check_owner(&topic.record, desired)?;
-        if let Some(answer) = topic.record.stale_answer(&desired.request_id) {
+        let target = declare::target(spec)?;
+        declare::check_owner(&topic.record, spec)?;
+        if let Some(answer) = topic.record.stale_answer(&spec.request_id) {
             return Ok(answer.clone());
         }
-        let (partitions, not_applied) = self.check_growth(&lock, &topic, desired.partitions)?;
+        let (partitions, not_applied) = self.check_growth(&lock, &topic, spec.partitions)?;
         declare::check_partitions(&target, partitions)?;
-        let topic = self.grow(&lock, topic, partitions, is_dry_run)?;
-        let declaration = DeclaredTopic::new(desired, target, &self.config.defaults, not_applied);
+        let topic = self.grow(&lock, topic, partitions, plan.is_some())?;
+        let declaration = DeclaredTopic::new(spec, target, &self.config.defaults, not_applied);
         self.change_or_plan(&lock, &topic, Change::Declare(Box::new(declaration)), plan)
     }
 
@@ -223,10 +211,15 @@ impl Guard {
         &self,
         lock: &TopicLock<'_>,
         name: &str,
-        partitions: i32,
-        declaration: DeclaredTopic,
+        desired: &DesiredTopic,
         is_dry_run: bool,
     ) -> Result<Verdict, Refusal> {
+        let target = declare::target(desired)?;
+        // What is declared is the same on every engine: `num.partitions` is for topics that clients create.
+        let partitions = desired.partitions.unwrap_or(1);
+        self.topics.check_new(name, partitions)?;
+        declare::check_partitions(&target, partitions)?;
+        let declaration = DeclaredTopic::new(desired, target, &self.config.defaults, Vec::new());
         let mut record = self.topics.new_record(name, partitions, declaration.layers);
         record.owner = declaration.owner;
         record.readers = declaration.readers;
@@ -394,38 +387,20 @@ impl Guard {
     /// The topic belongs to another resource, or nothing can be stored.
     pub fn delete(&self, name: &str, request: &DeleteTopic) -> Result<Verdict, Refusal> {
         let lock = self.topics.lock()?;
-        let unchanged = |message| Verdict::of(Outcome::Unchanged, Reason::Applied, message);
         let Some(topic) = self.topics.catalog.by_name(name) else {
-            return Ok(unchanged(format!(
-                "{name}: topic does not exist, nothing to delete"
-            )));
+            let message = format!("{name}: topic does not exist, nothing to delete");
+            return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
         };
-        if request.dry_run {
-            let by = DeletedBy::Resource(request.request_id.clone());
-            return self.change(&lock, &topic, Change::Delete(by), true);
-        }
-        match &topic.record.owner {
-            Some(owner) if owner.uid == request.owner => {}
-            Some(owner) => {
-                return Err(Refusal::Conflict {
-                    name: name.to_owned(),
-                    owner: owner.clone(),
-                });
-            }
-            // Released already: by this very request, whose answer was lost, or the topic never had an owner.
-            None => {
-                let mut verdict = unchanged(format!("{name}: topic has no owner, its data is kept"));
-                topic.record.describe(&mut verdict);
+        if !request.dry_run {
+            if let Some(verdict) = already_released(&topic, &request.owner)? {
                 return Ok(verdict);
             }
-        }
-        match request.policy.unwrap_or(topic.record.deletion_policy) {
-            DeletionPolicy::Retain => self.commit_unchecked(&lock, &topic, decide::release(&topic.record)),
-            DeletionPolicy::Delete => {
-                let by = DeletedBy::Resource(request.request_id.clone());
-                self.change(&lock, &topic, Change::Delete(by), false)
+            if request.policy.unwrap_or(topic.record.deletion_policy) == DeletionPolicy::Retain {
+                return self.commit_unchecked(&lock, &topic, decide::release(&topic.record));
             }
         }
+        let by = DeletedBy::Resource(request.request_id.clone());
+        self.change(&lock, &topic, Change::Delete(by), request.dry_run)
     }
 
     /// `AlterConfigs` and `IncrementalAlterConfigs`. The client gets its answer at once: nothing becomes
@@ -433,27 +408,19 @@ impl Guard {
     ///
     /// # Errors
     /// Invalid settings; a reader would lose records.
-    pub fn alter_by_client(
-        &self,
-        name: &str,
-        change: &ConfigChange,
-        is_dry_run: bool,
-    ) -> Result<(), Refusal> {
+    pub fn alter_by_client(&self, name: &str, change: &ConfigChange, dry_run: bool) -> Result<(), Refusal> {
         let lock = self.topics.lock()?;
         let topic = self.topics.catalog.known(name)?;
         let mut layers = topic.record.baseline().clone();
         layers.config = alter::apply(&layers.config, change)?;
         if self.checker.is_guarded(&topic) {
-            let verdict = self.change(&lock, &topic, Change::Alter(layers), is_dry_run)?;
+            let verdict = self.change(&lock, &topic, Change::Alter(layers), dry_run)?;
             // The pending change was checked against other settings.
             self.pending.wake(name);
             return allowed(verdict);
         }
-        if !is_dry_run && layers != topic.record.layers {
-            let mut record = topic.record.clone();
-            record.layers = layers;
-            record.last_applied_ms = self.config.clock.wall_ms();
-            let transition = Transition::of_record(record, PendingUpdate::Keep, None);
+        if !dry_run && layers != topic.record.layers {
+            let transition = decide::alter_unguarded(&topic.record, layers, self.config.clock.wall_ms());
             self.commit_unchecked(&lock, &topic, transition)?;
         }
         Ok(())
@@ -495,6 +462,28 @@ impl Guard {
         }
         self.pending.wake(name);
         Ok(log.log_start())
+    }
+}
+
+/// The answer to the deletion of resource `uid` if the topic has no owner: it never had one, or this very
+/// request released it and the answer was lost.
+///
+/// # Errors
+/// The topic belongs to another resource.
+fn already_released(topic: &TopicState, uid: &str) -> Result<Option<Verdict>, Refusal> {
+    let name = &topic.record.name;
+    match &topic.record.owner {
+        Some(owner) if owner.uid == uid => Ok(None),
+        Some(owner) => Err(Refusal::Conflict {
+            name: name.clone(),
+            owner: owner.clone(),
+        }),
+        None => {
+            let message = format!("{name}: topic has no owner, its data is kept");
+            let mut verdict = Verdict::of(Outcome::Unchanged, Reason::Applied, message);
+            topic.record.describe(&mut verdict);
+            Ok(Some(verdict))
+        }
     }
 }
 

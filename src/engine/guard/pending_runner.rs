@@ -35,26 +35,24 @@ impl PendingRunner {
         };
         let change = match &before.record.target {
             Target::Deletion => Change::Delete(DeletedBy::Pending),
-            Target::Settings { .. } => {
-                Change::Resume(before.record.target.layers(&self.guard.config.defaults))
-            }
+            target @ Target::Settings { .. } => Change::Resume(target.layers(&self.guard.config.defaults)),
         };
         self.guard.change(&lock, &topic, change, false)?;
-        let differs = |now: &Verdict| {
-            let before = &before.verdict;
-            now.message != before.message
-                || now.partitions != before.partitions
-                || now.reason != before.reason
+        self.report_new_verdict(&topic, &before.verdict);
+        Ok(())
+    }
+
+    /// Wakes the operator if the change is still pending, with another verdict than `before`.
+    fn report_new_verdict(&self, topic: &TopicState, before: &Verdict) {
+        let name = topic.record.name.as_str();
+        let Some(pending) = self.guard.pending.get(name) else {
+            return;
         };
-        if self
-            .guard
-            .pending
-            .get(name)
-            .is_some_and(|now| differs(&now.verdict))
+        let now = &pending.verdict;
+        if now.message != before.message || now.partitions != before.partitions || now.reason != before.reason
         {
             self.guard.events.wake(name, topic.record.owner.as_ref());
         }
-        Ok(())
     }
 
     /// Part of a change is in force whose rest is not pending any more: the change is unknown, so no part of
