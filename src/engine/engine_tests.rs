@@ -86,3 +86,15 @@ async fn a_rejected_declaration_adds_no_partitions() {
     assert_eq!(partitions(), 3);
     engine.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_metrics_registry_does_not_keep_a_dropped_engine_alive() {
+    let data = tempfile::tempdir().unwrap();
+    let engine = Engine::start(config(data.path())).await.unwrap();
+    let _metrics = engine.metrics.clone();
+    let scrape = Arc::downgrade(&engine.scrape);
+    let directory = Arc::downgrade(&engine.directory);
+    engine.shutdown().await;
+    drop(engine);
+    assert_eq!((scrape.strong_count(), directory.strong_count()), (0, 0));
+}

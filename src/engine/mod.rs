@@ -62,6 +62,7 @@ pub use wiring::Platform;
 
 use clock_guard::ClockGuard;
 use config::EngineConfig;
+use control::ControlBackend;
 use credential_store::CredentialStore;
 use data_directory::DataDirectory;
 use events::Events;
@@ -73,14 +74,14 @@ use kafka_broker::KafkaBroker;
 use listener_config::ListenerConfig;
 use observer::Observer;
 use producer_ids::ProducerIds;
-use readers::watch::ReaderWatch;
 use refusal::Refusal;
 use retention_passes::RetentionPasses;
+use scrape::Scrape;
 use state_check::StateCheck;
 use topics::registry::TopicRegistry;
 
 use crate::groups::Groups;
-use crate::resource::contract::{EngineEvent, EventKind, ObservedTopic, PassReport};
+use crate::resource::contract::{EngineEvent, ObservedTopic, PassReport};
 use crate::telemetry::metrics::Metrics;
 use crate::wire::limits::Limits;
 
@@ -88,7 +89,7 @@ use crate::wire::limits::Limits;
 #[derive(Debug)]
 pub struct Engine {
     config: Arc<EngineConfig>,
-    directory: DataDirectory,
+    directory: Arc<DataDirectory>,
     events: Arc<Events>,
     metrics: Metrics,
     health: Arc<StorageHealth>,
@@ -99,9 +100,12 @@ pub struct Engine {
     topics: Arc<TopicRegistry>,
     guard: Arc<Guard>,
     runner: Arc<PendingRunner>,
-    watch: Arc<ReaderWatch>,
     passes: Arc<RetentionPasses>,
-    observer: Observer,
+    observer: Arc<Observer>,
+    /// Owned here: the control API has a weak reference, so it keeps no component of a dropped engine alive.
+    control_backend: Arc<ControlBackend>,
+    /// Owned here: the metrics registry has a weak reference.
+    scrape: Arc<Scrape>,
     housekeeping: Arc<Housekeeping>,
     /// What Kafka clients may use of memory and connections.
     client_limits: Limits,
@@ -170,29 +174,6 @@ impl Engine {
     /// One retention pass over all partitions now. Blocks.
     pub fn retention_pass(&self) -> PassReport {
         self.passes.run()
-    }
-
-    /// Confirms that the wall clock is right; runs the pass that waited for it. Blocks.
-    pub(crate) fn confirm_clock(&self) -> PassReport {
-        self.clock_guard.confirm();
-        self.clock_guard.store(&self.topics.store);
-        self.runner.wake_due();
-        self.passes.run()
-    }
-
-    /// Confirms that the state store is to be used as it is; runs the pass that waited for it. Blocks.
-    ///
-    /// # Errors
-    /// It cannot be stored; the doubt stays.
-    pub(crate) fn confirm_state(&self) -> Result<PassReport, Refusal> {
-        let lock = self.topics.lock()?;
-        if self.state_check.confirm(&self.directory, &self.topics.store)? {
-            let message = "the state store is confirmed as it is; changes and retention continue";
-            self.events.emit(EventKind::StorageChanged, "", None, message);
-            self.guard.pending.wake_all();
-        }
-        drop(lock);
-        Ok(self.passes.run())
     }
 }
 

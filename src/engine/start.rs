@@ -95,7 +95,7 @@ impl Starting {
             let _ = engine.control.set(address);
             engine.running.servers.lock().push(task);
         }
-        control.show(&engine);
+        control.show(&engine.control_backend);
         Ok(engine)
     }
 }

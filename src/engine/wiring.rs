@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::engine::clock_guard::{ClockGuard, Earlier};
 use crate::engine::config::EngineConfig;
-use crate::engine::control::Control;
+use crate::engine::control::{Control, ControlBackend};
 use crate::engine::data_directory::DataDirectory;
 use crate::engine::events::Events;
 use crate::engine::guard::checker::Checker;
@@ -24,7 +24,7 @@ use crate::engine::readers::watch::ReaderWatch;
 use crate::engine::removals::Removals;
 use crate::engine::resources::Resources;
 use crate::engine::retention_passes::{PassState, RetentionPasses};
-use crate::engine::scrape::Scrape;
+use crate::engine::scrape::{Scrape, ScrapeCollector};
 use crate::engine::state_check::{StateCheck, generation_of};
 use crate::engine::stop::Running;
 use crate::engine::topics::alter;
@@ -81,7 +81,7 @@ pub(super) fn load(
     scan.open(&engine.topics);
     // A later start that does not find it knows that it is lost.
     engine.clock_guard.store(&engine.topics.store);
-    let scrape = Scrape::new(Arc::downgrade(&engine));
+    let scrape = ScrapeCollector::new(Arc::downgrade(&engine.scrape));
     engine.metrics.register(Box::new(scrape));
     Ok(engine)
 }
@@ -90,7 +90,7 @@ pub(super) fn load(
 struct Wiring<'a> {
     config: Arc<EngineConfig>,
     control: &'a Control,
-    directory: DataDirectory,
+    directory: Arc<DataDirectory>,
     files: Arc<dyn Files>,
     resources: Resources,
     store: Store,
@@ -151,7 +151,7 @@ impl<'a> Wiring<'a> {
             state_check: Arc::new(state_check),
             catalog: Arc::default(),
             control,
-            directory,
+            directory: Arc::new(directory),
             files,
             resources,
             store,
@@ -171,8 +171,11 @@ impl<'a> Wiring<'a> {
         let watch = Arc::new(self.reader_watch());
         let passes = Arc::new(self.passes(&watch, &runner));
         let reports = Arc::new(self.reader_reports());
+        let observer = Arc::new(self.observer(&passes, &reports));
         Ok(Engine {
-            observer: self.observer(&passes, &reports),
+            control_backend: Arc::new(self.control_backend(&guard, &passes, &observer)),
+            scrape: Arc::new(self.scrape(&guard, &passes)),
+            observer,
             housekeeping: Arc::new(self.housekeeping(&topics, &passes, reports)),
             config: self.config,
             directory: self.directory,
@@ -186,7 +189,6 @@ impl<'a> Wiring<'a> {
             topics,
             guard,
             runner,
-            watch,
             passes,
             client_limits: self.resources.clients,
             credentials: self.control.credentials().clone(),
@@ -198,6 +200,41 @@ impl<'a> Wiring<'a> {
                 servers: Mutex::default(),
             },
         })
+    }
+
+    fn control_backend(
+        &self,
+        guard: &Arc<Guard>,
+        passes: &Arc<RetentionPasses>,
+        observer: &Arc<Observer>,
+    ) -> ControlBackend {
+        ControlBackend {
+            clock: Arc::clone(&self.config.clock),
+            runner: Arc::clone(&passes.runner),
+            observer: Arc::clone(observer),
+            topics: Arc::clone(&guard.topics),
+            guard: Arc::clone(guard),
+            passes: Arc::clone(passes),
+            clock_guard: Arc::clone(&self.clock_guard),
+            state_check: Arc::clone(&self.state_check),
+            health: Arc::clone(&self.health),
+            directory: Arc::clone(&self.directory),
+            events: Arc::clone(&self.events),
+        }
+    }
+
+    fn scrape(&self, guard: &Arc<Guard>, passes: &Arc<RetentionPasses>) -> Scrape {
+        Scrape {
+            topics: Arc::clone(&guard.topics),
+            guard: Arc::clone(guard),
+            passes: Arc::clone(passes),
+            clock_guard: Arc::clone(&self.clock_guard),
+            state_check: Arc::clone(&self.state_check),
+            health: Arc::clone(&self.health),
+            groups: Arc::clone(&self.groups),
+            watch: Arc::clone(&passes.watch),
+            metrics: self.control.metrics().clone(),
+        }
     }
 
     fn readers(&self) -> TopicReaders {

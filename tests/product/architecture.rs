@@ -348,6 +348,23 @@ fn shipped() -> Vec<(String, String)> {
 }
 
 #[test]
+fn no_component_uses_the_whole_engine() {
+    let wiring = ["mod.rs", "start.rs", "wiring.rs", "stop.rs"];
+    let unrelated = regex::Regex::new(r"(?m)^\s*//.*|\b(?:Table|base64)::Engine\b").unwrap();
+    let engine = regex::Regex::new(r"\bEngine\b").unwrap();
+    let mut found = Vec::new();
+    for (file, code) in shipped() {
+        let is_component = file
+            .strip_prefix("engine/")
+            .is_some_and(|name| !wiring.contains(&name));
+        if is_component && engine.is_match(&unrelated.replace_all(&code, "")) {
+            found.push(file);
+        }
+    }
+    assert!(found.is_empty(), "these use `Engine`: {found:?}");
+}
+
+#[test]
 fn a_reason_is_written_only_in_its_enum() {
     let mut found = Vec::new();
     for (file, code) in shipped() {

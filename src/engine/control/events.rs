@@ -22,25 +22,25 @@ pub(super) async fn history(
     State(control): State<Control>,
     query: Asked<EventQuery>,
 ) -> Result<Json<EventList>, Failure> {
-    let Some(engine) = control.engine() else {
+    let Some(backend) = control.backend() else {
         return Err(Failure::not_ready(&control.waiting()));
     };
-    Ok(Json(engine.events.history(&query?.0)))
+    Ok(Json(backend.events.history(&query?.0)))
 }
 
 pub(super) async fn stream(
     State(control): State<Control>,
     headers: HeaderMap,
 ) -> Result<Sse<impl Stream<Item = Result<Event, serde_json::Error>>>, Failure> {
-    let Some(engine) = control.engine() else {
+    let Some(backend) = control.backend() else {
         return Err(Failure::not_ready(&control.waiting()));
     };
     let after = headers
         .get("last-event-id")
         .and_then(|value| value.to_str().ok()?.parse().ok())
-        .unwrap_or_else(|| engine.events.last());
-    let (past, live) = engine.events.listen_after(after);
-    drop(engine);
+        .unwrap_or_else(|| backend.events.last());
+    let (past, live) = backend.events.listen_after(after);
+    drop(backend);
     let state = (VecDeque::from(past), live, control, 0_usize);
     let events = stream::unfold(state, |(mut past, mut live, control, turn)| async move {
         if let Some(event) = past.pop_front() {
@@ -68,8 +68,8 @@ pub(super) async fn stream(
 /// Returns once a topic could be observed, another one at each turn. So the stream falls silent when the
 /// engine hangs, although the task that writes it still runs.
 async fn observed(control: &Control, turn: usize) {
-    let Some(engine) = control.engine() else { return };
-    let observed = tokio::task::spawn_blocking(move || engine.observer.observe_by_turn(turn));
+    let Some(backend) = control.backend() else { return };
+    let observed = tokio::task::spawn_blocking(move || backend.observer.observe_by_turn(turn));
     tokio::select! {
         () = control.shared.stop.cancelled() => {}
         _ = observed => {}

@@ -41,8 +41,8 @@ impl Collector for Early {
         let Some(shared) = self.0.upgrade() else {
             return Ok(());
         };
-        let health = match shared.engine.get().and_then(Weak::upgrade) {
-            Some(engine) => (*engine.health.now()).clone(),
+        let health = match shared.backend.get().and_then(Weak::upgrade) {
+            Some(backend) => (*backend.health.now()).clone(),
             None => shared.waiting(),
         };
         let help = "1 if storage serves, else 0, with the reason";

@@ -5,6 +5,7 @@
 //! from one that starts over and over. Probes are open; everything else needs the bearer token where one is
 //! configured, and an address that is not loopback must have one, and TLS.
 mod auth;
+mod backend;
 mod events;
 #[cfg(feature = "failpoints")]
 mod failpoints;
@@ -24,9 +25,11 @@ use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use backend::ControlBackend;
+
+use crate::engine::EngineError;
 use crate::engine::config::EngineConfig;
 use crate::engine::credential_store::CredentialStore;
-use crate::engine::{Engine, EngineError};
 use crate::log::recovery_progress::RecoveryProgress;
 use crate::resource::contract::Health;
 use crate::resource::reason::Reason;
@@ -43,7 +46,7 @@ pub(crate) struct Control {
 
 #[derive(Debug)]
 struct Shared {
-    engine: OnceLock<Weak<Engine>>,
+    backend: OnceLock<Weak<ControlBackend>>,
     /// Why there is no engine yet, or none at all.
     waiting: Mutex<Health>,
     recovery: Arc<RecoveryProgress>,
@@ -71,7 +74,7 @@ impl Control {
     /// Nothing to show yet.
     pub(crate) fn new(config: &EngineConfig, credentials: CredentialStore, stop: CancellationToken) -> Self {
         let shared = Arc::new(Shared {
-            engine: OnceLock::new(),
+            backend: OnceLock::new(),
             waiting: Mutex::new(Health {
                 reason: Reason::Recovering,
                 message: "the data directory is being loaded".to_owned(),
@@ -92,8 +95,8 @@ impl Control {
     }
 
     /// From now on the engine is shown.
-    pub(crate) fn show(&self, engine: &Arc<Engine>) {
-        let _ = self.shared.engine.set(Arc::downgrade(engine));
+    pub(crate) fn show(&self, backend: &Arc<ControlBackend>) {
+        let _ = self.shared.backend.set(Arc::downgrade(backend));
     }
 
     /// There will be no engine, for this reason.
@@ -101,8 +104,8 @@ impl Control {
         *self.shared.waiting.lock() = Health { reason, message };
     }
 
-    fn engine(&self) -> Option<Arc<Engine>> {
-        self.shared.engine.get().and_then(Weak::upgrade)
+    fn backend(&self) -> Option<Arc<ControlBackend>> {
+        self.shared.backend.get().and_then(Weak::upgrade)
     }
 
     /// Counts what is read again, to be shown until there is an engine.

@@ -16,13 +16,13 @@ const LIVENESS_LIMIT_MS: i64 = 5 * 60 * 1000;
 /// because a new container may get the volume mounted right. A full or read-only volume is no reason: reading
 /// goes on there, a restart frees nothing, and on a read-only volume no engine starts.
 pub(super) async fn healthz(State(control): State<Control>) -> Response {
-    let Some(engine) = control.engine() else {
+    let Some(backend) = control.backend() else {
         return answer(StatusCode::OK, &control.waiting());
     };
-    let health = engine.health.now();
-    let since_ms = engine.health.unhealthy_since_ms();
+    let health = backend.health.now();
+    let since_ms = backend.health.unhealthy_since_ms();
     let failing = !can_be_read(&health);
-    let waited_ms = since_ms.map_or(0, |since| engine.config.clock.wall_ms().saturating_sub(since));
+    let waited_ms = since_ms.map_or(0, |since| backend.clock.wall_ms().saturating_sub(since));
     if failing && waited_ms > LIVENESS_LIMIT_MS {
         return answer(StatusCode::SERVICE_UNAVAILABLE, &health);
     }
@@ -32,10 +32,10 @@ pub(super) async fn healthz(State(control): State<Control>) -> Response {
 /// Ready: loaded, and records can be fetched. While a full volume keeps clients away, no reader can catch up,
 /// and a change that would free space stays blocked; producers get an error that they retry.
 pub(super) async fn readyz(State(control): State<Control>) -> Response {
-    let Some(engine) = control.engine() else {
+    let Some(backend) = control.backend() else {
         return answer(StatusCode::SERVICE_UNAVAILABLE, &control.waiting());
     };
-    let health = engine.health.now();
+    let health = backend.health.now();
     let status = if can_be_read(&health) {
         StatusCode::OK
     } else {

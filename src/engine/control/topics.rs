@@ -1,13 +1,10 @@
 //! Topics and the pass. Every handler asks the engine on a thread that may wait for the disk.
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 
-use super::Control;
 use super::problem::Failure;
-use crate::engine::Engine;
+use super::{Control, ControlBackend};
 use crate::engine::refusal::Refusal;
 use crate::resource::contract::{
     DeleteTopic, DesiredTopic, ObservedTopic, OwnedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
@@ -21,19 +18,19 @@ type Desired = Result<Json<DesiredTopic>, JsonRejection>;
 
 async fn ask<T: Send + 'static>(
     control: &Control,
-    question: impl FnOnce(&Arc<Engine>) -> Result<T, Refusal> + Send + 'static,
+    question: impl FnOnce(&ControlBackend) -> Result<T, Refusal> + Send + 'static,
 ) -> Answer<T> {
-    let Some(engine) = control.engine() else {
+    let Some(backend) = control.backend() else {
         return Err(Failure::not_ready(&control.waiting()));
     };
-    let answer = tokio::task::spawn_blocking(move || question(&engine))
+    let answer = tokio::task::spawn_blocking(move || question(&backend))
         .await
         .map_err(|error| Failure::internal(error.to_string()))?;
     Ok(Json(answer?))
 }
 
 pub(super) async fn list(State(control): State<Control>) -> Answer<TopicList> {
-    ask(&control, |engine| Ok(engine.observer.observe_all())).await
+    ask(&control, |backend| Ok(backend.observer.observe_all())).await
 }
 
 pub(super) async fn overview(
@@ -41,17 +38,17 @@ pub(super) async fn overview(
     query: Asked<TopicQuery>,
 ) -> Answer<TopicOverviews> {
     let Query(query) = query?;
-    ask(&control, move |engine| Ok(engine.observer.overview(&query))).await
+    ask(&control, move |backend| Ok(backend.observer.overview(&query))).await
 }
 
 pub(super) async fn show(State(control): State<Control>, topic: Name) -> Answer<ObservedTopic> {
     let Path(topic) = topic?;
-    ask(&control, move |engine| engine.observer.observe(&topic)).await
+    ask(&control, move |backend| backend.observer.observe(&topic)).await
 }
 
 pub(super) async fn apply(State(control): State<Control>, topic: Name, desired: Desired) -> Answer<Verdict> {
     let (Path(topic), Json(desired)) = (topic?, desired?);
-    ask(&control, move |engine| engine.guard.apply(&topic, &desired)).await
+    ask(&control, move |backend| backend.guard.apply(&topic, &desired)).await
 }
 
 pub(super) async fn plan(
@@ -61,7 +58,10 @@ pub(super) async fn plan(
     desired: Desired,
 ) -> Answer<Verdict> {
     let (Path(topic), Query(query), Json(desired)) = (topic?, query?, desired?);
-    ask(&control, move |engine| engine.guard.plan(&topic, &desired, query)).await
+    ask(&control, move |backend| {
+        backend.guard.plan(&topic, &desired, query)
+    })
+    .await
 }
 
 pub(super) async fn delete(
@@ -70,7 +70,7 @@ pub(super) async fn delete(
     request: Result<Query<DeleteTopic>, QueryRejection>,
 ) -> Answer<Verdict> {
     let (Path(topic), Query(request)) = (topic?, request?);
-    ask(&control, move |engine| engine.guard.delete(&topic, &request)).await
+    ask(&control, move |backend| backend.guard.delete(&topic, &request)).await
 }
 
 pub(super) async fn readers(
@@ -79,8 +79,8 @@ pub(super) async fn readers(
     query: Asked<PositionQuery>,
 ) -> Answer<ReaderList> {
     let (Path(topic), Query(query)) = (topic?, query?);
-    ask(&control, move |engine| {
-        engine.observer.observe_readers(&topic, query)
+    ask(&control, move |backend| {
+        backend.observer.observe_readers(&topic, query)
     })
     .await
 }
@@ -91,8 +91,8 @@ pub(super) async fn all_readers(
     query: Asked<ReaderQuery>,
 ) -> Answer<ReaderOverviews> {
     let Query(query) = query?;
-    ask(&control, move |engine| {
-        Ok(engine.observer.observe_all_readers(query))
+    ask(&control, move |backend| {
+        Ok(backend.observer.observe_all_readers(query))
     })
     .await
 }
@@ -103,26 +103,26 @@ pub(super) async fn segments(
     query: Asked<SegmentQuery>,
 ) -> Answer<SegmentList> {
     let (Path((topic, partition)), Query(query)) = (path?, query?);
-    ask(&control, move |engine| {
-        engine.observer.observe_segments(&topic, partition, &query)
+    ask(&control, move |backend| {
+        backend.observer.observe_segments(&topic, partition, &query)
     })
     .await
 }
 
 pub(super) async fn pass(State(control): State<Control>) -> Answer<PassReport> {
-    ask(&control, |engine| Ok(engine.retention_pass())).await
+    ask(&control, |backend| Ok(backend.passes.run())).await
 }
 
 /// The operator's word that the wall clock is right; then the pass that had waited for it.
 pub(super) async fn confirm_clock(State(control): State<Control>) -> Answer<PassReport> {
-    ask(&control, |engine| Ok(engine.confirm_clock())).await
+    ask(&control, |backend| Ok(backend.confirm_clock())).await
 }
 
 /// The operator's word that the state store is to be used as it is; then the pass that had waited for it.
 pub(super) async fn confirm_state(State(control): State<Control>) -> Answer<PassReport> {
-    ask(&control, |engine| engine.confirm_state()).await
+    ask(&control, |backend| backend.confirm_state()).await
 }
 
 pub(super) async fn owned_topics(State(control): State<Control>) -> Answer<Vec<OwnedTopic>> {
-    ask(&control, |engine| Ok(engine.observer.owned_topics())).await
+    ask(&control, |backend| Ok(backend.observer.owned_topics())).await
 }

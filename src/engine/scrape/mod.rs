@@ -11,20 +11,43 @@ mod reader_series;
 mod readers;
 
 use std::fmt;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 
-use crate::engine::Engine;
+use crate::engine::clock_guard::ClockGuard;
+use crate::engine::guard::Guard;
+use crate::engine::health::StorageHealth;
 use crate::engine::readers::record_times::RecordTimes;
+use crate::engine::readers::watch::ReaderWatch;
+use crate::engine::retention_passes::RetentionPasses;
 use crate::engine::scrape::reader_series::ReadersScraped;
+use crate::engine::state_check::StateCheck;
+use crate::engine::topics::registry::TopicRegistry;
+use crate::groups::Groups;
+use crate::telemetry::metrics::Metrics;
 use crate::telemetry::series::{GaugeValue, Labels, Series};
 
-/// Reads the engine at each scrape.
+/// The components that are read at each scrape.
 #[derive(Debug)]
 pub(crate) struct Scrape {
-    engine: Weak<Engine>,
+    pub topics: Arc<TopicRegistry>,
+    pub groups: Arc<Groups>,
+    pub guard: Arc<Guard>,
+    pub watch: Arc<ReaderWatch>,
+    pub passes: Arc<RetentionPasses>,
+    pub clock_guard: Arc<ClockGuard>,
+    pub state_check: Arc<StateCheck>,
+    pub health: Arc<StorageHealth>,
+    pub metrics: Metrics,
+}
+
+/// A [`Scrape`] in the metrics registry.
+#[derive(Debug)]
+pub(crate) struct ScrapeCollector {
+    /// Weak, because its components own the registry: a cycle would keep the logs and the store open.
+    scrape: Weak<Scrape>,
     times: RecordTimes,
 }
 
@@ -42,10 +65,10 @@ fn figure(count: usize) -> i64 {
 }
 
 /// How many groups there are of each kind and state, all of them reported, and the members of each.
-fn groups(engine: &Engine) -> [Series<GaugeValue>; 2] {
+fn groups(scrape: &Scrape) -> [Series<GaugeValue>; 2] {
     let mut count = Series::new("tidemark_groups", "Groups by protocol and state");
     let mut members = Series::new("tidemark_group_members", "Members of a group");
-    let groups = engine.groups.groups();
+    let groups = scrape.groups.groups();
     for (protocol, states) in GROUP_STATES {
         for state in *states {
             let in_it = groups
@@ -68,8 +91,8 @@ fn groups(engine: &Engine) -> [Series<GaugeValue>; 2] {
 }
 
 /// The changes that are pending, each with its reason and since when.
-fn pending(engine: &Engine) -> [Series<GaugeValue>; 3] {
-    let all = engine.guard.pending.overview();
+fn pending(scrape: &Scrape) -> [Series<GaugeValue>; 3] {
+    let all = scrape.guard.pending.overview();
     let count = Series::single(
         "tidemark_pending_changes",
         "Changes that are pending",
@@ -96,8 +119,8 @@ fn pending(engine: &Engine) -> [Series<GaugeValue>; 3] {
 }
 
 /// Figures of the engine as a whole.
-fn whole(engine: &Engine) -> Vec<Series<GaugeValue>> {
-    let volume = engine.health.volume();
+fn whole(scrape: &Scrape) -> Vec<Series<GaugeValue>> {
+    let volume = scrape.health.volume();
     [
         (
             "tidemark_volume_size_bytes",
@@ -112,46 +135,46 @@ fn whole(engine: &Engine) -> Vec<Series<GaugeValue>> {
         (
             "tidemark_open_segment_files",
             "Segment files open",
-            figure(engine.topics.opener.handles.len()),
+            figure(scrape.topics.opener.handles.len()),
         ),
         (
             "tidemark_group_memory_bytes",
             "Memory that groups and their positions use",
-            figure(engine.groups.held_bytes()),
+            figure(scrape.groups.held_bytes()),
         ),
         (
             "tidemark_readers_low_headroom",
             "Readers about to lose records",
-            figure(engine.watch.low.lock().len()),
+            figure(scrape.watch.low.lock().len()),
         ),
     ]
     .map(|(name, help, value)| Series::single(name, help, value))
     .into()
 }
 
-impl Scrape {
-    pub fn new(engine: Weak<Engine>) -> Self {
+impl ScrapeCollector {
+    pub fn new(scrape: Weak<Scrape>) -> Self {
         Self {
-            engine,
+            scrape,
             times: RecordTimes::default(),
         }
     }
 }
 
-impl Collector for Scrape {
+impl Collector for ScrapeCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(engine) = self.engine.upgrade() else {
+        let Some(scrape) = self.scrape.upgrade() else {
             return Ok(());
         };
-        let now_ms = engine.clock_guard.now_for_verdict();
-        let known = ReadersScraped::read(&engine.topics.catalog, &engine.guard.checker, now_ms);
-        readers::lost(&engine, &known, &mut encoder)?;
+        let now_ms = scrape.clock_guard.now_for_verdict();
+        let known = ReadersScraped::read(&scrape.topics.catalog, &scrape.guard.checker, now_ms);
+        readers::lost(&scrape, &known, &mut encoder)?;
         let mut times = self.times.lookup();
-        let mut all: Vec<Series<GaugeValue>> = readers::gauges(&engine, &known, &mut times, now_ms).into();
-        all.extend(partitions::gauges(&engine, &mut times, now_ms));
-        all.extend(groups(&engine));
-        all.extend(pending(&engine));
-        all.extend(whole(&engine));
+        let mut all: Vec<Series<GaugeValue>> = readers::gauges(&scrape, &known, &mut times, now_ms).into();
+        all.extend(partitions::gauges(&scrape, &mut times, now_ms));
+        all.extend(groups(&scrape));
+        all.extend(pending(&scrape));
+        all.extend(whole(&scrape));
         let mut left_out = Series::new(
             "tidemark_series_left_out",
             "Series omitted by the cardinality limit, by metric; of tidemark_reader: partitions that a reader has no series for",

@@ -1,11 +1,12 @@
 //! Series of partitions.
+use crate::engine::findings;
 use crate::engine::readers::record_times::Lookup;
-use crate::engine::{Engine, findings};
+use crate::engine::scrape::Scrape;
 use crate::retention::Rules;
 use crate::telemetry::series::{GaugeValue, Labels, Series};
 
 /// Offsets, sizes and limits of each partition.
-pub(super) fn gauges(engine: &Engine, times: &mut Lookup<'_>, now_ms: i64) -> [Series<GaugeValue>; 10] {
+pub(super) fn gauges(scrape: &Scrape, times: &mut Lookup<'_>, now_ms: i64) -> [Series<GaugeValue>; 10] {
     let mut log_start = Series::new("tidemark_log_start_offset", "First offset that may be read");
     let mut log_end = Series::new("tidemark_log_end_offset", "Offset of the next record");
     let mut high_watermark = Series::new("tidemark_high_watermark", "First offset that may not be read yet");
@@ -23,13 +24,13 @@ pub(super) fn gauges(engine: &Engine, times: &mut Lookup<'_>, now_ms: i64) -> [S
         "tidemark_retention_limit_bytes",
         "The retention.bytes in force; absent where there is no limit",
     );
-    let mut blocked = blocked_everywhere(engine);
+    let mut blocked = blocked_everywhere(scrape);
     let mut blocked_bytes = Series::new(
         "tidemark_retention_blocked_bytes",
         "Bytes past the retention limit that are kept because of a future timestamp",
     );
-    let future_timestamps = engine.passes.state.blocked();
-    for topic in engine.topics.catalog.snapshot().iter() {
+    let future_timestamps = scrape.passes.state.blocked();
+    for topic in scrape.topics.catalog.snapshot().iter() {
         let name = &topic.record.name;
         for (partition, log) in topic.logs() {
             let labels = || -> Labels { vec![("topic", name.clone()), ("partition", partition.to_string())] };
@@ -82,14 +83,14 @@ pub(super) fn gauges(engine: &Engine, times: &mut Lookup<'_>, now_ms: i64) -> [S
 }
 
 /// What blocks retention on all partitions; the others are added to it.
-fn blocked_everywhere(engine: &Engine) -> Series<GaugeValue> {
+fn blocked_everywhere(scrape: &Scrape) -> Series<GaugeValue> {
     let mut blocked = Series::new(
         "tidemark_retention_blocked",
         "1 if segments past the retention limit are kept, with the reason",
     );
     for (reason, holds) in [
-        ("clock_jump", engine.passes.state.is_blocked_by_clock()),
-        ("state_missing", engine.state_check.is_in_doubt()),
+        ("clock_jump", scrape.passes.state.is_blocked_by_clock()),
+        ("state_missing", scrape.state_check.is_in_doubt()),
     ] {
         if holds {
             blocked.push(vec![("reason", reason.to_owned())], GaugeValue::Whole(1));

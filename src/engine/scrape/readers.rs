@@ -4,8 +4,8 @@ use std::fmt;
 
 use prometheus_client::encoding::DescriptorEncoder;
 
-use crate::engine::Engine;
 use crate::engine::readers::record_times::Lookup;
+use crate::engine::scrape::Scrape;
 use crate::engine::scrape::reader_series::{ReaderSeries, ReadersScraped};
 use crate::telemetry::metrics::{TopicReader, reader_label};
 use crate::telemetry::series::{GaugeValue, Labels, Series};
@@ -26,7 +26,7 @@ fn on_partition(one: &ReaderSeries) -> Labels {
 
 /// Where each reader is on a partition, and how far from a loss.
 pub(super) fn gauges(
-    engine: &Engine,
+    scrape: &Scrape,
     readers: &ReadersScraped,
     times: &mut Lookup<'_>,
     now_ms: i64,
@@ -58,7 +58,7 @@ pub(super) fn gauges(
         lag.put(&labels, Some(GaugeValue::Whole(one.lag)));
         behind.put(
             &labels,
-            behind_ms(engine, one, times, now_ms).map(GaugeValue::Millis),
+            behind_ms(scrape, one, times, now_ms).map(GaugeValue::Millis),
         );
         seconds.put(&labels, one.headroom_ms.map(GaugeValue::Millis));
         bytes.put(&labels, one.headroom_bytes.map(GaugeValue::Whole));
@@ -74,11 +74,11 @@ pub(super) fn gauges(
     [committed, lag, behind, seconds, bytes, at_risk, safe]
 }
 
-fn behind_ms(engine: &Engine, one: &ReaderSeries, times: &mut Lookup<'_>, now_ms: i64) -> Option<i64> {
+fn behind_ms(scrape: &Scrape, one: &ReaderSeries, times: &mut Lookup<'_>, now_ms: i64) -> Option<i64> {
     if one.lag == 0 {
         return Some(0);
     }
-    let topic = engine.topics.catalog.by_name(&one.topic)?;
+    let topic = scrape.topics.catalog.by_name(&one.topic)?;
     let next_ms = times.at(&topic, one.partition, one.next)?;
     Some(now_ms.saturating_sub(next_ms).max(0))
 }
@@ -86,7 +86,7 @@ fn behind_ms(engine: &Engine, one: &ReaderSeries, times: &mut Lookup<'_>, now_ms
 /// What readers lost, by retention and by changes that were allowed to. A reader has its series from the
 /// moment it is known, at 0: an alert on the increase needs the figure from before the first loss.
 pub(super) fn lost(
-    engine: &Engine,
+    scrape: &Scrape,
     readers: &ReadersScraped,
     encoder: &mut DescriptorEncoder<'_>,
 ) -> fmt::Result {
@@ -99,12 +99,12 @@ pub(super) fn lost(
         (
             "tidemark_reader_lost_records",
             "Records that retention deleted before a reader had read them",
-            engine.metrics.lost_records(),
+            scrape.metrics.lost_records(),
         ),
         (
             "tidemark_loss_accepted_records",
             "Unread records that a change with onLoss: Allow gave up",
-            engine.guard.losses.sums(),
+            scrape.guard.losses.sums(),
         ),
     ] {
         for label in &known {
