@@ -8,7 +8,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::ClusterError;
-use super::connection::{Connection, LARGEST_ANSWER};
+use super::connection::{BrokerConnection, LARGEST_ANSWER};
 use super::options::ConnectOptions;
 use super::requests::{Api, Ask, decode};
 
@@ -16,21 +16,21 @@ use super::requests::{Api, Ask, decode};
 const CONNECT: Duration = Duration::from_secs(10);
 
 /// A broker. Requests to it go one after the other over one connection, which is made when it is needed.
-pub(super) struct Broker {
+pub(super) struct BrokerClient {
     /// `host:port`.
     pub address: String,
     /// The node id by which the cluster advertises this address.
     id: Option<i32>,
-    connection: Mutex<Option<Connection>>,
+    connection: Mutex<Option<BrokerConnection>>,
 }
 
-impl fmt::Debug for Broker {
+impl fmt::Debug for BrokerClient {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "Broker({})", self.address)
     }
 }
 
-impl Broker {
+impl BrokerClient {
     /// Does not connect yet.
     pub fn new(address: String, id: Option<i32>) -> Self {
         Self {
@@ -102,15 +102,15 @@ impl Broker {
 
     async fn usable(
         &self,
-        connection: Option<Connection>,
+        connection: Option<BrokerConnection>,
         options: &ConnectOptions,
-    ) -> Result<Connection, ClusterError> {
+    ) -> Result<BrokerConnection, ClusterError> {
         if let Some(mut connection) = connection
             && connection.is_usable(options).await
         {
             return Ok(connection);
         }
-        let opened = timeout(CONNECT, Connection::open(&self.address, options)).await;
+        let opened = timeout(CONNECT, BrokerConnection::open(&self.address, options)).await;
         opened
             .unwrap_or_else(|_| Err(self.no_connection()))
             .map_err(|error| match (error, self.id) {

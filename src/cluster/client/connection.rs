@@ -29,7 +29,7 @@ trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 /// A connection that is ready for requests.
-pub(super) struct Connection {
+pub(super) struct BrokerConnection {
     client: Client<Box<dyn Stream>>,
     broker: String,
     /// First and last version of each API that the broker has.
@@ -40,13 +40,13 @@ pub(super) struct Connection {
     suspicion: Option<&'static str>,
 }
 
-impl fmt::Debug for Connection {
+impl fmt::Debug for BrokerConnection {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "Connection({})", self.broker)
     }
 }
 
-impl Connection {
+impl BrokerConnection {
     /// Connects to `broker` (`host:port`) and shows it the credentials.
     pub async fn open(broker: &str, options: &ConnectOptions) -> Result<Self, ClusterError> {
         let unreachable = |problem: String| ClusterError::Unreachable {

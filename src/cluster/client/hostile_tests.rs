@@ -126,7 +126,9 @@ async fn nothing_is_changed_on_a_broker_older_than_3_9() {
     const OF_3_8: [u8; 22] = [0, 0, 3, 0, 1, 0, 0, 0, 16, 0, 0, 20, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0];
     let address = listener(|key, correlation| (key == 18).then(|| frame(key, correlation, &OF_3_8))).await;
     let options = ConnectOptions::new([address.clone()]);
-    let mut broker = connection::Connection::open(&address, &options).await.unwrap();
+    let mut broker = connection::BrokerConnection::open(&address, &options)
+        .await
+        .unwrap();
     let error = broker
         .ask(&kafka_protocol::messages::DeleteTopicsRequest::default())
         .await

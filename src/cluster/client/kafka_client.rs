@@ -20,7 +20,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout_at;
 use uuid::Uuid;
 
-use super::broker::Broker;
+use super::broker::BrokerClient;
 use super::connection::LARGEST_ANSWER;
 use super::loaded::{Coordinators, Loaded, probes};
 use super::requests::{Api, Ask, CREATE_TOPICS, STREAMS_GROUP_DESCRIBE, decode};
@@ -77,7 +77,7 @@ impl KafkaClient {
         self.routing.reconnect(options);
     }
 
-    async fn ask<R: Ask>(&self, broker: &Broker, request: &R) -> Result<R::Response, ClusterError> {
+    async fn ask<R: Ask>(&self, broker: &BrokerClient, request: &R) -> Result<R::Response, ClusterError> {
         let deadline = self.routing.deadline();
         broker.ask(&self.routing.options(), deadline, request).await
     }
@@ -89,7 +89,7 @@ impl KafkaClient {
 
     async fn exchange<R: Request + Sync>(
         &self,
-        broker: &Broker,
+        broker: &BrokerClient,
         api: &Api,
         request: &R,
     ) -> Result<Bytes, ClusterError> {
@@ -103,7 +103,7 @@ impl KafkaClient {
     /// again with more reserved.
     async fn fetch_within_budget(
         &self,
-        broker: &Broker,
+        broker: &BrokerClient,
         max_bytes: i32,
         request: &m::FetchRequest,
     ) -> Result<m::FetchResponse, ClusterError> {
@@ -130,7 +130,7 @@ impl KafkaClient {
     }
 
     /// The broker that takes changes of the cluster; with KRaft every broker passes them on.
-    async fn controller(&self) -> Result<Arc<Broker>, ClusterError> {
+    async fn controller(&self) -> Result<Arc<BrokerClient>, ClusterError> {
         let deadline = self.routing.deadline();
         let cluster = self.describe_cluster().await?;
         let controller = cluster.controller.ok_or(ErrorCode::BrokerNotAvailable)?;
@@ -146,12 +146,12 @@ impl KafkaClient {
 
     async fn by_coordinator<V, Asker, Asked>(&self, groups: Vec<Arc<str>>, ask: Asker) -> Answers<Arc<str>, V>
     where
-        Asker: Fn(Arc<Broker>, Vec<Arc<str>>) -> Asked,
+        Asker: Fn(Arc<BrokerClient>, Vec<Arc<str>>) -> Asked,
         Asked: Future<Output = Result<Answers<Arc<str>, V>, ClusterError>>,
     {
         let route = |groups, refresh| self.routing.coordinators(groups, refresh);
         let ask = &ask;
-        let in_parts = |broker: Arc<Broker>, groups: Vec<Arc<str>>| async move {
+        let in_parts = |broker: Arc<BrokerClient>, groups: Vec<Arc<str>>| async move {
             let mut answers = Answers::new();
             for groups in groups.chunks(GROUPS_AT_ONCE) {
                 answers.extend(ask(Arc::clone(&broker), groups.to_vec()).await?);
@@ -164,7 +164,7 @@ impl KafkaClient {
     /// Committed offsets of groups at their coordinator.
     async fn ask_committed(
         &self,
-        broker: Arc<Broker>,
+        broker: Arc<BrokerClient>,
         ids: Vec<Arc<str>>,
     ) -> Result<Answers<Arc<str>, Positions>, ClusterError> {
         let group = |id: &Arc<str>| {
@@ -184,7 +184,7 @@ impl KafkaClient {
     /// Describes groups of one type at their coordinator.
     async fn describe(
         &self,
-        broker: &Broker,
+        broker: &BrokerClient,
         kind: GroupType,
         ids: Vec<GroupId>,
     ) -> Result<Answers<Arc<str>, GroupDescription>, ClusterError> {
@@ -251,7 +251,7 @@ impl ClusterClient for KafkaClient {
             .map(|(partition, _)| partition.clone())
             .collect();
         let route = |keys, refresh| self.routing.leaders(keys, refresh);
-        let ask = async |broker: Arc<Broker>, keys: Vec<TopicPartition>| {
+        let ask = async |broker: Arc<BrokerClient>, keys: Vec<TopicPartition>| {
             let topics = by_topic(&keys, |key| {
                 let at = partitions.get(key).and_then(|at| at.timestamp()).unwrap_or(-1);
                 ListOffsetsPartition::default()
@@ -396,7 +396,7 @@ impl ClusterClient for KafkaClient {
         &self,
         groups: &BTreeMap<Arc<str>, GroupType>,
     ) -> Answers<Arc<str>, GroupDescription> {
-        let ask = async |broker: Arc<Broker>, ids: Vec<Arc<str>>| {
+        let ask = async |broker: Arc<BrokerClient>, ids: Vec<Arc<str>>| {
             let mut by_type: BTreeMap<GroupType, Vec<GroupId>> = BTreeMap::new();
             for id in ids {
                 if let Some(kind) = groups.get(&id) {
@@ -424,7 +424,7 @@ impl ClusterClient for KafkaClient {
     }
 
     async fn share_group_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
-        let ask = async |broker: Arc<Broker>, ids: Vec<Arc<str>>| {
+        let ask = async |broker: Arc<BrokerClient>, ids: Vec<Arc<str>>| {
             let group = |id: &Arc<str>| {
                 DescribeShareGroupOffsetsRequestGroup::default()
                     .with_group_id(GroupId(text(id)))
@@ -461,7 +461,7 @@ impl ClusterClient for KafkaClient {
             .with_session_epoch(-1)
             .with_topics(vec![topic]);
         let route = |keys, refresh| self.routing.leaders(keys, refresh);
-        let ask = async |broker: Arc<Broker>, _: Vec<TopicPartition>| {
+        let ask = async |broker: Arc<BrokerClient>, _: Vec<TopicPartition>| {
             let answer = self.fetch_within_budget(&broker, max_bytes, &request).await?;
             ClusterError::check(answer.error_code, None)?;
             let mut topics = answer.responses.into_iter();

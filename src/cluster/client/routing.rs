@@ -13,7 +13,7 @@ use kafka_protocol::protocol::StrBytes;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use super::broker::Broker;
+use super::broker::BrokerClient;
 use super::options::ConnectOptions;
 use super::requests::Ask;
 use super::{Answers, ClusterError, TopicMetadata, TopicPartition};
@@ -26,8 +26,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// Where things were when they were last asked for.
 #[derive(Debug, Default)]
-struct Known {
-    brokers: BTreeMap<i32, Arc<Broker>>,
+struct RouteCache {
+    brokers: BTreeMap<i32, Arc<BrokerClient>>,
     leaders: HashMap<TopicPartition, i32>,
     coordinators: HashMap<Arc<str>, i32>,
 }
@@ -36,7 +36,7 @@ struct Known {
 #[derive(Debug)]
 pub(super) struct Routing {
     options: Mutex<Arc<ConnectOptions>>,
-    known: Mutex<Known>,
+    known: Mutex<RouteCache>,
 }
 
 impl Routing {
@@ -56,7 +56,7 @@ impl Routing {
     pub fn reconnect(&self, mut options: ConnectOptions) {
         options.traffic = Arc::clone(&self.options().traffic);
         *self.options.lock() = Arc::new(options);
-        *self.known.lock() = Known::default();
+        *self.known.lock() = RouteCache::default();
     }
 
     /// When a call that begins now ends.
@@ -84,14 +84,14 @@ impl Routing {
     }
 
     /// Any broker that is connected by now.
-    pub async fn connected(&self, deadline: Instant) -> Result<Arc<Broker>, ClusterError> {
+    pub async fn connected(&self, deadline: Instant) -> Result<Arc<BrokerClient>, ClusterError> {
         match self.connect_to_known(deadline).await {
             Some(broker) => Ok(broker),
             None => Ok(self.bootstrap(deadline).await?.0),
         }
     }
 
-    async fn connect_to_known(&self, deadline: Instant) -> Option<Arc<Broker>> {
+    async fn connect_to_known(&self, deadline: Instant) -> Option<Arc<BrokerClient>> {
         let mut brokers: Vec<_> = self.known.lock().brokers.values().cloned().collect();
         brokers.sort_by_cached_key(|broker| !broker.is_connected());
         for broker in brokers {
@@ -106,14 +106,14 @@ impl Routing {
     async fn bootstrap(
         &self,
         deadline: Instant,
-    ) -> Result<(Arc<Broker>, DescribeClusterResponse), ClusterError> {
+    ) -> Result<(Arc<BrokerClient>, DescribeClusterResponse), ClusterError> {
         let mut failure = ClusterError::Unreachable {
             broker: "(none)".to_owned(),
             problem: "no bootstrap address is given".to_owned(),
         };
         let options = self.options();
         for address in &options.bootstrap {
-            let seed = Arc::new(Broker::new(address.clone(), None));
+            let seed = Arc::new(BrokerClient::new(address.clone(), None));
             match seed.ask(&options, deadline, &describe_cluster()).await {
                 Ok(answer) => {
                     self.learn_brokers(&answer, Some(&seed))?;
@@ -131,7 +131,7 @@ impl Routing {
     fn learn_brokers(
         &self,
         answer: &DescribeClusterResponse,
-        seed: Option<&Arc<Broker>>,
+        seed: Option<&Arc<BrokerClient>>,
     ) -> Result<(), ClusterError> {
         ClusterError::check(answer.error_code, answer.error_message.as_ref())?;
         let mut known = self.known.lock();
@@ -145,14 +145,14 @@ impl Routing {
             let broker_id = broker.broker_id.0;
             let broker = same
                 .cloned()
-                .unwrap_or_else(|| Arc::new(Broker::new(address, Some(broker_id))));
+                .unwrap_or_else(|| Arc::new(BrokerClient::new(address, Some(broker_id))));
             known.brokers.insert(broker_id, broker);
         }
         Ok(())
     }
 
     /// The broker with this node id.
-    pub async fn broker(&self, id: i32, deadline: Instant) -> Result<Arc<Broker>, ClusterError> {
+    pub async fn broker(&self, id: i32, deadline: Instant) -> Result<Arc<BrokerClient>, ClusterError> {
         let known = |routing: &Self| routing.known.lock().brokers.get(&id).cloned();
         if let Some(broker) = known(self) {
             return Ok(broker);
@@ -177,7 +177,7 @@ impl Routing {
         K: Ord + Clone,
         Route: Fn(Vec<K>, bool) -> Routed,
         Routed: Future<Output = Answers<K, i32>>,
-        Asker: Fn(Arc<Broker>, Vec<K>) -> Asked,
+        Asker: Fn(Arc<BrokerClient>, Vec<K>) -> Asked,
         Asked: Future<Output = Result<Answers<K, V>, ClusterError>>,
     {
         let deadline = self.deadline();

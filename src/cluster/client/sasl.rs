@@ -11,7 +11,7 @@ use rsasl::mechname::Mechname;
 use rsasl::prelude::{SASLClient, Session};
 
 use super::ClusterError;
-use super::connection::Connection;
+use super::connection::BrokerConnection;
 use crate::wire::error_code::ErrorCode;
 use crate::wire::secret::{Secret, read_small};
 
@@ -89,7 +89,10 @@ impl Credentials {
 
     /// Authenticates `connection`, for the first time or again; returns how long the broker takes requests on
     /// it, if that ends.
-    pub(super) async fn show(&self, connection: &mut Connection) -> Result<Option<Duration>, ClusterError> {
+    pub(super) async fn show(
+        &self,
+        connection: &mut BrokerConnection,
+    ) -> Result<Option<Duration>, ClusterError> {
         let mechanism = StrBytes::from_static_str(self.mechanism());
         let request = SaslHandshakeRequest::default().with_mechanism(mechanism);
         let answer = connection.ask(&request).await?;

@@ -38,9 +38,9 @@ pub fn changed(before: &Shown, now: &Shown) -> Shown {
 #[derive(Debug)]
 pub enum Screen {
     /// The usual columns, and why a Topic is not ready.
-    Table(Table),
+    Table(StatusTable),
     /// All columns.
-    Wide(Table),
+    Wide(StatusTable),
     /// A document a Topic.
     Yaml,
     /// One `List`.
@@ -51,7 +51,7 @@ pub enum Screen {
 
 /// The columns that `kubectl` prints, and how wide they are once rows have been shown.
 #[derive(Debug)]
-pub struct Table {
+pub struct StatusTable {
     columns: Vec<Column>,
     /// The headers and the first rows; empty until they are shown.
     first: Vec<Vec<String>>,
@@ -61,8 +61,8 @@ impl Screen {
     /// `each` shows Topics one by one, where a format differs by that.
     pub fn new(format: StatusFormat, each: bool) -> Self {
         match format {
-            StatusFormat::Table => Self::Table(Table::of(|column| !column.wide)),
-            StatusFormat::Wide => Self::Wide(Table::of(|_| true)),
+            StatusFormat::Table => Self::Table(StatusTable::of(|column| !column.wide)),
+            StatusFormat::Wide => Self::Wide(StatusTable::of(|_| true)),
             StatusFormat::Yaml => Self::Yaml,
             StatusFormat::Json if each => Self::JsonObjects,
             StatusFormat::Json => Self::Json,
@@ -109,7 +109,7 @@ impl Screen {
     }
 }
 
-impl Table {
+impl StatusTable {
     fn of(shown: impl Fn(&Column) -> bool) -> Self {
         let columns = columns::printed().into_iter().filter(shown).collect();
         Self {
