@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use tidemark::resource::contract::{ReaderKind, ReadersPolicy};
 use tidemark::retention::{
-    CheckPeriod, Decision, Known, PartitionView, PassView, ProjectedPartition, Proposed, Reader, Rules,
-    SegmentFacts, SegmentProfile, Watch, check_readers,
+    CheckPeriod, Decision, PartitionView, PassView, PositionState, ProjectedPartition, Proposed, Reader,
+    Rules, SegmentFacts, SegmentProfile, Watch, check_readers,
 };
 
 const NOW: i64 = 1_700_000_000_000;
@@ -58,7 +58,7 @@ fn verdict(partitions: usize, readers: usize, behind: bool, goal: &str) {
         .map(|k| {
             Reader::group(
                 &format!("group-{k}"),
-                std::iter::repeat_n(Known::At(position), partitions),
+                std::iter::repeat_n(PositionState::At(position), partitions),
             )
         })
         .collect();

@@ -69,8 +69,8 @@ pub fn manifests(bytes: &[u8]) {
         read.errors.len()
     );
     for error in &read.errors {
-        let told = error.to_string();
-        assert!(!told.chars().any(char::is_control), "{told:?}");
+        let message = error.to_string();
+        assert!(!message.chars().any(char::is_control), "{message:?}");
     }
     for located in read.topics {
         let owner = Owner {

@@ -71,11 +71,11 @@ fn exchange(
     connection: &mut Option<TcpStream>,
     address: SocketAddr,
     request: &[u8],
-    patience: Duration,
+    timeout: Duration,
 ) -> bool {
     let stream = connection.take().or_else(|| TcpStream::connect(address).ok());
     let Some(mut stream) = stream else { return false };
-    let _ = stream.set_read_timeout(Some(patience));
+    let _ = stream.set_read_timeout(Some(timeout));
     let size = u32::try_from(request.len()).unwrap_or(0).to_be_bytes();
     let mut length = [0; 4];
     let sent = stream.write_all(&[&size, request].concat());

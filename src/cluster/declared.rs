@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 use super::observe::ClusterState;
 use crate::resource::contract::{DeclaredReader, ReaderKind};
-use crate::retention::{Known, Position, Reader};
+use crate::retention::{Position, PositionState, Reader};
 use crate::wire::error_code::ErrorCode;
 
 /// Declared readers by topic.
@@ -45,7 +45,7 @@ pub async fn declared_readers(
                 let listed = found.remove(&partition).unwrap_or(Ok(None))?;
                 // Records that came after the logs were read are no part of the check.
                 let position = listed.map_or(log.high_watermark, |offset| offset.min(log.high_watermark));
-                Ok(Position::from(Known::At(position)))
+                Ok(Position::from(PositionState::At(position)))
             });
             let positions: Result<Vec<Position>, ClusterError> = positions.collect();
             let Some(readers) = readers.get_mut(topic) else {

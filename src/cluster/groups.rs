@@ -13,7 +13,7 @@ use super::client::{
 };
 use crate::resource::contract::ReaderKind;
 use crate::resource::keys::shortened;
-use crate::retention::{Known, Position, Reader};
+use crate::retention::{Position, PositionState, Reader};
 use crate::wire::error_code::ErrorCode;
 
 /// The topic whose partitions divide the groups among the brokers.
@@ -82,7 +82,7 @@ struct GroupPositions {
     name: Arc<str>,
     subscribes: bool,
     /// By partition of one topic.
-    positions: BTreeMap<i32, Known>,
+    positions: BTreeMap<i32, PositionState>,
 }
 
 impl ClusterGroups {
@@ -114,7 +114,7 @@ impl ClusterGroups {
             answers_unless_empty(&others, client.committed_offsets(&others)),
             answers_unless_empty(&share, client.share_group_offsets(&share)),
         );
-        let mut groups: BTreeMap<Arc<str>, BTreeMap<TopicPartition, Known>> = BTreeMap::new();
+        let mut groups: BTreeMap<Arc<str>, BTreeMap<TopicPartition, PositionState>> = BTreeMap::new();
         for (group, positions) in committed.into_iter().chain(shared) {
             match positions.and_then(known_positions) {
                 Ok(positions) => _ = groups.insert(group, positions),
@@ -126,7 +126,7 @@ impl ClusterGroups {
                 Ok(description) => {
                     let positions = groups.entry(group).or_default();
                     for partition in description.members.into_iter().flat_map(|member| member.assigned) {
-                        positions.entry(partition).or_insert(Known::Assigned);
+                        positions.entry(partition).or_insert(PositionState::Assigned);
                     }
                 }
                 Err(error) => incomplete.extend(unread(group, error)),
@@ -169,9 +169,9 @@ impl GroupPositions {
         // Kafka shows no assignment while a group is stopped or rebalances. It will get every partition
         // again.
         let without_commit = if self.subscribes {
-            Known::Assigned
+            PositionState::Assigned
         } else {
-            Known::Absent
+            PositionState::Absent
         };
         let known = |partition| self.positions.get(&partition).copied().unwrap_or(without_commit);
         Reader {
@@ -183,13 +183,13 @@ impl GroupPositions {
 }
 
 fn by_topic(
-    groups: BTreeMap<Arc<str>, BTreeMap<TopicPartition, Known>>,
+    groups: BTreeMap<Arc<str>, BTreeMap<TopicPartition, PositionState>>,
     listings: &BTreeMap<Arc<str>, GroupListing>,
 ) -> BTreeMap<Arc<str>, Vec<GroupPositions>> {
     let mut by_topic: BTreeMap<Arc<str>, Vec<GroupPositions>> = BTreeMap::new();
     for (name, positions) in groups {
         let listing = listings.get(&name);
-        let mut topics: BTreeMap<Arc<str>, BTreeMap<i32, Known>> = BTreeMap::new();
+        let mut topics: BTreeMap<Arc<str>, BTreeMap<i32, PositionState>> = BTreeMap::new();
         for (key, known) in positions {
             topics.entry(key.topic).or_default().insert(key.partition, known);
         }
@@ -280,11 +280,11 @@ async fn answers_unless_empty(
 
 /// The positions of a group; an error on one partition is an error of the group, because it may read any
 /// topic.
-fn known_positions(positions: Positions) -> Result<BTreeMap<TopicPartition, Known>, ClusterError> {
+fn known_positions(positions: Positions) -> Result<BTreeMap<TopicPartition, PositionState>, ClusterError> {
     let mut known = BTreeMap::new();
     for (partition, position) in positions {
         if let Some(offset) = position? {
-            known.insert(partition, Known::At(offset));
+            known.insert(partition, PositionState::At(offset));
         }
     }
     Ok(known)

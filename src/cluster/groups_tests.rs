@@ -6,7 +6,7 @@ async fn observed(client: &FakeClient) -> ClusterGroups {
     ClusterGroups::observe(client, &cluster, &Ok(Coordinators::new())).await
 }
 
-fn known(groups: &ClusterGroups) -> Vec<(String, Known)> {
+fn known(groups: &ClusterGroups) -> Vec<(String, PositionState)> {
     let readers = groups.readers(&"orders".into(), 1);
     readers
         .iter()
@@ -34,9 +34,9 @@ async fn positions_come_from_commits_share_state_and_assignments() {
     let groups = observed(&FakeClient::new(vec![0; 10], groups)).await;
     assert_eq!(groups.incomplete, []);
     let expected = [
-        ("billing", Known::At(7)),
-        ("new", Known::Assigned),
-        ("shared", Known::At(3)),
+        ("billing", PositionState::At(7)),
+        ("new", PositionState::Assigned),
+        ("shared", PositionState::At(3)),
     ];
     assert_eq!(
         known(&groups),

@@ -15,7 +15,7 @@ use crate::groups::harness::{
 };
 use crate::resource::contract::ReaderKind;
 use crate::resource::newtypes::TopicRef;
-use crate::retention::Known;
+use crate::retention::PositionState;
 use crate::telemetry::manual_clock::ManualClock;
 
 pub(super) const ORDERS: Uuid = Uuid::from_u128(1);
@@ -120,7 +120,7 @@ impl Node {
             .unwrap()
     }
 
-    pub fn known(&self, group: &str, partition: i32) -> Known {
+    pub fn known(&self, group: &str, partition: i32) -> PositionState {
         let readers = self.positions.readers("orders", ORDERS, 4);
         let reader = readers.iter().find(|reader| *reader.name == *group).unwrap();
         reader.position(partition).known
@@ -289,15 +289,15 @@ async fn a_member_goes_on_after_a_restart() {
         .with_generation_id(generation_id)
         .with_member_id(text(member_id.clone()));
     assert_eq!(node.positions.heartbeat(&beat), Ok(()));
-    assert_eq!(node.known("g", 0), Known::Assigned);
+    assert_eq!(node.known("g", 0), PositionState::Assigned);
     let node = node.restart().await;
     assert_eq!(node.positions.heartbeat(&beat), Ok(()));
-    assert_eq!(node.known("g", 0), Known::Assigned);
+    assert_eq!(node.known("g", 0), PositionState::Assigned);
     let request = commit("g", 0, 5)
         .with_generation_id_or_member_epoch(generation_id)
         .with_member_id(text(member_id));
     assert_eq!(node.commit_as(context(8), request).await, None);
-    assert_eq!(node.known("g", 0), Known::At(5));
+    assert_eq!(node.known("g", 0), PositionState::At(5));
     node.clock.advance_ms(45_000);
     node.positions.run_due();
     assert_eq!(node.positions.heartbeat(&beat), Err(ErrorCode::UnknownMemberId));
@@ -443,13 +443,13 @@ async fn a_position_on_an_earlier_topic_of_the_name_is_known_as_such() {
     let again = Uuid::from_u128(2);
     let known = |node: &Node| node.positions.readers("orders", again, 4)[0].position(0).known;
     // As after a crash between the deletion of the topic and that of its commits.
-    assert_eq!(known(&node), Known::EarlierTopic(10));
+    assert_eq!(known(&node), PositionState::EarlierTopic(10));
     assert!(node.positions.remove_topic("orders").wait().await);
     node.positions.set_topic("orders", again, 4);
-    assert_eq!(known(&node), Known::EarlierTopic(10));
+    assert_eq!(known(&node), PositionState::EarlierTopic(10));
     assert_eq!(node.committed("g", 0), None);
     assert_eq!(node.commit("g", 0, 2).await, None);
-    assert_eq!(known(&node), Known::At(2));
+    assert_eq!(known(&node), PositionState::At(2));
 }
 
 #[tokio::test]
@@ -459,7 +459,7 @@ async fn an_expired_position_is_known_as_such() {
     node.clock.advance_ms(7 * 86_400_000);
     node.positions.expire(&Default::default());
     let node = node.restart().await;
-    assert_eq!(node.known("batch", 0), Known::Expired(Some(300)));
+    assert_eq!(node.known("batch", 0), PositionState::Expired(Some(300)));
     assert_eq!(node.committed("batch", 0), None);
     let readers = node.positions.readers("orders", ORDERS, 4);
     assert_eq!(readers[0].position(0).updated_ms, START_MS);
@@ -541,15 +541,18 @@ async fn a_position_beyond_the_log_end_is_unknown_until_the_next_commit() {
     };
     node.positions.fetched(&client("kcat", 7), &[position(150)]);
     let node = node.restart().await;
-    assert_eq!(node.known("g", 0), Known::At(150));
+    assert_eq!(node.known("g", 0), PositionState::At(150));
     assert!(node.positions.compare_with(Arc::new(Hundred)).wait().await);
-    assert_eq!(node.known("g", 0), Known::BeyondEnd(150));
-    assert_eq!(node.known("kcat@192.0.2.1", 0), Known::At(0));
+    assert_eq!(node.known("g", 0), PositionState::BeyondEnd(150));
+    assert_eq!(node.known("kcat@192.0.2.1", 0), PositionState::At(0));
     let node = node.restart().await;
-    assert_eq!(node.known("g", 0), Known::BeyondEnd(150));
+    assert_eq!(node.known("g", 0), PositionState::BeyondEnd(150));
     assert!(node.positions.compare_with(Arc::new(Hundred)).wait().await);
     // From version 10 on a topic is named by its id.
-    for (offset, known) in [(100, Known::At(100)), (101, Known::BeyondEnd(101))] {
+    for (offset, known) in [
+        (100, PositionState::At(100)),
+        (101, PositionState::BeyondEnd(101)),
+    ] {
         let mut request = commit("g", 0, offset);
         request.topics[0].name.0 = text(ORDERS.to_string());
         assert_eq!(node.commit_as(context(10), request).await, None);
@@ -566,9 +569,9 @@ async fn commits_do_not_expire_before_readers_had_as_much_time_to_come_back_as_t
     node.positions.postpone_expiration(30 * 86_400_000);
     node.clock.advance_ms(7 * 86_400_000 - 1);
     node.positions.expire(&Default::default());
-    assert_eq!(node.known("g", 0), Known::At(7));
+    assert_eq!(node.known("g", 0), PositionState::At(7));
     node.clock.advance_ms(1);
     node.positions.expire(&Default::default());
     let node = node.restart().await;
-    assert_eq!(node.known("g", 0), Known::Expired(Some(7)));
+    assert_eq!(node.known("g", 0), PositionState::Expired(Some(7)));
 }

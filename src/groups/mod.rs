@@ -246,7 +246,7 @@ impl Groups {
 
     /// Every reader of a topic with its positions on partitions `0..partitions`: groups in any state with a
     /// commit or an assignment, and consumers without a group that fetched in the last ten minutes. Positions
-    /// on an earlier topic of that name are [`crate::retention::Known::EarlierTopic`].
+    /// on an earlier topic of that name are [`crate::retention::PositionState::EarlierTopic`].
     pub fn readers(&self, topic: &str, id: Uuid, partitions: i32) -> Vec<Reader> {
         self.standalone.readers(topic, id, partitions)
     }

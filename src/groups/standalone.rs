@@ -19,7 +19,7 @@ use crate::groups::ports::LogEnds;
 use crate::groups::runtime::CoordinatorRuntime;
 use crate::resource::contract::ReaderKind;
 use crate::resource::newtypes::{Millis, Offset, TopicRef};
-use crate::retention::{Known, Position, Reader};
+use crate::retention::{Position, PositionState, Reader};
 use crate::store::{Batch, Store, Table};
 use crate::wire::connection_limit::ClientShares;
 use crate::wire::creator::Creator;
@@ -108,7 +108,7 @@ impl StandaloneConsumer {
         let position = |partition| {
             let position = self.positions.get(&partition);
             position.map_or_else(Position::default, |(Offset(offset), Millis(at_ms))| Position {
-                known: Known::At(*offset),
+                known: PositionState::At(*offset),
                 updated_ms: *at_ms,
             })
         };
@@ -238,7 +238,7 @@ impl StandaloneConsumers {
         let unknown = self.fetchers.memory.has_overflowed(id).then(|| Reader {
             kind: ReaderKind::Fetcher,
             name: Arc::from(UNKNOWN_CONSUMERS),
-            positions: vec![Known::Assigned.into(); usize::try_from(partitions).unwrap_or(0)],
+            positions: vec![PositionState::Assigned.into(); usize::try_from(partitions).unwrap_or(0)],
         });
         let groups = groups.iter().map(|group| group.reader(id, partitions));
         let consumers = consumers.iter().map(|consumer| consumer.reader(partitions));

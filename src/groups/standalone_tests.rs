@@ -12,7 +12,7 @@ fn fetch(node: &Node, client: &ClientIdentity, partition: i32, offset: i64) {
 }
 
 /// Fetchers with the known positions of partition 0 and 1.
-fn alone(node: &Node) -> Vec<(String, Known, Known)> {
+fn alone(node: &Node) -> Vec<(String, PositionState, PositionState)> {
     let readers = node.positions.readers("orders", ORDERS, 4);
     readers
         .iter()
@@ -31,7 +31,11 @@ fn alone(node: &Node) -> Vec<(String, Known, Known)> {
 async fn a_consumer_without_a_group_is_a_reader() {
     let node = Node::new();
     fetch(&node, &client("spark", 7), 0, 250);
-    let expected = ("spark@192.0.2.1".to_owned(), Known::At(250), Known::Absent);
+    let expected = (
+        "spark@192.0.2.1".to_owned(),
+        PositionState::At(250),
+        PositionState::Absent,
+    );
     assert_eq!(alone(&node), [expected]);
 }
 
@@ -45,7 +49,11 @@ async fn fetches_of_a_member_belong_to_its_group() {
     // Another consumer at that address under the same name is one too many: the lower position is the one to
     // guard.
     fetch(&node, &client("app", 3), 0, 90);
-    let expected = ("app@192.0.2.1".to_owned(), Known::At(90), Known::Absent);
+    let expected = (
+        "app@192.0.2.1".to_owned(),
+        PositionState::At(90),
+        PositionState::Absent,
+    );
     assert_eq!(alone(&node), [expected]);
     node.positions.disconnected(&client("app", 3));
     fetch(&node, &client("app", 2), 0, 260);
@@ -62,7 +70,7 @@ async fn fetches_of_somebody_who_commits_belong_to_the_group() {
     assert_eq!(alone(&node).len(), 1);
     assert_eq!(node.commit("g", 0, 200).await, None);
     assert_eq!(alone(&node), []);
-    assert_eq!(node.known("g", 0), Known::At(200));
+    assert_eq!(node.known("g", 0), PositionState::At(200));
 }
 
 #[tokio::test]
@@ -70,21 +78,27 @@ async fn a_group_that_subscribes_counts_wherever_nothing_is_committed() {
     let node = Node::new();
     let (member_id, _) = node.member("g", client("app", 1)).await;
     // No producer has been given this one; it may be new.
-    assert_eq!(node.known("g", 2), Known::Assigned);
+    assert_eq!(node.known("g", 2), PositionState::Assigned);
     // A second member makes the group rebalance.
     let waiting = tokio::spawn(node.join("g", client("app", 5)));
     while node.state("g") == "Stable" {
         tokio::task::yield_now().await;
     }
-    assert_eq!(node.known("g", 2), Known::Assigned);
-    assert_eq!(node.known("g", 0), Known::Assigned);
+    assert_eq!(node.known("g", 2), PositionState::Assigned);
+    assert_eq!(node.known("g", 0), PositionState::Assigned);
     node.leave("g", &member_id).await;
     waiting.abort();
 }
 
 #[tokio::test]
 async fn a_consumer_without_a_group_counts_for_ten_minutes_after_a_restart() {
-    let at = |offset| [("app@192.0.2.1".to_owned(), Known::At(offset), Known::Absent)];
+    let at = |offset| {
+        [(
+            "app@192.0.2.1".to_owned(),
+            PositionState::At(offset),
+            PositionState::Absent,
+        )]
+    };
     let node = Node::new();
     fetch(&node, &client("app", 7), 0, 250);
     let node = node.restart().await;
@@ -114,7 +128,7 @@ async fn too_many_consumers_without_a_group_are_too_many_after_a_restart() {
             .note_overflow(*id, standalone.runtime.now().monotonic_ms);
     }
     let node = node.restart().await;
-    assert_eq!(alone(&node)[0].1, Known::Assigned);
+    assert_eq!(alone(&node)[0].1, PositionState::Assigned);
 }
 
 #[tokio::test]
@@ -131,7 +145,15 @@ async fn one_address_leaves_stored_positions_for_the_others() {
     }
     fetch(&node, &client("spark", 7), 0, 250);
     let readers = alone(&node.restart().await);
-    assert!(readers.contains(&("spark@192.0.2.1".to_owned(), Known::At(250), Known::Absent)));
+    assert!(readers.contains(&(
+        "spark@192.0.2.1".to_owned(),
+        PositionState::At(250),
+        PositionState::Absent
+    )));
     // Those beyond their share still count, from the log start.
-    assert!(readers.contains(&(UNKNOWN_CONSUMERS.to_owned(), Known::Assigned, Known::Assigned)));
+    assert!(readers.contains(&(
+        UNKNOWN_CONSUMERS.to_owned(),
+        PositionState::Assigned,
+        PositionState::Assigned
+    )));
 }

@@ -29,7 +29,7 @@ fn verdict_for(segments: i64, bytes_per_second: i64, position: i64) -> GuardVerd
             headroom_ms: 600_000,
         },
     );
-    let readers = [Reader::group("billing", [Known::At(position)])];
+    let readers = [Reader::group("billing", [PositionState::At(position)])];
     let mut last_data = |_: i32, range: std::ops::Range<i64>| Some(range.end - 1);
     check_readers(&[projection], &readers, &ReadersPolicy::default(), &mut last_data)
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use super::losses::{AtRisk, Losses, Worst};
 use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions, ShortStop};
-use super::readers::{Counted, CountedPosition, Known, Reader, Unknown};
+use super::readers::{Counted, CountedPosition, PositionState, Reader, Unknown};
 use super::rules::Rules;
 use crate::resource::contract::{
     IgnoredReader, OnLoss, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, ReadersPolicy, Verdict,
@@ -256,7 +256,7 @@ fn at_risk(projection: &ProjectedPartition, safe_at: i64, reader: &Reader, requi
     let lost = next.max(unread.clone().next()?.start)..unread.next_back()?.end;
     (lost.start < safe_at).then(|| AtRisk {
         kind: match position.known {
-            Known::Absent | Known::Expired(_) if required => ReaderKind::Required,
+            PositionState::Absent | PositionState::Expired(_) if required => ReaderKind::Required,
             _ => reader.kind,
         },
         name: Arc::clone(&reader.name),

@@ -1,5 +1,5 @@
 use super::*;
-use crate::retention::readers::Known;
+use crate::retention::readers::PositionState;
 use crate::retention::test_profile::{AT_ONCE, DAY, NOW, ten_days};
 use crate::retention::{PartitionView, Proposed, Rules};
 
@@ -48,7 +48,7 @@ fn on_loss(on_loss: OnLoss) -> ReadersPolicy {
 
 #[test]
 fn the_message_names_reader_partition_position_start_and_records() {
-    let slow = Reader::group("billing", [Known::Absent, Known::At(250)]);
+    let slow = Reader::group("billing", [PositionState::Absent, PositionState::At(250)]);
     let projections = [
         projection(0, Proposed::Rules(by_days(30))),
         projection(1, lowering()),
@@ -84,8 +84,8 @@ fn the_message_names_reader_partition_position_start_and_records() {
 #[test]
 fn the_log_is_asked_only_for_a_range_that_is_not_empty_and_once_for_a_partition() {
     let readers = [
-        Reader::group("a", [Known::At(600)]),
-        Reader::group("b", [Known::At(599), Known::At(300)]),
+        Reader::group("a", [PositionState::At(600)]),
+        Reader::group("b", [PositionState::At(599), PositionState::At(300)]),
     ];
     let mut asked = Vec::new();
     let projections = [
@@ -117,7 +117,7 @@ fn the_log_is_asked_only_for_a_range_that_is_not_empty_and_once_for_a_partition(
 
 #[test]
 fn markers_alone_are_no_loss_to_any_reader() {
-    let readers = [Reader::group("a", [Known::At(500)])];
+    let readers = [Reader::group("a", [PositionState::At(500)])];
     let guard_verdict = check_readers(
         &[projection(0, lowering())],
         &readers,
@@ -134,8 +134,8 @@ fn markers_alone_are_no_loss_to_any_reader() {
 #[test]
 fn an_unknown_position_is_the_reason_shown_even_beside_a_slow_reader() {
     let readers = [
-        Reader::group("slow", [Known::At(0)]),
-        Reader::group("lost", [Known::At(1001)]),
+        Reader::group("slow", [PositionState::At(0)]),
+        Reader::group("lost", [PositionState::At(1001)]),
     ];
     let guard_verdict = check_readers(
         &[projection(0, lowering())],
@@ -155,7 +155,7 @@ fn an_unknown_position_is_the_reason_shown_even_beside_a_slow_reader() {
 
 #[test]
 fn an_unknown_position_refuses_only_what_takes_data() {
-    let readers = [Reader::group("lost", [Known::EarlierTopic(3)])];
+    let readers = [Reader::group("lost", [PositionState::EarlierTopic(3)])];
     let raise = Proposed::Rules(by_days(60));
     let guard_verdict = check_readers(
         &[projection(0, raise)],
@@ -184,7 +184,7 @@ fn what_is_below_the_log_start_is_reported_apart_and_refuses_nothing() {
         in_force: by_days(30),
         proposed: lowering(),
     };
-    let readers = [Reader::group("late", [Known::At(250)])];
+    let readers = [Reader::group("late", [PositionState::At(250)])];
     let guard_verdict = check_readers(
         &[ProjectedPartition::of(&view, AT_ONCE)],
         &readers,
@@ -209,7 +209,7 @@ fn what_is_below_the_log_start_is_reported_apart_and_refuses_nothing() {
 #[test]
 fn at_most_ten_readers_are_listed_with_most_to_lose_first() {
     let readers: Vec<Reader> = (0..15)
-        .map(|k| Reader::group(&format!("g{k:02}"), [Known::At(k * 10)]))
+        .map(|k| Reader::group(&format!("g{k:02}"), [PositionState::At(k * 10)]))
         .collect();
     let guard_verdict = check_readers(
         &[projection(0, lowering())],
@@ -230,7 +230,7 @@ fn at_most_ten_readers_are_listed_with_most_to_lose_first() {
 
 #[test]
 fn a_policy_decides_what_a_loss_comes_to() {
-    let slow = [Reader::group("slow", [Known::At(1)])];
+    let slow = [Reader::group("slow", [PositionState::At(1)])];
     let outcome = |policy, proposed| {
         let guard_verdict = check_readers(&[projection(0, proposed)], &slow, &policy, &mut all_data);
         (guard_verdict.decision, guard_verdict.reason)
@@ -285,7 +285,7 @@ fn without_any_reader_a_lowering_is_applied_by_name_or_refused_on_demand() {
 #[test]
 fn deleting_records_and_topics_is_checked_by_where_the_log_would_start() {
     let at = |position, proposed| {
-        let readers = [Reader::group("g", [Known::At(position)])];
+        let readers = [Reader::group("g", [PositionState::At(position)])];
         let guard_verdict = check_readers(
             &[projection(0, proposed)],
             &readers,

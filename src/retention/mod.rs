@@ -38,7 +38,7 @@ pub use projected_partition::{
 };
 pub use promise::{Promise, Promises};
 pub use readers::{
-    CountedPosition, CountedReader, Known, Position, Reader, Role, Unknown, counted_readers, matches,
+    CountedPosition, CountedReader, Position, PositionState, Reader, Role, Unknown, counted_readers, matches,
 };
 pub use rules::Rules;
 pub use watch::Watch;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use crate::resource::contract::{ReaderKind, ReadersPolicy};
 
-/// What is known of one reader on one partition.
+/// The state of one reader's position on one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Known {
+pub enum PositionState {
     /// No position, and no sign that it reads this partition.
     #[default]
     Absent,
@@ -28,7 +28,7 @@ pub enum Known {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Position {
-    pub known: Known,
+    pub known: PositionState,
     /// When it was committed or fetched, in milliseconds; negative where that is not known.
     pub updated_ms: i64,
 }
@@ -36,14 +36,14 @@ pub struct Position {
 impl Default for Position {
     fn default() -> Self {
         Self {
-            known: Known::Absent,
+            known: PositionState::Absent,
             updated_ms: -1,
         }
     }
 }
 
-impl From<Known> for Position {
-    fn from(known: Known) -> Self {
+impl From<PositionState> for Position {
+    fn from(known: PositionState) -> Self {
         Self {
             known,
             updated_ms: -1,
@@ -58,22 +58,22 @@ pub struct Reader {
     pub kind: ReaderKind,
     /// Group id, client id and address, or the name that the resource declares.
     pub name: Arc<str>,
-    /// Positions by partition number. A partition past the end is [`Known::Absent`].
+    /// Positions by partition number. A partition past the end is [`PositionState::Absent`].
     pub positions: Vec<Position>,
 }
 
 impl Reader {
     /// A consumer group. `positions` are by partition number.
-    pub fn group(name: &str, positions: impl IntoIterator<Item = Known>) -> Self {
+    pub fn group(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
         Self::of(ReaderKind::Group, name, positions)
     }
 
     /// A consumer without a group, at its last fetch offsets by partition number.
-    pub fn fetcher(name: &str, positions: impl IntoIterator<Item = Known>) -> Self {
+    pub fn fetcher(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
         Self::of(ReaderKind::Fetcher, name, positions)
     }
 
-    fn of(kind: ReaderKind, name: &str, positions: impl IntoIterator<Item = Known>) -> Self {
+    fn of(kind: ReaderKind, name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
         Self {
             kind,
             name: name.into(),
@@ -83,7 +83,8 @@ impl Reader {
 
     /// Whether all that is known of it is that its commits have expired.
     fn is_gone(&self) -> bool {
-        let gone = |position: &Position| matches!(position.known, Known::Absent | Known::Expired(_));
+        let gone =
+            |position: &Position| matches!(position.known, PositionState::Absent | PositionState::Expired(_));
         self.positions.iter().all(gone)
     }
 
@@ -126,19 +127,19 @@ pub enum Unknown {
 impl CountedPosition {
     /// The checked position of a reader on a log that ends at `log_end`; `None` where it does not read the
     /// partition.
-    pub fn of(known: Known, required: bool, log_end: i64) -> Option<Self> {
+    pub fn of(known: PositionState, required: bool, log_end: i64) -> Option<Self> {
         match known {
-            Known::Absent if required => Some(Self::Unknown(Unknown::NeverCommitted)),
-            Known::Absent => None,
-            Known::Assigned => Some(Self::FromStart),
-            Known::At(offset) if offset < 0 => Some(Self::Unknown(Unknown::Negative(offset))),
-            Known::At(offset) if offset > log_end => Some(Self::Unknown(Unknown::BeyondEnd(offset))),
-            Known::At(offset) => Some(Self::At(offset)),
-            Known::BeyondEnd(offset) => Some(Self::Unknown(Unknown::OnceBeyondEnd(offset))),
-            Known::EarlierTopic(offset) => Some(Self::Unknown(Unknown::EarlierTopic(offset))),
+            PositionState::Absent if required => Some(Self::Unknown(Unknown::NeverCommitted)),
+            PositionState::Absent => None,
+            PositionState::Assigned => Some(Self::FromStart),
+            PositionState::At(offset) if offset < 0 => Some(Self::Unknown(Unknown::Negative(offset))),
+            PositionState::At(offset) if offset > log_end => Some(Self::Unknown(Unknown::BeyondEnd(offset))),
+            PositionState::At(offset) => Some(Self::At(offset)),
+            PositionState::BeyondEnd(offset) => Some(Self::Unknown(Unknown::OnceBeyondEnd(offset))),
+            PositionState::EarlierTopic(offset) => Some(Self::Unknown(Unknown::EarlierTopic(offset))),
             // A group whose commits expired by Kafka's rules does not count, unless it is required.
-            Known::Expired(last) if required => Some(Self::Unknown(Unknown::Expired(last))),
-            Known::Expired(_) => None,
+            PositionState::Expired(last) if required => Some(Self::Unknown(Unknown::Expired(last))),
+            PositionState::Expired(_) => None,
         }
     }
 

@@ -1,7 +1,7 @@
 use super::*;
 use crate::resource::contract::{OnLoss, ReadersPolicy};
 use crate::resource::newtypes::Offset;
-use crate::retention::{Known, ProjectedPartition, Proposed, Reader, Rules, check_readers};
+use crate::retention::{PositionState, ProjectedPartition, Proposed, Reader, Rules, check_readers};
 
 /// Two partitions of which offsets 0 to 599 would go.
 fn projections() -> [ProjectedPartition; 2] {
@@ -43,10 +43,10 @@ fn verdict_for(readers: &[Reader], on_loss: OnLoss) -> GuardVerdict {
 
 fn readers() -> Vec<Reader> {
     vec![
-        Reader::group("slow", [Known::At(10), Known::At(20)]),
-        Reader::fetcher("slow", [Known::At(30)]),
-        Reader::group("fast", [Known::At(900), Known::At(900)]),
-        Reader::group("batch", [Known::At(900)]),
+        Reader::group("slow", [PositionState::At(10), PositionState::At(20)]),
+        Reader::fetcher("slow", [PositionState::At(30)]),
+        Reader::group("fast", [PositionState::At(900), PositionState::At(900)]),
+        Reader::group("batch", [PositionState::At(900)]),
     ]
 }
 
@@ -124,7 +124,7 @@ fn an_append_matters_where_it_makes_the_active_segment_younger_or_the_size_rule_
 
 #[test]
 fn an_append_matters_where_the_log_end_reaches_a_position_that_was_beyond_it() {
-    let readers = [Reader::group("odd", [Known::At(1_002)])];
+    let readers = [Reader::group("odd", [PositionState::At(1_002)])];
     let watch = Watch::until_safe(&verdict_for(&readers, OnLoss::Refuse));
     assert!(!watch.appended(0, 0, Offset(1_001)) && watch.appended(0, 0, Offset(1_002)));
 }

@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_machine_tells_its_boot_and_how_long_ago_it_was() {
+    fn the_system_clock_reports_boot_id_and_uptime() {
         let clock = SystemClock::new();
         let (first, second) = (clock.uptime().unwrap(), SystemClock::new().uptime().unwrap());
         assert_eq!(first.boot, second.boot);

@@ -10,7 +10,7 @@ use kafka_protocol::protocol::StrBytes;
 use tidemark::cluster::client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark::cluster::{ClusterState, plan};
 use tidemark::resource::contract::{DeclaredReader, DesiredTopic, Outcome, WhenNone};
-use tidemark::retention::Known;
+use tidemark::retention::PositionState;
 use tidemark::telemetry::clock::{Clock, SystemClock};
 use tidemark::wire::broker::{ConfigEdit, ConfigOperation, NewTopic};
 use tidemark::wire::client::{Client, ClientError, ClientRecord, encode_batch};
@@ -282,7 +282,7 @@ async fn deleted_records_hide_the_first_that_is_kept(cluster: &mut Cluster) {
             .await;
         assert_eq!(
             state.declared["deleted"].as_ref().unwrap()[0].position(0).known,
-            Known::At(position)
+            PositionState::At(position)
         );
     }
     cluster.alter("deleted", &change).await;

@@ -3,8 +3,8 @@
 use tidemark::resource::contract::{IgnoredReader, ReadersPolicy, WhenNone};
 use tidemark::resource::reason::Reason;
 use tidemark::retention::{
-    CheckPeriod, CountedPosition, Decision, DeletionReason, FutureTime, Known, Position, ProjectedPartition,
-    Proposed, Reader, Rules, Unknown, check_readers,
+    CheckPeriod, CountedPosition, Decision, DeletionReason, FutureTime, Position, PositionState,
+    ProjectedPartition, Proposed, Reader, Rules, Unknown, check_readers,
 };
 
 use crate::log::{DAY, HOUR, Log, MINUTE, T, WEEK, at, at_risk, keep_bytes, keep_ms};
@@ -308,10 +308,10 @@ fn d4_lag_is_not_the_test_and_an_open_transaction_is_named() {
 fn d5_a_commit_from_before_the_topic_was_made_anew_is_unknown() {
     let log = Log::of(5, &[(0, 500, T - DAY)]);
     for known in [
-        Known::EarlierTopic(10),
-        Known::At(10),
-        Known::EarlierTopic(5),
-        Known::At(-7),
+        PositionState::EarlierTopic(10),
+        PositionState::At(10),
+        PositionState::EarlierTopic(5),
+        PositionState::At(-7),
     ] {
         let reader = Reader::group("g", [known]);
         let checked = log.check_readers(keep_ms(WEEK), keep_ms(HOUR), &[reader]);
@@ -335,7 +335,7 @@ fn d7_a_required_reader_whose_position_expired_refuses_and_an_undeclared_one_can
         required: vec!["batch".into()],
         ..ReadersPolicy::default()
     };
-    let expired = [Reader::group("batch", [Known::Expired(Some(300))])];
+    let expired = [Reader::group("batch", [PositionState::Expired(Some(300))])];
     let proposed = Proposed::Rules(four_and_a_half_days());
     let checked = ten_days().check_with_policy(keep_ms(30 * DAY), proposed, &expired, &policy, 0);
     assert_eq!(
@@ -363,7 +363,7 @@ fn d7_a_required_reader_whose_position_expired_refuses_and_an_undeclared_one_can
 fn d9_a_group_that_moved_on_refuses_until_it_is_ignored_by_name() {
     let mut old = at("old", 10);
     old.positions[0] = Position {
-        known: Known::At(10),
+        known: PositionState::At(10),
         updated_ms: T - 60 * DAY,
     };
     let readers = [old, at("live", 950)];
@@ -409,7 +409,7 @@ fn d10_no_reader_known_is_said_or_refused() {
         (refused.decision, refused.reason),
         (Decision::Refuse, Reason::NoReadersKnown)
     );
-    let external = Reader::fetcher("flink@10.0.0.7", [Known::At(250)]);
+    let external = Reader::fetcher("flink@10.0.0.7", [PositionState::At(250)]);
     assert_eq!(
         at_risk(&ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &[external])).len(),
         1

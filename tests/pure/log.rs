@@ -1,8 +1,8 @@
 //! A log in a few words, on which a pass runs in both implementations at once.
 use tidemark::resource::contract::ReadersPolicy;
 use tidemark::retention::{
-    CheckPeriod, GuardVerdict, Known, PartitionView, PassView, Plan, ProjectedPartition, Proposed, Reader,
-    Rules, SegmentFacts, SegmentProfile, check_readers,
+    CheckPeriod, GuardVerdict, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Proposed,
+    Reader, Rules, SegmentFacts, SegmentProfile, check_readers,
 };
 
 use crate::naive::{Naive, Segment};
@@ -198,7 +198,7 @@ pub fn profile_of(naive: &Naive) -> SegmentProfile {
 
 /// A group at `position` on partition 0.
 pub fn at(name: &str, position: i64) -> Reader {
-    Reader::group(name, [Known::At(position)])
+    Reader::group(name, [PositionState::At(position)])
 }
 
 /// Who is at risk, in short: name and records.

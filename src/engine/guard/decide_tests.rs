@@ -7,8 +7,8 @@ use super::*;
 use crate::engine::topics::record::Layers;
 use crate::resource::contract::OnLoss;
 use crate::retention::{
-    CheckPeriod, Known, PartitionView, PassView, Plan, ProjectedPartition, Promises, Proposed, Reader, Rules,
-    SegmentFacts, SegmentProfile, Watch, check_readers,
+    CheckPeriod, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Promises, Proposed,
+    Reader, Rules, SegmentFacts, SegmentProfile, Watch, check_readers,
 };
 
 const HOUR: i64 = 3_600_000;
@@ -173,7 +173,7 @@ impl Model {
             headroom_ms: policy.headroom_ms.unwrap_or(0),
         };
         let projection = ProjectedPartition::of(&view, period);
-        let readers = [Reader::group("billing", [Known::At(self.position)])];
+        let readers = [Reader::group("billing", [PositionState::At(self.position)])];
         let mut last_data = |_: i32, range: std::ops::Range<i64>| Some(range.end - 1);
         let guard_verdict = check_readers(&[projection], &readers, policy, &mut last_data);
         let clamped: Vec<_> = guard_verdict

@@ -8,7 +8,7 @@ use crate::engine::readers::headroom_of;
 use crate::engine::topics::catalog::{Catalog, TopicState};
 use crate::log::partition::PartitionLog;
 use crate::resource::contract::ReaderKind;
-use crate::retention::{CountedReader, Headroom, Known};
+use crate::retention::{CountedReader, Headroom, PositionState};
 use crate::telemetry::metrics::MOST_SERIES;
 
 /// One reader on one partition.
@@ -63,7 +63,7 @@ impl ReaderSeries {
             .counted_position(partition, bounds.log_end)?
             .next_offset(bounds.log_start);
         let committed = match reader.position(partition).known {
-            Known::At(committed) if reader.kind.is_group() => Some(committed),
+            PositionState::At(committed) if reader.kind.is_group() => Some(committed),
             _ => None,
         };
         let headroom = headroom_of(topic, partition, reader, now_ms);

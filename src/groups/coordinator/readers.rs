@@ -11,7 +11,7 @@ use crate::groups::group::Group;
 use crate::groups::record::{CommittedOffset, CoordinatorRecord, FormerPosition, Interest, RemovalReason};
 use crate::resource::contract::ReaderKind;
 use crate::resource::newtypes::TopicRef;
-use crate::retention::{Known, Position, Reader};
+use crate::retention::{Position, PositionState, Reader};
 use crate::wire::group_coordinator::ClientIdentity;
 use crate::wire::principal::Principal;
 
@@ -62,21 +62,21 @@ impl GroupReader {
         let (known, updated_ms) = match (self.committed.get(&partition), self.former.get(&partition)) {
             (Some(committed), _) => {
                 let known = match committed.offset {
-                    offset if !committed.is_on(id) => Known::EarlierTopic(offset),
-                    offset if committed.beyond_end => Known::BeyondEnd(offset),
-                    offset => Known::At(offset),
+                    offset if !committed.is_on(id) => PositionState::EarlierTopic(offset),
+                    offset if committed.beyond_end => PositionState::BeyondEnd(offset),
+                    offset => PositionState::At(offset),
                 };
                 (known, committed.commit_ms)
             }
             (None, Some(former)) => {
                 let known = match former.reason {
-                    RemovalReason::TopicDeleted => Known::EarlierTopic(former.last.offset),
-                    RemovalReason::Expired if is_assigned => Known::Assigned,
-                    RemovalReason::Expired => Known::Expired(Some(former.last.offset)),
+                    RemovalReason::TopicDeleted => PositionState::EarlierTopic(former.last.offset),
+                    RemovalReason::Expired if is_assigned => PositionState::Assigned,
+                    RemovalReason::Expired => PositionState::Expired(Some(former.last.offset)),
                 };
                 (known, former.last.commit_ms)
             }
-            (None, None) if is_assigned || is_new => return Known::Assigned.into(),
+            (None, None) if is_assigned || is_new => return PositionState::Assigned.into(),
             (None, None) => return Position::default(),
         };
         Position { known, updated_ms }

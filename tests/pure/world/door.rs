@@ -4,8 +4,8 @@ use std::ops::Range;
 use tidemark::resource::contract::ReaderKind;
 use tidemark::resource::reason::Reason;
 use tidemark::retention::{
-    CheckPeriod, Decision, EarlierClamp, GuardVerdict, Known, PartitionView, ProjectedPartition, Proposed,
-    Reader, Rules, Watch, check_readers, clamp, step,
+    CheckPeriod, Decision, EarlierClamp, GuardVerdict, PartitionView, PositionState, ProjectedPartition,
+    Proposed, Reader, Rules, Watch, check_readers, clamp, step,
 };
 
 use super::{Commit, Event, Owed, Pending, World};
@@ -176,9 +176,9 @@ impl World {
     /// The readers that have anything to do with the topic, as an engine would list them.
     pub(super) fn readers(&self) -> Vec<Reader> {
         let known = |commit: &Option<Commit>| match commit {
-            Some(commit) if commit.earlier => Known::EarlierTopic(commit.offset),
-            Some(commit) => Known::At(commit.offset),
-            None => Known::Absent,
+            Some(commit) if commit.earlier => PositionState::EarlierTopic(commit.offset),
+            Some(commit) => PositionState::At(commit.offset),
+            None => PositionState::Absent,
         };
         let fetchers = self
             .clients
