@@ -116,8 +116,8 @@ impl EventsView {
 /// `2026-12-17T10:31:02Z  Refused  orders  retention.ms 30d → 5d blocked: …`.
 fn line(event: &EngineEvent) -> String {
     let time = jiff::Timestamp::from_second(event.at_ms.div_euclid(1_000)).unwrap_or_default();
-    let kind = format!("{:?}", event.kind);
-    let kind = painted(if event.kind.is_warning() { BAD } else { GOOD }, &kind);
+    let kind = event.kind.as_str();
+    let kind = painted(if event.kind.is_warning() { BAD } else { GOOD }, kind);
     let topic = if event.topic.is_empty() { "-" } else { &event.topic };
     let lead = format!("{time}  {kind}  {topic}  ");
     let message = text::escaped(&event.message);

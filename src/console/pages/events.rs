@@ -40,7 +40,7 @@ pub fn table(events: &[EngineEvent], address: Option<&PageAddress>) -> Markup {
                     @let tone = if event.kind.is_warning() { Tone::Bad } else { Tone::Good };
                     tr {
                         td.quiet { (figures::time(event.at_ms, "%-d %b %H:%M:%S")) }
-                        td { (tone.mark(&format!("{:?}", event.kind))) }
+                        td { (tone.mark(event.kind.as_str())) }
                         @if let Some(address) = address {
                             td.name { @if !event.topic.is_empty() {
                                 a href=(address.topic(&event.topic, None)) { (figures::name(&event.topic)) }

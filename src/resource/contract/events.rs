@@ -3,10 +3,28 @@ use serde::{Deserialize, Serialize};
 
 use super::desired::Owner;
 
-/// What happened to a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
-pub enum EventKind {
+/// Declares [`EventKind`], so that each name is written once.
+macro_rules! event_kinds {
+    ($($(#[$doc:meta])* $kind:ident,)*) => {
+        /// What happened to a topic.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+        #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+        pub enum EventKind {
+            $($(#[$doc])* $kind,)*
+        }
+
+        impl EventKind {
+            /// Its name, as in the control API.
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$kind => stringify!($kind),)*
+                }
+            }
+        }
+    };
+}
+
+event_kinds! {
     TopicCreated,
     TopicDeleted,
     /// A topic's owner, partitions or settings changed.
