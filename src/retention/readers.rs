@@ -192,6 +192,15 @@ impl Role {
             .position(|ignored| matches(&ignored.group, &reader.name))
             .map_or(Self::Counted, Self::Ignored)
     }
+
+    /// Whether `reader`, which has this role, counts.
+    fn counts(self, reader: &Reader) -> bool {
+        match self {
+            Self::Required => true,
+            Self::Counted => !reader.is_gone(),
+            Self::Ignored(_) => false,
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -212,13 +221,9 @@ impl CountedReader {
 pub fn counted_readers(readers: Vec<Reader>, policy: &ReadersPolicy) -> Vec<CountedReader> {
     let missing = missing(&readers, policy);
     let known = readers.into_iter().filter_map(|reader| {
-        let required = match Role::of(&reader, policy) {
-            Role::Required => true,
-            Role::Counted if reader.is_gone() => return None,
-            Role::Counted => false,
-            Role::Ignored(_) => return None,
-        };
-        Some(CountedReader { reader, required })
+        let role = Role::of(&reader, policy);
+        let required = role == Role::Required;
+        role.counts(&reader).then_some(CountedReader { reader, required })
     });
     let missing = missing.into_iter().map(|reader| CountedReader {
         reader,
@@ -262,11 +267,11 @@ impl<'a> Counted<'a> {
             missing: missing(readers, policy),
         };
         for reader in readers {
-            match Role::of(reader, policy) {
-                Role::Required => counted.readers.push((reader, true)),
-                Role::Counted if reader.is_gone() => {}
-                Role::Counted => counted.readers.push((reader, false)),
-                Role::Ignored(pattern) => counted.ignored.push((reader, pattern)),
+            let role = Role::of(reader, policy);
+            if role.counts(reader) {
+                counted.readers.push((reader, role == Role::Required));
+            } else if let Role::Ignored(pattern) = role {
+                counted.ignored.push((reader, pattern));
             }
         }
         counted
