@@ -94,17 +94,8 @@ impl Operator {
         Ok(ExitStatus::Done)
     }
 
-    async fn serve(self) -> anyhow::Result<()> {
-        let config = kube::Config::infer()
-            .await
-            .context("find a Kubernetes API server")
-            .context(Tip(
-                "name a cluster with KUBECONFIG or ~/.kube/config, or run in a pod of one; without a cluster there is `tidemark run`"
-                    .to_owned(),
-            ))?;
-        let own = config.default_namespace.clone();
-        let client = kube::Client::try_from(config).context("create a Kubernetes client")?;
-        let storage = Arc::new(self.engine.client()?);
+    /// The settings that the flags give, for an operator in the namespace `own`.
+    fn settings(&self, own: String) -> ClusterSettings {
         let identity = self
             .identity
             .clone()
@@ -121,6 +112,21 @@ impl Operator {
         settings.lease_namespace = self.lease_namespace.clone().unwrap_or(own);
         settings.lease_name.clone_from(&self.lease);
         settings.resync = self.resync;
+        settings
+    }
+
+    async fn serve(self) -> anyhow::Result<()> {
+        let config = kube::Config::infer()
+            .await
+            .context("find a Kubernetes API server")
+            .context(Tip(
+                "name a cluster with KUBECONFIG or ~/.kube/config, or run in a pod of one; without a cluster there is `tidemark run`"
+                    .to_owned(),
+            ))?;
+        let own = config.default_namespace.clone();
+        let client = kube::Client::try_from(config).context("create a Kubernetes client")?;
+        let storage = Arc::new(self.engine.client()?);
+        let mut settings = self.settings(own);
 
         let (metrics, readiness, stop) = (
             settings.metrics.clone(),
@@ -165,20 +171,26 @@ impl Operator {
             .await?;
         let clock = Arc::new(SystemClock::new());
         let work = cluster::run(client, storage, clock, settings, stop.clone());
-        tokio::pin!(work);
-        tokio::select! {
-            () = &mut work => bail!("the operator stopped unexpectedly"),
-            signal = stop_signal() => signal?,
-        }
-        tracing::info!("operator stopping");
-        stop.cancel();
-        if tokio::time::timeout(STOP_WITHIN, work).await.is_err() {
-            tracing::warn!("running reconciliations did not finish in time");
-        }
+        run_until_signal(work, &stop).await?;
         serving.cancel();
         probes.await.context("serve probes")?.context("serve probes")?;
         Ok(())
     }
+}
+
+/// Runs `work` until SIGTERM or SIGINT, then cancels `stop` and gives it [`STOP_WITHIN`] to finish.
+async fn run_until_signal(work: impl Future<Output = ()>, stop: &CancellationToken) -> anyhow::Result<()> {
+    tokio::pin!(work);
+    tokio::select! {
+        () = &mut work => bail!("the operator stopped unexpectedly"),
+        signal = stop_signal() => signal?,
+    }
+    tracing::info!("operator stopping");
+    stop.cancel();
+    if tokio::time::timeout(STOP_WITHIN, work).await.is_err() {
+        tracing::warn!("running reconciliations did not finish in time");
+    }
+    Ok(())
 }
 
 /// Listens for the read-only API, whose token must be there where others reach it.

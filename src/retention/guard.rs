@@ -103,6 +103,58 @@ pub fn check_readers(
     last_data: &mut LastData<'_>,
 ) -> GuardVerdict {
     let counted = Counted::of(readers, policy);
+    let (slowest, already_lost) = slowest_positions(projections, &counted);
+    let Blockers {
+        blocked,
+        losses,
+        worst,
+        any_unknown,
+        without_readers,
+        can_clamp,
+    } = find_blockers(projections, &slowest, &counted, policy, last_data);
+    let (decision, reason) = decide(policy, &losses, any_unknown, without_readers, can_clamp);
+    let worst = worst.into_list();
+    let deciding = worst.first().map(|risk| risk.partition);
+    let change = projections
+        .iter()
+        .find(|projection| Some(projection.partition) == deciding)
+        .or_else(|| {
+            projections
+                .iter()
+                .find(|projection| projection.proposed != Proposed::Rules(projection.in_force))
+        });
+    GuardVerdict {
+        topic: String::new(),
+        change: change.map(|projection| (projection.in_force, projection.proposed)),
+        decision,
+        reason,
+        lowering: projections.iter().any(ProjectedPartition::is_lowering),
+        readers_checked: counted.len(),
+        ignored: ignored_readers(&counted, policy),
+        partitions: partition_verdicts(projections),
+        blocked,
+        at_risk: worst,
+        losses,
+        any_unknown,
+        already_lost,
+        looks_like_seconds: projections.iter().any(|projection| projection.looks_like_seconds),
+        arrivals: projections
+            .iter()
+            .filter(|projection| projection.is_lowering() && projection.arrivals_bytes > 0)
+            .map(|projection| (projection.partition, projection.arrivals_bytes))
+            .max_by_key(|(_, bytes)| *bytes),
+        short_stop: projections
+            .iter()
+            .filter_map(|projection| Some((projection.partition, projection.short_stop?)))
+            .min_by_key(|(_, stop)| stop.ms),
+    }
+}
+
+/// The first offset that the slowest reader of each partition has not read, and what readers have lost.
+fn slowest_positions(
+    projections: &[ProjectedPartition],
+    counted: &Counted<'_>,
+) -> (Vec<Option<i64>>, Vec<AlreadyLost>) {
     let mut already_lost = Vec::new();
     let mut slowest: Vec<Option<i64>> = vec![None; projections.len()];
     for (reader, required) in counted.all() {
@@ -126,7 +178,27 @@ pub fn check_readers(
             *slowest = Some(slowest.map_or(next, |slowest| slowest.min(next)));
         }
     }
+    (slowest, already_lost)
+}
 
+/// The partitions and readers that block a change.
+struct Blockers {
+    blocked: Vec<BlockedPartition>,
+    losses: Losses,
+    worst: Worst,
+    any_unknown: bool,
+    /// Whether the change deletes data of a topic on which no reader counts.
+    without_readers: bool,
+    can_clamp: bool,
+}
+
+fn find_blockers(
+    projections: &[ProjectedPartition],
+    slowest: &[Option<i64>],
+    counted: &Counted<'_>,
+    policy: &ReadersPolicy,
+    last_data: &mut LastData<'_>,
+) -> Blockers {
     let no_readers = counted.len() == 0;
     let refuses_none = policy.when_none == WhenNone::Refuse;
     let mut takes_data = false;
@@ -140,7 +212,7 @@ pub fn check_readers(
     );
     let mut worst = Worst::default();
     let mut any_unknown = false;
-    for (projection, slowest) in projections.iter().zip(&slowest) {
+    for (projection, slowest) in projections.iter().zip(slowest) {
         let Some(first_taken) = projection.taken.first() else {
             continue;
         };
@@ -185,67 +257,44 @@ pub fn check_readers(
             beyond_end,
         });
     }
-
-    let (decision, reason) = decide(policy, &losses, any_unknown, no_readers && takes_data, can_clamp);
-    let worst = worst.into_list();
-    let deciding = worst.first().map(|risk| risk.partition);
-    let change = projections
-        .iter()
-        .find(|projection| Some(projection.partition) == deciding)
-        .or_else(|| {
-            projections
-                .iter()
-                .find(|projection| projection.proposed != Proposed::Rules(projection.in_force))
-        });
-    GuardVerdict {
-        topic: String::new(),
-        change: change.map(|projection| (projection.in_force, projection.proposed)),
-        decision,
-        reason,
-        lowering: projections.iter().any(ProjectedPartition::is_lowering),
-        readers_checked: counted.len(),
-        ignored: counted
-            .ignored
-            .iter()
-            .map(|(reader, pattern)| IgnoredReader {
-                group: reader.name.to_string(),
-                reason: policy
-                    .ignored
-                    .get(*pattern)
-                    .map(|by| by.reason.clone())
-                    .unwrap_or_default(),
-            })
-            .collect(),
-        partitions: projections
-            .iter()
-            .filter(|projection| {
-                projection.is_lowering() || projection.start_proposed != projection.log_start
-            })
-            .map(|projection| PartitionVerdict {
-                partition: projection.partition,
-                log_start: projection.log_start,
-                would_be_start_in_force: projection.start_in_force,
-                would_be_start: projection.start_proposed,
-                bytes_freed: projection.bytes_freed,
-                exact: projection.certain_to.is_none(),
-            })
-            .collect(),
+    Blockers {
         blocked,
-        at_risk: worst,
         losses,
+        worst,
         any_unknown,
-        already_lost,
-        looks_like_seconds: projections.iter().any(|projection| projection.looks_like_seconds),
-        arrivals: projections
-            .iter()
-            .filter(|projection| projection.is_lowering() && projection.arrivals_bytes > 0)
-            .map(|projection| (projection.partition, projection.arrivals_bytes))
-            .max_by_key(|(_, bytes)| *bytes),
-        short_stop: projections
-            .iter()
-            .filter_map(|projection| Some((projection.partition, projection.short_stop?)))
-            .min_by_key(|(_, stop)| stop.ms),
+        without_readers: no_readers && takes_data,
+        can_clamp,
     }
+}
+
+fn ignored_readers(counted: &Counted<'_>, policy: &ReadersPolicy) -> Vec<IgnoredReader> {
+    counted
+        .ignored
+        .iter()
+        .map(|(reader, pattern)| IgnoredReader {
+            group: reader.name.to_string(),
+            reason: policy
+                .ignored
+                .get(*pattern)
+                .map(|by| by.reason.clone())
+                .unwrap_or_default(),
+        })
+        .collect()
+}
+
+fn partition_verdicts(projections: &[ProjectedPartition]) -> Vec<PartitionVerdict> {
+    projections
+        .iter()
+        .filter(|projection| projection.is_lowering() || projection.start_proposed != projection.log_start)
+        .map(|projection| PartitionVerdict {
+            partition: projection.partition,
+            log_start: projection.log_start,
+            would_be_start_in_force: projection.start_in_force,
+            would_be_start: projection.start_proposed,
+            bytes_freed: projection.bytes_freed,
+            exact: projection.certain_to.is_none(),
+        })
+        .collect()
 }
 
 fn at_risk(projection: &ProjectedPartition, safe_at: i64, reader: &Reader, required: bool) -> Option<AtRisk> {

@@ -228,11 +228,10 @@ pub(super) fn taken(view: &PartitionView<'_>, period: CheckPeriod) -> Vec<Range<
 }
 
 fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Range<i64>>, ReleaseConditions) {
-    let PartitionView { profile, log_end, .. } = *view;
+    let log_end = view.log_end;
     let arrivals = view.arrivals_bytes(period);
     let in_force = view.in_force.after_arrivals(arrivals);
-    let later_ms = period.end_ms();
-    let (now, later) = (view.at(period.now_ms), view.at(later_ms));
+    let (now, later) = (view.at(period.now_ms), view.at(period.end_ms()));
     let start = |deleted| now.start_after(deleted);
     let old = ExpiryTimes::new(now, in_force);
     let all = |first: usize, ranges: [Range<i64>; 2], last_append_ms: Option<i64>| {
@@ -245,7 +244,7 @@ fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Rang
         };
         (taken, release)
     };
-    let mut first = now.plan(&in_force).deleted();
+    let first = now.plan(&in_force).deleted();
     let proposed = match view.proposed {
         Proposed::Rules(rules) if rules == view.in_force => return Default::default(),
         Proposed::Rules(rules) => rules.after_arrivals(arrivals),
@@ -260,11 +259,27 @@ fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Rang
         }
         Proposed::DeleteTopic => return all(first, [start(first)..log_end, 0..0], None),
     };
-
     let new = ExpiryTimes::new(now, proposed);
-    let active = profile.len().saturating_sub(1);
-    let mut end = later.plan(&proposed).deleted();
     let last_append_ms = last_append_kept_apart(view, &proposed, period);
+    let Some((first, [main, apart])) = segments_taken_sooner(later, &old, &new, first, last_append_ms) else {
+        return Default::default();
+    };
+    let offsets = |segments: Range<usize>| start(segments.start)..start(segments.end);
+    all(first, [offsets(main), offsets(apart)], last_append_ms)
+}
+
+/// The segments from `first` on that expire by the time of `later`, and sooner under `new` than under `old`:
+/// the index of the oldest, and two ranges of indexes that may be empty.
+fn segments_taken_sooner(
+    later: PassView<'_>,
+    old: &ExpiryTimes<'_>,
+    new: &ExpiryTimes<'_>,
+    mut first: usize,
+    last_append_ms: Option<i64>,
+) -> Option<(usize, [Range<usize>; 2])> {
+    let (profile, later_ms) = (later.profile, later.now_ms);
+    let active = profile.len().saturating_sub(1);
+    let mut end = later.plan(&new.rules).deleted();
     // Where the size rule in force takes the active segment, no record that comes in saves it.
     let saved_ms = last_append_ms
         .filter(|_| old.reach.by_size <= active)
@@ -276,7 +291,7 @@ fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Rang
     if saved_ms.is_some() {
         first = first.min(active);
     }
-    if in_force.ignored_ahead_ms().is_some() || proposed.ignored_ahead_ms().is_some() {
+    if old.rules.ignored_ahead_ms().is_some() || new.rules.ignored_ahead_ms().is_some() {
         // A timestamp that is ignored now and counts later breaks the order that is made use of below: a
         // segment may go in a while and not any more at the end of it. What is taken sooner lies between the
         // first and the last such segment.
@@ -287,13 +302,11 @@ fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Rang
                 goes[*index] <= later_ms && goes[*index] < stays[*index].max(kept_until)
             })
             .collect();
-        let (Some(first), Some(last)) = (sooner.first(), sooner.last()) else {
-            return Default::default();
-        };
-        return all(*first, [start(*first)..start(last + 1), 0..0], last_append_ms);
+        let (first, last) = (*sooner.first()?, *sooner.last()?);
+        return Some((first, [first..last + 1, 0..0]));
     }
     if first >= end {
-        return Default::default();
+        return None;
     }
     let sooner = |index: usize| {
         let kept_until = saved_ms.filter(|_| index == active).unwrap_or(i64::MIN);
@@ -314,9 +327,9 @@ fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Rang
     } else {
         end = partition_point(first, end, sooner);
     }
-    let ranges = [start(first)..start(end), start(apart)..start(candidates_end)];
+    let ranges = [first..end, apart..candidates_end];
     let first = if first < end { first } else { apart };
-    all(first, ranges, last_append_ms)
+    Some((first, ranges))
 }
 
 /// Where the new settings close the active segment before a record that those in force would still add to it:

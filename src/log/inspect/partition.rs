@@ -88,24 +88,8 @@ pub fn inspect(
         .and_then(PartitionDirectoryName::parse);
     let (topic, partition) = name.map(|name| (name.topic, name.partition)).unzip();
     let entries = Entries::read(files, directory)?;
-    let mut problems = Vec::new();
-
-    let mut segments = Vec::with_capacity(entries.bases.len());
-    for base_offset in &entries.bases {
-        report((segments.len() + 1, entries.bases.len()));
-        let active = entries.bases.last() == Some(base_offset);
-        segments.push(segment::inspect(files, directory, *base_offset, active, depth)?);
-    }
-    for pair in segments.windows(2) {
-        if let [one, next] = pair
-            && one.next_offset > next.base_offset
-        {
-            problems.push(format!(
-                "segment {} reaches to offset {}, into segment {}",
-                one.base_offset, one.next_offset, next.base_offset
-            ));
-        }
-    }
+    let segments = inspect_segments(files, directory, &entries.bases, depth, report)?;
+    let mut problems = overlaps(&segments);
 
     let mut tolerated = |what: &str, error: LogError| match error {
         LogError::Malformed { .. } => {
@@ -160,6 +144,38 @@ pub fn inspect(
         problems,
         plan: None,
     })
+}
+
+fn inspect_segments(
+    files: &dyn Files,
+    directory: &Path,
+    bases: &[i64],
+    depth: Depth,
+    report: &dyn Fn((usize, usize)),
+) -> Result<Vec<SegmentReport>, LogError> {
+    let mut segments = Vec::with_capacity(bases.len());
+    for base_offset in bases {
+        report((segments.len() + 1, bases.len()));
+        let active = bases.last() == Some(base_offset);
+        segments.push(segment::inspect(files, directory, *base_offset, active, depth)?);
+    }
+    Ok(segments)
+}
+
+/// A problem for each segment that ends after the next one begins.
+fn overlaps(segments: &[SegmentReport]) -> Vec<String> {
+    let mut problems = Vec::new();
+    for pair in segments.windows(2) {
+        if let [one, next] = pair
+            && one.next_offset > next.base_offset
+        {
+            problems.push(format!(
+                "segment {} reaches to offset {}, into segment {}",
+                one.base_offset, one.next_offset, next.base_offset
+            ));
+        }
+    }
+    problems
 }
 
 /// The directory's entries, sorted out.

@@ -70,6 +70,39 @@ struct Context<S> {
     deleted: Notify,
 }
 
+impl<S: Storage> Context<S> {
+    fn new(
+        storage: Arc<S>,
+        shared: Shared,
+        settings: &ClusterSettings,
+        wake: UnboundedSender<ObjectRef<Topic>>,
+        stop: CancellationToken,
+    ) -> Self {
+        let (client, clock) = (shared.client.clone(), Arc::clone(&shared.clock));
+        let reporter = Reporter {
+            controller: writes::MANAGER.to_owned(),
+            instance: Some(settings.identity.clone()),
+        };
+        Self {
+            events: EventPublisher::new(client.clone(), reporter),
+            reconciler: Reconciler::new(storage, Arc::clone(&clock)),
+            clock,
+            permits: Semaphore::new(settings.concurrency.into()),
+            clusters: settings.clusters.begin(shared),
+            topics: OnceLock::new(),
+            index: TopicIndex::default(),
+            stop,
+            backoff: Backoff::new(Duration::from_millis(300), Duration::from_secs(30)),
+            metrics: settings.metrics.clone(),
+            last_writes: Mutex::new(HashMap::new()),
+            client,
+            settings: settings.clone(),
+            wake,
+            deleted: Notify::new(),
+        }
+    }
+}
+
 impl<S> Context<S> {
     /// Whether a Topic is among those that the watch has.
     fn is_cached(&self, owner: &Owner) -> bool {
@@ -183,41 +216,18 @@ async fn lead<S: Storage>(
     settings: ClusterSettings,
     stop: CancellationToken,
 ) {
-    let ClusterSettings {
-        metrics, readiness, ..
-    } = &settings;
-    let reporter = Reporter {
-        controller: writes::MANAGER.to_owned(),
-        instance: Some(settings.identity.clone()),
-    };
-    let (wake, mut woken) = unbounded();
+    let (wake, woken) = unbounded();
     let (events, cluster_events) = unbounded();
     let shared = Shared {
         client: client.clone(),
         namespaces: settings.watched_namespaces(),
         collector: settings.clusters.collector.clone(),
-        clock: Arc::clone(&clock),
-        metrics: metrics.clone(),
+        clock,
+        metrics: settings.metrics.clone(),
         events,
         storages: settings.storages.clone(),
     };
-    let context = Arc::new(Context {
-        events: EventPublisher::new(client.clone(), reporter),
-        reconciler: Reconciler::new(storage, Arc::clone(&clock)),
-        clock,
-        permits: Semaphore::new(settings.concurrency.into()),
-        clusters: settings.clusters.begin(shared),
-        topics: OnceLock::new(),
-        index: TopicIndex::default(),
-        stop: stop.clone(),
-        backoff: Backoff::new(Duration::from_millis(300), Duration::from_secs(30)),
-        metrics: metrics.clone(),
-        last_writes: Mutex::new(HashMap::new()),
-        client: client.clone(),
-        settings: settings.clone(),
-        wake,
-        deleted: Notify::new(),
-    });
+    let context = Arc::new(Context::new(storage, shared, &settings, wake, stop.clone()));
     let mut stores = Vec::new();
     let mut controllers = Vec::new();
     let mut routes = BTreeMap::new();
@@ -233,18 +243,9 @@ async fn lead<S: Storage>(
         routes.insert(namespace, route);
     }
     let _first = context.topics.set(stores.clone());
-    let dispatch = async move {
-        while let Some(topic) = woken.next().await {
-            let route = routes.get(&topic.namespace).or_else(|| routes.get(&None));
-            if let Some(route) = route {
-                // A controller that has ended needs no waking.
-                let _ended = route.unbounded_send(topic);
-            }
-        }
-    };
     let listed = async {
         future::join_all(stores.iter().map(Store::wait_until_ready)).await;
-        readiness.set_ready(true);
+        settings.readiness.set_ready(true);
         future::join3(
             orphans::release_after_deletions(&context),
             count(&stores, &context, stop.clone()),
@@ -256,12 +257,26 @@ async fn lead<S: Storage>(
         listen(Arc::clone(&context), stores.clone()),
         listen_to_clusters(Arc::clone(&context), stores.clone(), cluster_events),
     );
-    let helpers = future::join3(dispatch, listed, listening);
+    let helpers = future::join3(dispatch(woken, routes), listed, listening);
     let reconciliations = future::join_all(controllers);
     tokio::pin!(helpers);
     tokio::pin!(reconciliations);
     future::select(reconciliations, helpers).await;
     context.clusters.stop().await;
+}
+
+/// Passes each woken Topic to the controller of its namespace, or to that of all namespaces.
+async fn dispatch(
+    mut woken: UnboundedReceiver<ObjectRef<Topic>>,
+    routes: BTreeMap<Option<String>, UnboundedSender<ObjectRef<Topic>>>,
+) {
+    while let Some(topic) = woken.next().await {
+        let route = routes.get(&topic.namespace).or_else(|| routes.get(&None));
+        if let Some(route) = route {
+            // A controller that has ended needs no waking.
+            let _ended = route.unbounded_send(topic);
+        }
+    }
 }
 
 /// Serves the KafkaClusters of the same namespaces and labels as the Topics, once those are known.
