@@ -5,9 +5,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::BackoffBuilder as _;
 use kube::runtime::watcher::Event;
 
 use super::Context;
+use crate::operator::backoff::doubling;
 use crate::operator::reconcile::{Existence, Owners as _};
 use crate::operator::storage::Storage;
 use crate::resource::contract::{DeleteTopic, DeletionPolicy, OwnedTopic, Owner};
@@ -30,10 +32,12 @@ pub(super) fn on_deletions<S>(context: Arc<Context<S>>) -> impl Fn(&Event<Topic>
 pub(super) async fn release_after_deletions<S: Storage>(context: &Context<S>) {
     loop {
         context.deleted.notified().await;
-        let mut backoff = PAUSE;
+        // Jitter halves a delay at most, so none is shorter than the pause.
+        let mut delays = doubling(PAUSE * 2, LONGEST_BACKOFF).build();
+        let mut backoff = delays.next().unwrap_or(LONGEST_BACKOFF);
         while !release_orphans(context).await {
             tokio::select! {
-                () = tokio::time::sleep(backoff) => backoff = LONGEST_BACKOFF.min(backoff * 2),
+                () = tokio::time::sleep(backoff) => backoff = delays.next().unwrap_or(LONGEST_BACKOFF),
                 () = context.deleted.notified() => tokio::time::sleep(PAUSE).await,
             }
         }
