@@ -161,8 +161,7 @@ impl ReaderCheck {
     /// What the lowering does to a reader that will next read `position`. `unread` is what a fetch from there
     /// shows; `None` where there was none, which leaves the proofs that need no record.
     ///
-    /// The least position that is safe bounds the log start that any pass leaves: see
-    /// [`log_start_bound`](Self::log_start_bound).
+    /// The least position that is safe bounds the log start that any pass leaves.
     pub fn verdict(&self, log: &ClusterLog, position: i64, unread: Option<Unread>) -> ReaderVerdict {
         let position = position.max(log.log_start);
         if position >= log.high_watermark || unread == Some(Unread::Nothing) {
@@ -179,13 +178,6 @@ impl ReaderCheck {
             Some(proof) => ReaderVerdict::Safe(proof),
             None => self.loss(log, position, unread),
         }
-    }
-
-    /// The upper bound of the log start that a pass within the headroom leaves: the least of the `safe`
-    /// positions, the high watermark where there is none.
-    pub fn log_start_bound(log: &ClusterLog, safe: impl IntoIterator<Item = i64>) -> i64 {
-        let least = safe.into_iter().min().unwrap_or(log.high_watermark);
-        least.clamp(log.log_start, log.high_watermark.max(log.log_start))
     }
 
     /// The least `retention.ms` that leaves a reader a next record whose batch is stamped `max_timestamp` at

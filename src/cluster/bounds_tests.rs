@@ -233,14 +233,3 @@ fn remote_storage_has_bounds_of_its_own() {
     assert_eq!(off.verdict(&log, 49, next(NOW, None)), ReaderVerdict::Loses(50));
     assert!(off.verdict(&log, 50, next(NOW, None)).is_safe());
 }
-
-#[test]
-fn the_least_safe_position_bounds_the_log_start() {
-    let log = ClusterLog {
-        log_start: 10,
-        ..log(100)
-    };
-    assert_eq!(ReaderCheck::log_start_bound(&log, []), 100);
-    assert_eq!(ReaderCheck::log_start_bound(&log, [70, 40]), 40);
-    assert_eq!(ReaderCheck::log_start_bound(&log, [3]), 10);
-}

@@ -220,6 +220,7 @@ impl Groups {
     }
 
     /// Does what is due. The timer does so by itself; for tests that set the clock.
+    #[cfg(test)]
     pub fn run_due(&self) {
         self.runtime.run_due();
         self.standalone.sweep();

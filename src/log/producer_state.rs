@@ -280,6 +280,7 @@ impl ProducerStates {
         open.into_iter().chain(unreplicated).min().copied()
     }
 
+    #[cfg(test)]
     pub fn last_stable_offset(&self, high_watermark: i64, log_start: i64) -> i64 {
         self.first_unstable_offset()
             .map_or(high_watermark, |first| first.max(log_start).min(high_watermark))

@@ -69,6 +69,7 @@ impl Reader {
     }
 
     /// A consumer without a group, at its last fetch offsets by partition number.
+    #[cfg(test)]
     pub fn fetcher(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
         Self::of(ReaderKind::Fetcher, name, positions)
     }

@@ -13,8 +13,7 @@ use kafka_protocol::messages::offset_commit_request::{
 };
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
-    FetchRequest, GroupId, OffsetCommitRequest, ProduceRequest, RequestHeader, ResponseHeader,
-    SaslAuthenticateRequest, SaslHandshakeRequest, TopicName,
+    FetchRequest, GroupId, OffsetCommitRequest, ProduceRequest, RequestHeader, ResponseHeader, TopicName,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 use kafka_protocol::records::{
@@ -258,19 +257,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
             }
         }
         Ok(frame.freeze())
-    }
-
-    /// Authenticates with SASL PLAIN, for the first time or again.
-    ///
-    /// # Errors
-    /// When the broker rejects the mechanism or the password, or the connection fails.
-    pub async fn authenticate_plain(&mut self, user: &str, password: &str) -> Result<(), ClientError> {
-        let handshake = SaslHandshakeRequest::default().with_mechanism("PLAIN".into());
-        check(self.call(1, &handshake).await?.error_code, None)?;
-        let request =
-            SaslAuthenticateRequest::default().with_auth_bytes(format!("\0{user}\0{password}").into());
-        let response = self.call(2, &request).await?;
-        check(response.error_code, response.error_message.as_ref())
     }
 
     /// Produces `records` as one batch with `acks=all`; returns the first one's offset.

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tidemark::wire::apis::{text, topic_name};
 use tidemark::wire::client::{Client, ClientError, ClientRecord};
 
-use crate::support::peer::{FAILED, becomes};
+use crate::support::peer::{AuthenticatePlain as _, FAILED, becomes};
 use crate::support::secured::{PASSWORD, Secured, mount};
 use crate::support::tidemark::{Reply, tidemark};
 

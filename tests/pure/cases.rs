@@ -7,7 +7,7 @@ use tidemark::retention::{
     ProjectedPartition, Proposed, Reader, Rules, Unknown, check_readers,
 };
 
-use crate::log::{DAY, HOUR, Log, MINUTE, T, WEEK, at, at_risk, keep_bytes, keep_ms};
+use crate::log::{DAY, HOUR, Log, MINUTE, T, WEEK, at, at_risk, fetcher, keep_bytes, keep_ms};
 
 /// Ten closed segments or nine and an active one: 100 offsets each, segment `k` as old as `10 - k` days.
 fn ten_days() -> Log {
@@ -409,7 +409,7 @@ fn d10_no_reader_known_is_said_or_refused() {
         (refused.decision, refused.reason),
         (Decision::Refuse, Reason::NoReadersKnown)
     );
-    let external = Reader::fetcher("flink@10.0.0.7", [PositionState::At(250)]);
+    let external = fetcher("flink@10.0.0.7", [PositionState::At(250)]);
     assert_eq!(
         at_risk(&ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &[external])).len(),
         1

@@ -1,5 +1,5 @@
 //! A log in a few words, on which a pass runs in both implementations at once.
-use tidemark::resource::contract::ReadersPolicy;
+use tidemark::resource::contract::{ReaderKind, ReadersPolicy};
 use tidemark::retention::{
     CheckPeriod, GuardVerdict, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Proposed,
     Reader, Rules, SegmentFacts, SegmentProfile, check_readers,
@@ -199,6 +199,14 @@ pub fn profile_of(naive: &Naive) -> SegmentProfile {
 /// A group at `position` on partition 0.
 pub fn at(name: &str, position: i64) -> Reader {
     Reader::group(name, [PositionState::At(position)])
+}
+
+/// A consumer without a group, at its last fetch offsets by partition number.
+pub fn fetcher(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Reader {
+    Reader {
+        kind: ReaderKind::Fetcher,
+        ..Reader::group(name, positions)
+    }
 }
 
 /// Who is at risk, in short: name and records.

@@ -9,7 +9,7 @@ use kafka_protocol::messages::{
 };
 use rsasl::prelude::{Mechname, SASLClient, SASLConfig};
 use tidemark::wire::apis::{text, topic_name};
-use tidemark::wire::client::Client;
+use tidemark::wire::client::{Client, ClientError};
 use tidemark::wire::tls::client::{ClientCertificate, tls_connector};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::net::TcpStream;
@@ -68,6 +68,27 @@ pub fn message(bytes: impl AsRef<[u8]>) -> SaslAuthenticateRequest {
 
 pub async fn step(client: &mut Client<impl Stream>, bytes: impl AsRef<[u8]>) -> SaslAuthenticateResponse {
     client.call(2, &message(bytes)).await.unwrap()
+}
+
+pub trait AuthenticatePlain {
+    /// Authenticates with SASL PLAIN, for the first time or again.
+    async fn authenticate_plain(&mut self, user: &str, password: &str) -> Result<(), ClientError>;
+}
+
+impl<S: Stream> AuthenticatePlain for Client<S> {
+    async fn authenticate_plain(&mut self, user: &str, password: &str) -> Result<(), ClientError> {
+        let check = |code: i16, message: Option<String>| match code {
+            0 => Ok(()),
+            _ => Err(ClientError::Broker { code, message }),
+        };
+        let request = SaslHandshakeRequest::default().with_mechanism(text("PLAIN"));
+        check(self.call(1, &request).await?.error_code, None)?;
+        let response = self.call(2, &message(format!("\0{user}\0{password}"))).await?;
+        check(
+            response.error_code,
+            response.error_message.as_ref().map(ToString::to_string),
+        )
+    }
 }
 
 /// A whole authentication; returns the last response. SCRAM is that of `rsasl`, which checks the server too.

@@ -28,6 +28,7 @@ impl Traffic {
     }
 
     /// Fetches that were answered.
+    #[cfg(feature = "peers")]
     pub fn fetches(&self) -> u64 {
         self.fetches.load(Ordering::Relaxed)
     }

@@ -9,6 +9,7 @@ use tidemark::retention::{
 };
 
 use super::{Commit, Event, Owed, Pending, World};
+use crate::log::fetcher;
 
 /// How much longer than the headroom a clamp that has become unsafe is made safe for.
 const STANDS_STILL: i64 = 100;
@@ -184,7 +185,7 @@ impl World {
             .clients
             .iter()
             .filter(|client| client.kind == ReaderKind::Fetcher && client.is_known(&self.policy))
-            .map(|client| Reader::fetcher(&client.name, client.commits.iter().map(known)));
+            .map(|client| fetcher(&client.name, client.commits.iter().map(known)));
         let mut readers = self.groups.borrow().readers();
         readers.extend(fetchers);
         readers
