@@ -106,7 +106,7 @@ impl<S: Storage> Webhook<S> {
         let desired;
         let change = if deleted || topic.metadata.deletion_timestamp.is_some() {
             if !has_finalizer(topic) {
-                // The operator deletes no data then: it never adopted this Topic, or has to release it.
+                // No data is deleted: the operator never adopted this Topic, or the finalizer was removed.
                 return Answer::default();
             }
             ManifestChange::Deleted(topic)
