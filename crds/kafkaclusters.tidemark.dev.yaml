@@ -87,7 +87,9 @@ spec:
                 nullable: true
                 properties:
                   mechanism:
-                    description: How the user is authenticated. PLAIN sends the password in clear text, and needs TLS.
+                    description: >-
+                      How the user is authenticated. PLAIN sends the password in clear text, and
+                      needs TLS.
                     enum:
                     - PLAIN
                     - SCRAM-SHA-256
