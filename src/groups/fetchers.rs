@@ -111,6 +111,8 @@ pub struct Fetcher {
     pub positions: BTreeMap<i32, Vec<(Offset, Millis)>>,
     /// Its positions without a group before the engine started.
     pub restored: BTreeMap<i32, (Offset, Millis)>,
+    /// Open connections that have one of `positions`.
+    pub open_connections: usize,
 }
 
 #[derive(Debug)]
@@ -366,8 +368,11 @@ impl Fetchers {
             let shard = shard.lock();
             for ((client_id, host, principal), source) in &shard.sources {
                 let mut positions: BTreeMap<i32, Vec<(Offset, Millis)>> = BTreeMap::new();
+                let mut open_connections = 0;
                 for connection in source.connections.values() {
-                    for (partition, last) in recent(connection.topics.get(&topic_id), since_ms) {
+                    let mut fetched = recent(connection.topics.get(&topic_id), since_ms).peekable();
+                    open_connections += usize::from(!connection.closed && fetched.peek().is_some());
+                    for (partition, last) in fetched {
                         positions.entry(partition).or_default().push(last);
                     }
                 }
@@ -391,6 +396,7 @@ impl Fetchers {
                     members: members.collect(),
                     positions,
                     restored,
+                    open_connections,
                 });
             }
         }

@@ -60,16 +60,21 @@ struct StandaloneConsumer {
 }
 
 impl StandaloneConsumer {
-    /// The fetcher without what belongs to members of groups, if anything is left: of each partition the
-    /// lowest position of connections beyond one per member with the same client id and address. A restored
-    /// position counts until the client fetches from the partition again.
+    /// The fetcher without what belongs to members of groups, if anything is left. Each member with the same
+    /// client id and address explains one connection. Where there are more, a fetch does not show which is
+    /// whose, so the lowest position counts. A restored position counts until the client fetches from the
+    /// partition again.
     fn of(coordinator: &Coordinator, topic: &str, topic_id: Uuid, fetcher: Fetcher) -> Option<Self> {
         let mut members =
             coordinator.members_at(topic, &fetcher.client_id, &fetcher.host, &fetcher.principal);
+        // A group without a member at this client commits from it, or its last member there has just left.
+        let mut other_groups: BTreeSet<_> = fetcher.members.iter().map(|(group, _)| group).collect();
+        other_groups.retain(|other| members.iter().all(|(group, _)| group != *other));
+        let has_stranger = fetcher.open_connections > members.len() + other_groups.len();
         members.extend(fetcher.members);
         let mut positions = fetcher.restored;
         for (partition, connections) in &fetcher.positions {
-            if connections.len() > members.len()
+            if (has_stranger || connections.len() > members.len())
                 && let Some(lowest) = connections.first()
             {
                 positions.insert(*partition, *lowest);

@@ -157,3 +157,28 @@ async fn one_address_leaves_stored_positions_for_the_others() {
         PositionState::Assigned
     )));
 }
+
+#[tokio::test]
+async fn members_on_other_partitions_do_not_hide_a_consumer_of_their_name() {
+    let node = Node::new();
+    node.member("g", client("app", 1)).await;
+    fetch(&node, &client("app", 2), 1, 250);
+    assert_eq!(alone(&node), []);
+    fetch(&node, &client("app", 3), 0, 90);
+    assert_eq!(alone(&node)[0].1, PositionState::At(90));
+}
+
+#[tokio::test]
+async fn a_member_that_restarted_does_not_hide_a_consumer_of_its_name() {
+    let node = Node::new();
+    let (member_id, _) = node.member("g", client("app", 1)).await;
+    fetch(&node, &client("app", 2), 0, 250);
+    node.leave("g", &member_id).await;
+    node.positions.disconnected(&client("app", 2));
+    node.member("g", client("app", 3)).await;
+    assert_eq!(alone(&node), []);
+    fetch(&node, &client("app", 4), 0, 260);
+    assert_eq!(alone(&node), []);
+    fetch(&node, &client("app", 5), 0, 90);
+    assert_eq!(alone(&node)[0].1, PositionState::At(90));
+}
