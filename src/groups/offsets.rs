@@ -2,6 +2,7 @@
 //!
 //! Invariant: a position that can be read here is durable. A commit that is being written only counts as
 //! pending, which keeps its group from expiring meanwhile.
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -436,8 +437,9 @@ impl CommittedOffsets {
         records
     }
 
-    /// Records that remove former positions: those on deleted topics after `retention_ms`, and the oldest
-    /// beyond `max`. Those of a group that a topic requires stay (`required` holds topic and group).
+    /// Records that remove former positions: those on deleted topics after `retention_ms`, and beyond
+    /// `max` the oldest of the topics that have most, so that no topic displaces the positions of another.
+    /// Those of a group that a topic requires stay (`required` holds topic and group).
     pub fn expire_former(
         &self,
         now_ms: i64,
@@ -464,12 +466,21 @@ impl CommittedOffsets {
         let (old, mut kept): (Vec<_>, Vec<_>) = removable.partition(|(_, former)| is_old(former));
         // Required ones count towards the limit as well.
         let surplus = self.former_count.saturating_sub(old.len()).saturating_sub(max);
+        let mut ranked = Vec::new();
+        // They are in the order of their topics.
+        for of_topic in kept.chunk_by_mut(|(one, _), (other, _)| one.topic == other.topic) {
+            of_topic.sort_by_key(|(_, former)| former.removed_ms);
+            ranked.extend(of_topic.iter().rev().enumerate());
+        }
         // Expired positions first: without one on a deleted topic, the guard would not know that the group
         // reads the topic.
-        kept.sort_by_key(|(_, former)| (former.reason == RemovalReason::TopicDeleted, former.removed_ms));
-        old.into_iter()
-            .chain(kept.into_iter().take(surplus))
-            .map(|(key, _)| CoordinatorRecord::RemoveFormer { key })
+        ranked.sort_by_key(|(newer, (_, former))| {
+            (former.reason == RemovalReason::TopicDeleted, Reverse(*newer))
+        });
+        let displaced = ranked.into_iter().take(surplus).map(|(_, position)| position);
+        old.iter()
+            .chain(displaced)
+            .map(|(key, _)| CoordinatorRecord::RemoveFormer { key: key.clone() })
             .collect()
     }
 }
@@ -481,7 +492,8 @@ pub enum ExpirationCondition {
     Never,
     /// When the retention time has passed since the commit.
     SinceCommit,
-    /// When it has passed since the group became empty, at this time.
+    /// When it has passed since the group became empty, at this time, and since the commit. Kafka ignores the
+    /// latter, which would hide a group that goes on committing without members from the guard.
     SinceEmpty(i64),
 }
 
@@ -492,7 +504,7 @@ impl ExpirationCondition {
         let base_ms = match self {
             Self::Never => return false,
             Self::SinceCommit => value.commit_ms,
-            Self::SinceEmpty(since_ms) => since_ms,
+            Self::SinceEmpty(since_ms) => since_ms.max(value.commit_ms),
         };
         now_ms.saturating_sub(base_ms) >= retention_ms
             && value.expire_ms.is_none_or(|expire_ms| now_ms >= expire_ms)

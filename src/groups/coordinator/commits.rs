@@ -76,10 +76,12 @@ impl Coordinator {
         let mut is_accepted = false;
         let topics = request.topics.into_iter().map(|topic| {
             let image = self.topics.named(&topic.name, context.version);
-            let interest = image
-                .ok()
-                .and_then(|image| self.offsets.interest(&commit.group, TopicRef(&image.name)));
-            commit.is_first = interest.is_none_or(|interest| interest.partitions.is_none());
+            commit.is_first = image.is_ok_and(|image| {
+                let interest = self.offsets.interest(&commit.group, TopicRef(&image.name));
+                // Partitions are never removed, so more of them were those of an earlier topic of the name.
+                let known = interest.and_then(|interest| interest.partitions);
+                known.is_none_or(|known| known > image.partitions)
+            });
             let partitions = topic.partitions.into_iter().map(|partition| {
                 let index = partition.partition_index;
                 let result = image

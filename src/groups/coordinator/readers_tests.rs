@@ -123,6 +123,59 @@ fn a_group_knows_the_partitions_there_were_at_its_first_commit() {
 }
 
 #[test]
+fn a_group_knows_only_the_partitions_of_a_topic_that_was_created_again() {
+    let mut harness = Harness::default();
+    assert_eq!(harness.commit(commit_request("g", "orders", 0, 7)), None);
+    harness.delete_topic("orders");
+    harness.topic("orders", 2, 2);
+    assert_eq!(harness.commit(commit_request("g", "orders", 0, 1)), None);
+    assert_eq!(interest(&harness, "g", "orders"), Some((false, Some(2))));
+}
+
+#[test]
+fn a_group_that_commits_after_its_last_member_left_stays_a_reader() {
+    let mut harness = Harness::default();
+    let (ids, _) = harness.stable("g", 1);
+    harness.leave("g", &[&ids[0]]).unwrap();
+    harness.advance(6 * DAY_MS);
+    assert_eq!(harness.commit(commit_request("g", "orders", 0, 7)), None);
+    harness.advance(7 * DAY_MS - 1);
+    harness.expire();
+    assert_eq!(harness.committed("g", "orders", 0), Some(7));
+    harness.advance(1);
+    harness.expire();
+    assert_eq!(harness.committed("g", "orders", 0), None);
+}
+
+#[test]
+fn the_former_positions_of_one_topic_do_not_displace_those_of_another() {
+    let mut harness = Harness::with(crate::groups::config::GroupConfig {
+        max_former_positions: 3,
+        ..Default::default()
+    });
+    harness.topic("greedy", 2, 6);
+    assert_eq!(harness.commit(commit_request("g", "orders", 0, 7)), None);
+    harness.delete_topic("orders");
+    harness.advance(1_000);
+    for partition in 0..6 {
+        assert_eq!(
+            harness.commit(commit_request("own", "greedy", partition, 1)),
+            None
+        );
+    }
+    harness.delete_topic("greedy");
+    harness.expire();
+    let kept = |group, topic| {
+        harness
+            .coordinator
+            .reader(&std::sync::Arc::from(group), topic)
+            .former
+            .len()
+    };
+    assert_eq!([kept("g", "orders"), kept("own", "greedy")], [1, 2]);
+}
+
+#[test]
 fn a_mark_follows_the_commit_that_is_being_written() {
     use crate::groups::record::CoordinatorRecord;
     for (stored, pending, marks) in [(80, 100, 1), (100, 50, 0)] {
