@@ -162,11 +162,18 @@ async fn a_topic_grants_nothing_on_the_readers_of_another() {
         assert_eq!(delete_group(&mut mallory, group).await, GROUP_DENIED, "{group}");
     }
     // Neither can it lock the owner out, by making the group a reader of its own topic.
-    assert_eq!(code(mallory.commit("billing", "evil", 0, 0).await), GROUP_DENIED);
-    assert_eq!(
-        join_by_pattern(&mut mallory, "billing").await.error_code,
-        GROUP_DENIED
-    );
+    for group in ["billing", "audit"] {
+        assert_eq!(
+            code(mallory.commit(group, "evil", 0, 0).await),
+            GROUP_DENIED,
+            "{group}"
+        );
+        assert_eq!(
+            join_by_pattern(&mut mallory, group).await.error_code,
+            GROUP_DENIED,
+            "{group}"
+        );
+    }
     let all = OffsetFetchRequest::default()
         .with_group_id(GroupId(text("audit")))
         .with_topics(None);
@@ -212,6 +219,26 @@ async fn the_event_names_who_released_a_change() {
         })
         .await;
     }
+}
+
+#[tokio::test]
+async fn the_event_names_who_released_a_change_by_fetching() {
+    let tenants = Tenants::start();
+    let access = json!([rule("alice", &["Read"], &[])]);
+    tenants.declare("orders", &access);
+    tenants.fill("orders").await;
+    let mut alice = tenants.log_in("alice").await;
+    alice.fetch("orders", 0, 0, 0).await.unwrap();
+    assert_eq!(tenants.lower("orders", &access), "Refused");
+    alice.fetch("orders", 0, 2, 0).await.unwrap();
+    becomes(true, async || {
+        let history = tenants.0.engine.get("/v1/events/history");
+        let mut events = history["events"].as_array().unwrap().iter();
+        events.any(|event| {
+            event["kind"] == "Released" && event["message"].as_str().unwrap().ends_with("by User:alice")
+        })
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -57,10 +57,52 @@ impl Coordinator {
         {
             return Ok(());
         }
+        // Commits on a deleted topic become former positions only once that is durable.
+        let committed = self
+            .offsets
+            .group(id)
+            .into_iter()
+            .flat_map(|offsets| offsets.topics().keys());
         let mut topics = self.topics_of(id).positioned;
-        topics.extend(self.offsets.former_topics(id).cloned());
+        topics.extend(committed.chain(self.offsets.former_topics(id)).cloned());
         topics
             .iter()
             .try_for_each(|topic| permissions.check_reader(Operation::Delete, id, TopicRef(topic)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::groups::harness::{Harness, commit_request};
+    use crate::resource::access::AccessRule;
+    use crate::telemetry::clock::SystemClock;
+    use crate::wire::authorization::Authorizer;
+    use crate::wire::principal::Principal;
+
+    #[test]
+    fn positions_are_protected_while_the_deletion_of_their_topic_is_written() {
+        let authorizer = Authorizer::new(
+            Default::default(),
+            Arc::new(SystemClock::new()),
+            Default::default(),
+        );
+        let rule = AccessRule {
+            principal: "User:mallory".to_owned(),
+            allow: vec![Operation::Delete],
+            groups: vec!["*".to_owned()],
+        };
+        authorizer.set_rules("evil", &[rule]);
+        let mallory = Permissions::new(Some(&Arc::new(authorizer)), &Principal::user("mallory"), "");
+        let mut harness = Harness::default();
+        assert_eq!(harness.commit(commit_request("billing", "orders", 0, 7)), None);
+        harness.hold = true;
+        harness.delete_topic("orders");
+        assert_eq!(
+            harness.coordinator.authorize_deletion(&mallory, "billing"),
+            Err(ErrorCode::GroupAuthorizationFailed)
+        );
     }
 }

@@ -161,7 +161,8 @@ impl Permissions {
     }
 
     /// The topics that a group belongs to. One that no longer names it is not among them once its members
-    /// have left: withdrawing a group from one topic must not stop it on the others.
+    /// have left: withdrawing a group from one topic must not stop it on the others. A group that none of its
+    /// topics names, such as that of a super user, belongs to all of them, or any Topic could claim it.
     fn owners(&self, group: &str, topics: impl FnOnce() -> GroupTopics) -> BTreeSet<String> {
         let Some(authorizer) = &self.authorizer else {
             return BTreeSet::new();
@@ -171,10 +172,19 @@ impl Permissions {
             subscribed,
             positioned,
         } = topics();
-        let naming = positioned
+        let (naming, others): (Vec<_>, Vec<_>) = positioned
             .iter()
-            .filter(|topic| authorizer.names_group(TopicRef(topic), group));
-        naming.map(ToString::to_string).chain(subscribed).collect()
+            .partition(|topic| authorizer.names_group(TopicRef(topic), group));
+        let owners = if naming.is_empty() && subscribed.is_empty() {
+            others
+        } else {
+            naming
+        };
+        owners
+            .into_iter()
+            .map(ToString::to_string)
+            .chain(subscribed)
+            .collect()
     }
 
     fn allows(&self, ask: impl FnOnce(&RuleTable, &str) -> bool) -> bool {
