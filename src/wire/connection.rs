@@ -134,6 +134,8 @@ impl<S: Broker> Connection<S> {
             if self.server.stop.is_cancelled() {
                 return Err(CloseReason::Stopping);
             }
+            // Requests that have arrived already and need no response never wait for anything.
+            tokio::task::consume_budget().await;
         }
     }
 

@@ -317,6 +317,15 @@ async fn answers_that_nobody_takes_are_held_up_to_a_bound() {
 
 #[test]
 fn a_search_by_timestamp_ends_when_its_client_has_gone() {
+    search_and_disconnect(1);
+}
+
+#[test]
+fn a_search_by_timestamp_ends_when_its_client_has_gone_after_another_request() {
+    search_and_disconnect(2);
+}
+
+fn search_and_disconnect(requests: usize) {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(1)
@@ -344,6 +353,9 @@ fn a_search_by_timestamp_ends_when_its_client_has_gone() {
         let request = ListOffsetsRequest::default().with_topics(vec![searched]);
         client.send(7, &request).await.unwrap();
         until(|| holders() > 1).await;
+        for _ in 1..requests {
+            client.send(7, &request).await.unwrap();
+        }
         drop(client);
         until(|| !broker.groups.disconnected.lock().is_empty()).await;
         assert_eq!(holders(), 1, "only the search of the first partition is left");

@@ -5,16 +5,16 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
-use kafka_protocol::messages::ProduceResponse;
+use kafka_protocol::messages::{ApiVersionsRequest, ProduceResponse};
 use kafka_protocol::protocol::Decodable;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::wire::broker::Topic;
 use crate::wire::client::Client;
-use crate::wire::limits::Limits;
+use crate::wire::limits::{ELEMENT_BYTES, Limits};
 use crate::wire::test_broker::TestBroker;
-use crate::wire::test_requests::{batch, codes, produce_request};
+use crate::wire::test_requests::{batch, codes, produce_request, until};
 
 const VERSION: i16 = 7;
 /// Only a hang takes so long.
@@ -27,6 +27,10 @@ async fn request(topic: &Topic, acks: i16, bytes: usize) -> Vec<u8> {
     let mut client = Client::new(Cursor::new(&mut frame), "tests");
     client.send(VERSION, &request).await.unwrap();
     frame
+}
+
+fn appended(topic: &Topic) -> i64 {
+    topic.partition(0).unwrap().log().unwrap().log_end()
 }
 
 /// Sends `requests` at once, and expects acknowledgements of the offsets below `count`, in order.
@@ -85,4 +89,43 @@ async fn an_acknowledgement_does_not_depend_on_the_request_after_it() {
         let requests = [valid.repeat(2), last].concat();
         assert_acknowledged(&broker, Limits::default(), &requests, 2).await;
     }
+}
+
+#[tokio::test]
+async fn a_connection_whose_requests_never_wait_lets_other_tasks_run() {
+    const COUNT: i64 = 500;
+    let broker = TestBroker::new();
+    let topic = broker.add("events", 1);
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    let requests = request(&topic, 0, 1).await.repeat(COUNT as usize);
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    stream.write_all(&requests).await.unwrap();
+    until(|| appended(&topic) > 0).await;
+    assert!(appended(&topic) < COUNT);
+    until(|| appended(&topic) == COUNT).await;
+}
+
+#[tokio::test]
+async fn the_partitions_of_a_request_are_charged_while_it_waits() {
+    const COUNT: usize = 200;
+    let broker = TestBroker::new();
+    broker.durable_up_to.store(0, Ordering::Relaxed);
+    let topic = broker.add("events", 1);
+    // Enough for the frames of two requests, and for the partitions of one.
+    let limits = Limits {
+        frame_budget_bytes: COUNT * ELEMENT_BYTES * 3 / 2,
+        ..Limits::default()
+    };
+    let (address, _stop) = broker.serve(limits).await;
+    let request = produce_request(&topic, VERSION, 1, vec![(0, batch(1, 1)); COUNT]);
+    let mut clients = Vec::new();
+    for _ in 0..2 {
+        let mut client = Client::connect(address, "many").await.unwrap();
+        client.send(VERSION, &request).await.unwrap();
+        clients.push(client);
+    }
+    until(|| appended(&topic) >= COUNT as i64).await;
+    let mut later = Client::connect(address, "later").await.unwrap();
+    later.call(0, &ApiVersionsRequest::default()).await.unwrap();
+    assert_eq!(appended(&topic), COUNT as i64);
 }

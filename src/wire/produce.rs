@@ -27,7 +27,7 @@ use crate::wire::codec::CallError;
 use crate::wire::encode;
 use crate::wire::error_code::{self, ErrorCode};
 use crate::wire::frame;
-use crate::wire::limits::AnswerBudget;
+use crate::wire::limits::{AnswerBudget, Budget, Charge, ELEMENT_BYTES, FREE_FRAME_BYTES};
 use crate::wire::partition::{self, Partition};
 use crate::wire::produce_budget::ProduceBudget;
 use crate::wire::registry::{ApiEntry, ApiHandler, Call};
@@ -129,6 +129,23 @@ fn read(version: i16, body: &[u8]) -> Result<Envelope<'_>, MalformedRequest> {
     Ok(envelope)
 }
 
+/// The envelope, with the charge for it and for the outcomes of its partitions.
+async fn read_charged<'a>(
+    budget: &Budget,
+    version: i16,
+    body: &'a [u8],
+) -> Result<(Envelope<'a>, Charge), MalformedRequest> {
+    let envelope = read(version, body)?;
+    let elements = envelope.topics.len() + envelope.partitions.len();
+    if elements <= FREE_FRAME_BYTES / ELEMENT_BYTES {
+        return Ok((envelope, Charge::none()));
+    }
+    // It is not held while it waits for its charge.
+    drop(envelope);
+    let charge = budget.charge_elements(elements).await;
+    Ok((read(version, body)?, charge))
+}
+
 /// Why one partition's records were rejected.
 #[derive(Debug)]
 struct Rejected {
@@ -208,7 +225,7 @@ pub(crate) async fn respond<S: Broker>(
     body: &Bytes,
 ) -> Result<EncodedResponse, CloseReason> {
     let service = &server.service;
-    let envelope = read(call.version, body)?;
+    let (envelope, _charge) = read_charged(&server.budget, call.version, body).await?;
     let mut outcomes = Vec::with_capacity(envelope.partitions.len());
     let mut appended = Vec::new();
     let mut bytes = 0_u64;

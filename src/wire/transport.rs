@@ -1,11 +1,16 @@
 //! The socket of a Kafka connection, with or without TLS.
 use std::io;
+use std::time::Duration;
 
 use bytes::BufMut;
+use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use crate::wire::close_reason::CloseReason;
 use crate::wire::tls_session::TlsSession;
+
+/// How long a request may go on after its client has sent further ones and closed the connection.
+const CLOSE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Transport {
     pub(crate) socket: TcpStream,
@@ -40,9 +45,20 @@ impl Transport {
         };
         match has_more {
             Ok(false) => CloseReason::Closed,
-            // More requests have arrived; whether the peer is connected shows once they are read.
-            Ok(true) => std::future::pending().await,
+            Ok(true) => self.closed_behind_requests().await,
             Err(error) => CloseReason::Io(error),
+        }
+    }
+
+    /// With unread requests the socket is ready all the time, so its end cannot be waited for.
+    async fn closed_behind_requests(&self) -> CloseReason {
+        loop {
+            tokio::time::sleep(CLOSE_POLL_INTERVAL).await;
+            match self.socket.ready(Interest::READABLE).await {
+                Ok(ready) if ready.is_read_closed() => return CloseReason::Closed,
+                Ok(_) => {}
+                Err(error) => return CloseReason::Io(error),
+            }
         }
     }
 }
