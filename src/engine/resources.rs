@@ -24,6 +24,10 @@ pub(crate) struct Resources {
     pub open_files: usize,
     /// What groups and positions may hold, bytes.
     pub group_bytes: usize,
+    /// What the positions that clients fetch from may hold, bytes.
+    pub fetcher_bytes: usize,
+    /// What the states of idempotent producers may hold, bytes.
+    producer_bytes: usize,
 }
 
 impl Resources {
@@ -40,10 +44,10 @@ impl Resources {
         {
             shared.clients = shared.clients.secured_within(client_bytes(memory));
         }
-        producer_count::set_limit(share(memory, 14) / producer_count::PRODUCER_BYTES);
+        producer_count::set_limit(shared.producer_bytes / producer_count::PRODUCER_BYTES);
         tracing::info!(
             memory_mib = memory >> 20,
-            budgets_mib = (shared.clients.total_bytes() + shared.group_bytes + share(memory, 14)) >> 20,
+            budgets_mib = shared.total_bytes() >> 20,
             files,
             connections = shared.clients.max_connections,
             segment_files = shared.open_files,
@@ -53,8 +57,8 @@ impl Resources {
     }
 
     fn of(memory: u64, files: usize, most_open: usize) -> Self {
-        let group_bytes = share(memory, 8).min(GroupConfig::default().max_bytes);
-        // A quarter is for what is not budgeted: partitions, indexes, the state store's cache, the allocator.
+        let most = GroupConfig::default();
+        // A fifth is for what is not budgeted: partitions, indexes, the state store's cache, the allocator.
         let mut clients = Limits::default().within(client_bytes(memory));
         let open_files = most_open.min(files / 3).max(16);
         let left = files.saturating_sub(open_files + FILES_RESERVE);
@@ -62,8 +66,14 @@ impl Resources {
         Self {
             clients,
             open_files,
-            group_bytes,
+            group_bytes: share(memory, 8).min(most.max_bytes),
+            fetcher_bytes: share(memory, 16).min(most.max_fetcher_bytes),
+            producer_bytes: share(memory, 14),
         }
+    }
+
+    fn total_bytes(&self) -> usize {
+        self.clients.total_bytes() + self.group_bytes + self.fetcher_bytes + self.producer_bytes
     }
 }
 
@@ -163,7 +173,7 @@ mod tests {
             (64 << 30, 4_096),
         ] {
             let shared = Resources::of(memory, files, 1_024);
-            let bytes = shared.clients.total_bytes() + shared.group_bytes + share(memory, 14);
+            let bytes = shared.total_bytes();
             assert!(bytes as u64 <= memory * 4 / 5, "{memory}: {bytes} in {shared:?}");
             let open = shared.clients.max_connections + shared.open_files + FILES_RESERVE;
             assert!(open <= files, "{files}: {shared:?}");

@@ -126,6 +126,7 @@ impl<'a> Wiring<'a> {
         let authorizer = authorizer(&config, control.metrics(), &scan);
         let group_config = GroupConfig {
             max_bytes: resources.group_bytes,
+            max_fetcher_bytes: resources.fetcher_bytes,
             offsets_retention_ms: millis(config.offsets_retention),
             authorizer: authorizer.clone(),
             ..GroupConfig::default()

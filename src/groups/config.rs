@@ -24,6 +24,8 @@ pub struct GroupConfig {
     pub max_group_bytes: usize,
     /// Memory for all groups and positions, bytes.
     pub max_bytes: usize,
+    /// Memory for the positions that clients fetch from, bytes; the default holds about a million.
+    pub max_fetcher_bytes: usize,
     /// `offset.metadata.max.bytes`
     pub max_metadata_bytes: usize,
     /// `offsets.retention.minutes`
@@ -49,6 +51,7 @@ impl Default for GroupConfig {
             max_groups: 100_000,
             max_group_bytes: 32 << 20,
             max_bytes: 256 << 20,
+            max_fetcher_bytes: 128 << 20,
             max_metadata_bytes: 4_096,
             offsets_retention_ms: 7 * 24 * 3_600_000,
             consumer_session_timeout_ms: 45_000,

@@ -22,9 +22,6 @@ use crate::wire::principal::Principal;
 
 /// How long a client counts as a reader after a fetch.
 pub const RETENTION_MS: i64 = 600_000;
-/// Memory for all fetchers, bytes: about a million positions. Clients choose their names, so these are
-/// counted too.
-const MAX_BYTES: usize = 128 << 20;
 /// A source or group member without its texts, a connection, or a topic of a connection, bytes.
 const NODE: usize = 256;
 /// A position, bytes.
@@ -124,12 +121,6 @@ pub struct Fetchers {
     changed: AtomicBool,
 }
 
-impl Default for Fetchers {
-    fn default() -> Self {
-        Self::limited(MAX_BYTES)
-    }
-}
-
 fn key(client: &ClientIdentity) -> SourceKey {
     (
         Arc::clone(&client.id),
@@ -161,7 +152,8 @@ fn source(client: &ClientIdentity) -> FetchSource {
 }
 
 impl Fetchers {
-    fn limited(max_bytes: usize) -> Self {
+    /// `max_bytes` includes the names, because clients choose them.
+    pub fn limited(max_bytes: usize) -> Self {
         Self {
             shards: (0..SHARDS).map(|_| Mutex::default()).collect(),
             hasher: RandomState::new(),

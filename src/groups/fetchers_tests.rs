@@ -61,7 +61,7 @@ fn offsets(fetchers: &Fetchers, ms: i64) -> Vec<Shown> {
 
 #[test]
 fn the_last_fetch_counts_for_ten_minutes() {
-    let fetchers = Fetchers::default();
+    let fetchers = Fetchers::limited(usize::MAX / 8);
     let kcat = client("kcat", 1);
     assert_eq!(fetch(&fetchers, &kcat, 0, 5, 0), 1);
     assert_eq!(fetch(&fetchers, &kcat, 0, 5, 10), 0, "it did not move");
@@ -81,7 +81,7 @@ fn the_last_fetch_counts_for_ten_minutes() {
 
 #[test]
 fn two_consumers_of_one_name_do_not_hide_each_other() {
-    let fetchers = Fetchers::default();
+    let fetchers = Fetchers::limited(usize::MAX / 8);
     fetch(&fetchers, &client("kcat", 1), 0, 900, 0);
     fetch(&fetchers, &client("kcat", 2), 0, 250, 0);
     fetch(&fetchers, &client("kcat", 1), 0, 950, 1);
@@ -91,7 +91,7 @@ fn two_consumers_of_one_name_do_not_hide_each_other() {
 
 #[test]
 fn a_closed_connection_gives_way_to_the_next_that_is_no_further_back() {
-    let fetchers = Fetchers::default();
+    let fetchers = Fetchers::limited(usize::MAX / 8);
     let (first, second) = (client("kcat", 1), client("kcat", 2));
     fetch(&fetchers, &first, 0, 100, 0);
     fetch(&fetchers, &first, 1, 100, 0);
@@ -119,7 +119,7 @@ fn a_closed_connection_gives_way_to_the_next_that_is_no_further_back() {
 
 #[test]
 fn who_speaks_for_a_group_is_known_by_topic() {
-    let fetchers = Fetchers::default();
+    let fetchers = Fetchers::limited(usize::MAX / 8);
     let kcat = client("kcat", 1);
     fetch(&fetchers, &kcat, 0, 100, 0);
     let member = (Arc::from("g"), Arc::from("m"));
@@ -168,7 +168,7 @@ fn names_without_end_are_not_all_remembered() {
 
 #[test]
 fn who_comes_or_goes_back_is_news() {
-    let fetchers = Fetchers::default();
+    let fetchers = Fetchers::limited(usize::MAX / 8);
     let kcat = client("kcat", 1);
     let mut changed = |offset| {
         fetch(&fetchers, &kcat, 0, offset, 0);

@@ -143,7 +143,7 @@ impl StandaloneConsumers {
         store: Store,
         topic_names: HashMap<Uuid, Arc<str>>,
     ) -> Result<Self, PositionsError> {
-        let fetchers = Fetchers::default();
+        let fetchers = Fetchers::limited(runtime.coordinator().config().max_fetcher_bytes);
         let mut stored = StoredEntries::new();
         for (key, value) in store.scan(Table::Fetchers)? {
             if key == OVERFLOW {
