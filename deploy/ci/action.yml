@@ -49,16 +49,23 @@ runs:
         code=0
         "$GITHUB_ACTION_PATH/plan" "$PLAN_BASE" "$PLAN_PATH" "$output" || code=$?
         rm -f "$output/token"
-        if [ -f "$output/plan.md" ]; then
-          cat "$output/plan.md" >>"$GITHUB_STEP_SUMMARY"
-          if [ -n "$PULL_REQUEST" ]; then
-            comments="repos/$GITHUB_REPOSITORY/issues/$PULL_REQUEST/comments"
-            last=$(gh api --paginate "$comments" --jq '.[] | select(.body | startswith("<!-- tidemark-plan -->")) | .id' | tail -n 1)
-            if [ -n "$last" ]; then
-              gh api --silent --method PATCH "repos/$GITHUB_REPOSITORY/issues/comments/$last" -F body=@"$output/plan.md"
-            else
-              gh api --silent --method POST "$comments" -F body=@"$output/plan.md"
-            fi
+        # An earlier comment must not stay as the verdict on this commit.
+        if [ ! -f "$output/plan.md" ]; then
+          printf '<!-- tidemark-plan -->\n### Retention plan: failed\n\n❌ Nothing was checked; see the log of the job.\n' >"$output/plan.md"
+        fi
+        cat "$output/plan.md" >>"$GITHUB_STEP_SUMMARY"
+        if [ -n "$PULL_REQUEST" ]; then
+          # One comment for each directory and engine.
+          PLAN_MARK="<!-- $(printf '%s\n' "$PLAN_PATH" "$TIDEMARK_CONTROL" "${TIDEMARK_SELECTOR:-}" | git hash-object --stdin) -->"
+          export PLAN_MARK
+          printf '\n%s\n' "$PLAN_MARK" >>"$output/plan.md"
+          comments="repos/$GITHUB_REPOSITORY/issues/$PULL_REQUEST/comments"
+          ours='.[] | select(.body | startswith("<!-- tidemark-plan -->") and contains(env.PLAN_MARK)) | .id'
+          last=$(gh api --paginate "$comments" --jq "$ours" | tail -n 1)
+          if [ -n "$last" ]; then
+            gh api --silent --method PATCH "repos/$GITHUB_REPOSITORY/issues/comments/$last" -F body=@"$output/plan.md"
+          else
+            gh api --silent --method POST "$comments" -F body=@"$output/plan.md"
           fi
         fi
         if [ "$code" = 2 ] && [ "$ALLOW_REFUSED" = true ]; then code=0; fi

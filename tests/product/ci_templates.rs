@@ -19,9 +19,14 @@ use crate::support::{peers, schemas};
 
 const HOUR_MS: i64 = 3600 * 1000;
 
-/// GitHub is unreachable. This notes the methods that are called, and lists a comment once there is one.
-const GH: &str =
-    r#"gh() { if [ "$2" != --paginate ]; then echo "$4 $5" >>calls; elif [ -e calls ]; then echo 77; fi; }"#;
+/// GitHub is unreachable. This notes the methods that are called, and keeps comments as files from 77 on.
+const GH: &str = r#"gh() {
+    mkdir -p comments
+    if [ "$2" = --paginate ]; then grep -rlF -- "${PLAN_MARK:-}" comments | cut -d/ -f2 || true; return; fi
+    echo "$4 $5" >>calls
+    if [ "$4" = POST ]; then id=$((77 + $(ls comments | wc -l))); else id=${5##*/}; fi
+    cp "${7#body=@}" "comments/$id"
+}"#;
 
 async fn engine(data: &Path) -> Arc<Engine> {
     let mut config = EngineConfig::new(data);
@@ -169,7 +174,7 @@ fn both_jobs_report_each_kind_of_change(shell: &Shell) {
         (Some("30d"), 0, "nothing changes"),
         (Some("20d"), 0, "retention.ms 30d → 20d"),
         (Some("1.5h"), 1, "orders.yaml: line 6: spec.config.retention.ms"),
-        (None, 2, "SlowReader"),
+        (None, 2, "orders (topics/orders.yaml)"),
         (Some("1h"), 2, "SlowReader"),
     ] {
         shell.run("rm -rf topics/* summary plan");
@@ -208,4 +213,18 @@ fn both_jobs_report_each_kind_of_change(shell: &Shell) {
         "::error file=topics/orders.yaml,line=6",
     )
     .unwrap();
+    each_engine_has_a_comment_that_is_never_out_of_date(shell);
+}
+
+fn each_engine_has_a_comment_that_is_never_out_of_date(shell: &Shell) {
+    let [github, _] = jobs(shell);
+    let blue = github.env("TIDEMARK_SELECTOR", "tidemark.dev/engine=blue");
+    ends_with(&blue, 0, "nothing changes").unwrap();
+    assert!(shell.read("comments/77").contains("SlowReader"));
+    assert!(shell.read("comments/78").contains("nothing changes"));
+    let [github, _] = jobs(shell);
+    shell.run("mv token valid; echo wrong > token");
+    ends_with(&github, 1, "token").unwrap();
+    shell.run("mv valid token");
+    assert!(shell.read("comments/77").contains("Retention plan: failed"));
 }
