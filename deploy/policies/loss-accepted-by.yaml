@@ -13,6 +13,12 @@ spec:
   matchConditions:
     - name: loss-is-allowed
       expression: has(object.spec.readers) && has(object.spec.readers.onLoss) && object.spec.readers.onLoss == 'Allow'
+    # With Deny, a Topic that is older than the rule could otherwise never lose its finalizer.
+    - name: spec-changes-or-person-was-named
+      expression: >-
+        request.operation != 'UPDATE' || object.spec != oldObject.spec
+        || (has(oldObject.metadata.annotations) && 'tidemark.dev/loss-accepted-by' in oldObject.metadata.annotations
+        && oldObject.metadata.annotations['tidemark.dev/loss-accepted-by'].trim() != '')
   validations:
     - expression: >-
         has(object.metadata.annotations) && 'tidemark.dev/loss-accepted-by' in object.metadata.annotations

@@ -11,6 +11,10 @@ spec:
         apiVersions: ["*"]
         resources: [topics]
         operations: [CREATE, UPDATE]
+  matchConditions:
+    # With Deny, a Topic that is older than the rule could otherwise never lose its finalizer.
+    - name: spec-changes
+      expression: request.operation != 'UPDATE' || object.spec != oldObject.spec
   variables:
     # Without the annotation every value is enough.
     - name: minimum

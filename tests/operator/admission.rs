@@ -330,6 +330,16 @@ fn denied(scene: &Scene, engine: &Tidemark) {
 /// Each rule warns, and refuses where its binding says so.
 fn policies(scene: &Scene) {
     let folder = peers::source("deploy/policies").display().to_string();
+    apply(
+        &scene.kube,
+        "earlier",
+        "{config: {retention.ms: 1d}, readers: {onLoss: Allow}}",
+    );
+    patch(
+        &scene.kube,
+        "earlier",
+        r#"{"metadata": {"finalizers": ["example.org/keep"]}}"#,
+    );
     scene.kube.kubectl(["apply", "-k", &folder]).run();
     let minimum = "tidemark.dev/minimum-retention=7d";
     scene
@@ -383,6 +393,8 @@ fn policies(scene: &Scene) {
             }
         });
     }
+    // A Topic that is older than the rules can still lose its finalizers.
+    patch(&scene.kube, "earlier", r#"{"metadata": {"finalizers": null}}"#);
     // What breaks none of them goes through.
     let mut fine = topic(&scene.kube, "orders");
     fine["metadata"]["annotations"]["tidemark.dev/loss-accepted-by"] = "Ada Lovelace".into();
