@@ -13,14 +13,14 @@ const KEEP: &str = "helm.sh/resource-policy";
 
 /// Runs a line of Helm in the root of the source tree, as the administrator of `kube`.
 #[track_caller]
-fn helm(kube: &KubeApi, line: &str) {
+fn helm(kube: &KubeApi, line: &str) -> String {
     let words = line.split(' ');
     Start::new("helm", peers::executable("helm"))
         .env("KUBECONFIG", kube.kubeconfig())
         .env("HOME", kube.home())
         .directory(peers::source("."))
         .args(words)
-        .run();
+        .run()
 }
 
 /// What the chart makes of these values, which need no cluster.
@@ -50,9 +50,12 @@ fn objects(manifests: &str) -> BTreeMap<String, Value> {
         let mut object: Value = serde_yaml::from_str(text).expect("YAML");
         with_plain_numbers(&mut object);
         // A patch puts its variables first.
-        if let Some(Value::Array(variables)) = object.pointer_mut("/spec/template/spec/initContainers/0/env")
-        {
-            variables.sort_by_key(|variable| variable["name"].to_string());
+        for containers in ["initContainers", "containers"] {
+            if let Some(Value::Array(variables)) =
+                object.pointer_mut(&format!("/spec/template/spec/{containers}/0/env"))
+            {
+                variables.sort_by_key(|variable| variable["name"].to_string());
+            }
         }
         let name = format!("{} {}", object.get("kind")?, object["metadata"]["name"]);
         Some((name, object))
@@ -70,6 +73,10 @@ fn the_chart_gives_the_objects_of_the_kustomizations() {
     compare(
         "resources: [../deploy]\ncomponents: [../deploy/console]\n",
         &["--set=console.enabled=true"],
+    );
+    compare(
+        "resources: [../deploy]\ncomponents: [../deploy/all-namespaces]\nnamespace: tidemark\n",
+        &["--set=operator.allNamespaces=true"],
     );
     // The namespace of these objects is that of the overlay.
     compare(
@@ -105,7 +112,7 @@ fn compare(overlay: &str, args: &[&str]) {
     for (name, object) in &mut charted {
         let once = ["ClusterRole", "CustomResourceDefinition"]
             .iter()
-            .any(|kind| name.contains(kind) && !name.contains("admission"));
+            .any(|kind| name.contains(kind) && !name.contains("tidemark-tidemark"));
         let metadata = object["metadata"].as_object_mut().expect("an object");
         let annotations = metadata.get_mut("annotations").and_then(Value::as_object_mut);
         let kept = annotations.and_then(|annotations| annotations.remove(KEEP));
@@ -133,6 +140,7 @@ fn wrong_values_are_refused_with_their_place() {
         ),
         ("image.pullPolicy=Sometimes", "'/image/pullPolicy'"),
         ("service.nodePort=70000", "'/service/nodePort'"),
+        ("service.nodePort=30092", "'/service/type'"),
         ("console.trustedHeader=X-User", "'/console/trustedFrom'"),
         (r"engine.defaults.retention\.sm=7d", "'retention.sm' not allowed"),
         (
@@ -214,6 +222,23 @@ fn a_release_comes_and_goes_and_topics_stay() {
         &kube,
         &format!("install blue deploy/helm/tidemark -n tidemark --set {values}"),
     );
+    let notes = helm(&kube, "get notes blue -n tidemark");
+    let (_, example) = notes.split_once("<<EOF\n").expect("a first Topic");
+    let (example, _) = example.split_once("EOF\n").expect("its end");
+    let example = example.replace("name: orders", "name: first");
+    kube.kubectl(["apply", "-n", "tidemark", "-f", "-"])
+        .run_with(example.as_bytes());
+    let selected = [
+        "get",
+        "topics",
+        "-n",
+        "tidemark",
+        "-l",
+        "tidemark.dev/engine=blue",
+        "-o",
+        "name",
+    ];
+    assert_eq!(kube.kubectl(selected).run().trim(), "topic.tidemark.dev/first");
     // The hook needs a node.
     helm(&kube, "uninstall tidemark -n tidemark --no-hooks");
     for left in [
@@ -275,4 +300,15 @@ fn every_example_is_taken(kube: &KubeApi) {
 fn an_installation_flushes_every_second() {
     let manifest = std::fs::read_to_string(peers::source("deploy/statefulset.yaml")).unwrap();
     assert!(manifest.contains("{name: TIDEMARK_DURABILITY, value: interval=1s}"));
+}
+
+#[test]
+fn manifests_name_the_image_of_this_version() {
+    for file in ["deploy/argocd/presync.yaml", "deploy/helm/tidemark/Chart.yaml"] {
+        let manifest = std::fs::read_to_string(peers::source(file)).unwrap();
+        assert!(
+            manifest.contains(concat!("tidemark:", env!("CARGO_PKG_VERSION"))),
+            "{file}"
+        );
+    }
 }
