@@ -45,9 +45,13 @@ pub fn from_install_to_uninstall(node: &Node) {
     let [expose, list] =
         steps("how-to/outside-clients.md").map(|step| step.replace("kafka.example.org", NODE));
     let outside = format!("{NODE}:30092");
-    node.shell(&expose);
+    let console = script("create secret generic tidemark-console");
+    let (create_token, forward) = console.split_once('\n').expect("two commands");
+    node.shell(create_token);
+    node.shell(&format!("{} --set console.enabled=true", expose.trim_end()));
     prints(node, &list, &format!("at {outside}"));
     prints(node, "kubectl -n tidemark get topics", "SlowReader");
+    the_console_accepts_the_token(node, forward);
     let read = node.shell(&format!(
         "{KCAT_WITH_TIMEOUTS}\n{}",
         catch_up.replace("127.0.0.1:9092", &outside)
@@ -55,6 +59,19 @@ pub fn from_install_to_uninstall(node: &Node) {
     assert!(read.starts_with("5\n6\n7\n8\n9\n10\n"), "{read}");
     assert_eq!((claim_uid(node), topic_ids(node)), before);
     an_uninstall_releases_topics_and_keeps_their_data(node);
+}
+
+fn the_console_accepts_the_token(node: &Node, forward: &str) {
+    let logs = TempDir::new("forward");
+    let _forwarding = node
+        .command("bash")
+        .args(["-c", &format!("while :; do {forward} done")])
+        .spawn(logs.path());
+    let page = r#"token=$(kubectl -n tidemark get secret tidemark-console -o 'jsonpath={.data.token}' | base64 -d)
+        exec 3<>/dev/tcp/127.0.0.1/9099
+        printf 'GET / HTTP/1.0\r\nhost: localhost\r\nauthorization: Bearer %s\r\n\r\n' "$token" >&3
+        cat <&3"#;
+    prints(node, page, "href=\"/topics/visits");
 }
 
 fn an_uninstall_releases_topics_and_keeps_their_data(node: &Node) {
