@@ -23,23 +23,11 @@ pub fn owner(topic: &Topic) -> Owner {
     }
 }
 
-/// The verdict on a change; nothing is changed.
+/// The verdict on a change, from the storage that has the topic; nothing is changed.
 ///
 /// # Errors
 /// Storage cannot answer, or the desired state is invalid.
 pub async fn verdict(storage: &impl Storage, change: ManifestChange<'_>) -> Result<Verdict, StorageError> {
-    let (ManifestChange::Declared(topic, _) | ManifestChange::Deleted(topic)) = change;
-    match elsewhere(topic) {
-        Some(verdict) => Ok(verdict),
-        None => verdict_of(storage, change).await,
-    }
-}
-
-/// The same from the storage that is known to have the topic, which may be a Kafka cluster.
-///
-/// # Errors
-/// As [`verdict`].
-pub async fn verdict_of(storage: &impl Storage, change: ManifestChange<'_>) -> Result<Verdict, StorageError> {
     match change {
         ManifestChange::Declared(topic, desired) => {
             storage.plan(topic.topic_name(), &requested(topic, desired)).await
@@ -63,16 +51,6 @@ pub async fn verdict_of(storage: &impl Storage, change: ManifestChange<'_>) -> R
             }
         },
     }
-}
-
-/// The verdict on a topic of a Kafka cluster, about which an engine says nothing.
-fn elsewhere(topic: &Topic) -> Option<Verdict> {
-    let (_, cluster) = topic.cluster()?;
-    let message = format!(
-        "topic {} is on the KafkaCluster {cluster}, so plan it with `tidemark plan --kafka HOST:PORT`",
-        topic.topic_name()
-    );
-    Some(Verdict::of(Outcome::Unchanged, Reason::Applied, message))
 }
 
 /// The verdict on a deletion that keeps the data, which needs no check.

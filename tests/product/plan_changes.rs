@@ -132,6 +132,11 @@ fn a_pull_request_is_planned_against_its_base() {
         "{}",
         read("plan.xml")
     );
+    assert_eq!(
+        json[1]["file"], "new/more/audit.yaml",
+        "where the change removes it"
+    );
+    assert!(printed.contains("\naudit (new/more/audit.yaml)\n"), "{printed}");
     assert!(engine.observe("clicks").is_ok(), "a plan changes nothing");
 
     // An invalid Topic hides no verdict, and a file that is gone is only noted where that was asked for.
@@ -162,4 +167,44 @@ fn a_pull_request_is_planned_against_its_base() {
     piped.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
     assert_eq!(piped.wait_with_output().unwrap().status.code(), Some(2));
     runtime.block_on(engine.shutdown());
+}
+
+#[test]
+fn a_topic_that_cannot_be_planned_here_is_an_error_and_hides_no_verdict() {
+    let home = tempfile::tempdir().unwrap();
+    let write = |path: &str, text: String| std::fs::write(home.path().join(path), text).unwrap();
+    write("orders.yaml", manifest("orders", "1h", "partitions: 1"));
+    write(
+        "remote.yaml",
+        manifest("remote", "1h", "clusterRef: {name: main}"),
+    );
+    let labelled = "blue, labels: {tidemark.dev/engine: blue}";
+    write("blue.yaml", manifest(labelled, "1h", "partitions: 1"));
+    write("gone.yaml", manifest("audit", "30d", "deletionPolicy: Delete"));
+    let mut config = EngineConfig::new(home.path().join("data"));
+    config.listen.set_port(0);
+    config.control = Some(([127, 0, 0, 1], 0).into());
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let engine = runtime.block_on(Engine::start(config)).unwrap();
+    runtime.block_on(fill(&engine));
+    let control = format!("http://{}", engine.control_address().unwrap());
+    let fails_with = |flags: &str, error: &str| {
+        let output = plan(
+            home.path(),
+            &control,
+            &format!("-o markdown -f orders.yaml {flags}"),
+        );
+        let comment = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        assert!(
+            comment.contains(error) && comment.contains("SlowReader"),
+            "{output:?}"
+        );
+    };
+    fails_with("remote.yaml", "is on the KafkaCluster main");
+    fails_with("blue.yaml", "pass the --selector");
+    runtime.block_on(engine.shutdown());
+    drop(engine);
+    fails_with("remote.yaml --data data", "is on the KafkaCluster main");
+    fails_with("--base gone.yaml --data data", "by a running engine only");
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, bail};
 
 use super::manifests::Declared;
 use super::operator_rules;
-use super::planner::Planner;
+use super::planner::{Planner, Question};
 use crate::engine::offline::AtRest;
 use crate::operator::plan::is_in_force;
 use crate::operator::preview::{self, ManifestChange};
@@ -15,6 +15,8 @@ use crate::operator::storage::Storage;
 use crate::resource::contract::{Outcome, ProblemCode, Verdict};
 use crate::resource::reason::Reason;
 use crate::telemetry::clock::SystemClock;
+
+const NEEDS_ENGINE: &str = "a deletion is planned by a running engine only; name one with --control";
 
 /// An engine that is asked over HTTP.
 pub struct RunningEngine<'a, S>(pub &'a S);
@@ -27,9 +29,6 @@ impl<S: Storage> Planner for RunningEngine<'_, S> {
             }
             verdict => verdict?,
         };
-        if topic.cluster().is_some() {
-            return Ok(verdict);
-        }
         let found = self.0.observe(topic.topic_name()).await?;
         if topic.is_paused() {
             let in_force = found.as_ref().is_some_and(|found| is_in_force(desired, found));
@@ -44,6 +43,18 @@ impl<S: Storage> Planner for RunningEngine<'_, S> {
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
         Ok(preview::verdict(self.0, ManifestChange::Deleted(&deleted.topic)).await?)
     }
+
+    fn cannot_plan(question: &Question) -> Option<String> {
+        on_a_cluster(question)
+    }
+}
+
+/// An engine knows nothing of the readers on a Kafka cluster.
+fn on_a_cluster(question: &Question) -> Option<String> {
+    let (_, cluster) = question.manifest().topic.cluster()?;
+    Some(format!(
+        "it is on the KafkaCluster {cluster}; plan it with --kafka HOST:PORT, and leave it out here by --file or --selector"
+    ))
 }
 
 /// Opens a data directory on which no engine runs. Must be called within a runtime.
@@ -64,7 +75,11 @@ impl Planner for AtRest {
     }
 
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
-        let name = deleted.topic.topic_name();
-        bail!("the deletion of {name} is planned by a running engine only; name one with --control")
+        bail!("{}: {NEEDS_ENGINE}", deleted.topic.topic_name())
+    }
+
+    fn cannot_plan(question: &Question) -> Option<String> {
+        let is_deletion = matches!(question, Question::Deleted(_));
+        on_a_cluster(question).or_else(|| is_deletion.then(|| NEEDS_ENGINE.to_owned()))
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use clap::Args;
 
-use super::manifests::Declared;
+use super::manifests::{Declared, ManifestError};
 use super::operator_rules;
 use super::planned::Planned;
 use super::planner::{Planner, Question};
@@ -77,14 +77,18 @@ impl KafkaFlags {
 ///
 /// # Errors
 /// The cluster does not answer, or a topic cannot be checked.
-pub(super) async fn ask(client: &impl ClusterClient, questions: &[Question]) -> anyhow::Result<Vec<Planned>> {
+pub(super) async fn ask(
+    client: &impl ClusterClient,
+    questions: &[Question],
+    errors: &mut Vec<ManifestError>,
+) -> anyhow::Result<Vec<Planned>> {
     let mut topics = BTreeSet::new();
     for manifest in questions.iter().map(Question::manifest) {
         topics.insert(Arc::from(manifest.topic.topic_name()));
         topics.extend(manifest.renamed_from.as_deref().map(Arc::from));
     }
     let state = ClusterState::observe(client, Some(&topics)).await?;
-    ClusterPlanner { client, state }.ask(questions).await
+    ClusterPlanner { client, state }.ask(questions, errors).await
 }
 
 struct ClusterPlanner<'a, C> {

@@ -36,12 +36,24 @@ pub struct Declared {
     pub renamed_from: Option<String>,
 }
 
-/// A validation error, and the manifest that has it.
+/// Why a manifest, or a Topic in it, has no verdict.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{file}: {error}")]
 pub struct ManifestError {
     pub file: String,
     pub error: ValidationError,
+}
+
+impl ManifestError {
+    pub fn new(file: &str, line: usize, message: String) -> Self {
+        Self {
+            file: file.to_owned(),
+            error: ValidationError {
+                line,
+                ..ValidationError::of_file(message)
+            },
+        }
+    }
 }
 
 /// Which resources are read.
@@ -156,14 +168,7 @@ impl Read {
     }
 
     fn error(&mut self, file: &str, line: usize, message: String) {
-        let error = ValidationError {
-            line,
-            ..ValidationError::of_file(message)
-        };
-        self.errors.push(ManifestError {
-            file: file.to_owned(),
-            error,
-        });
+        self.errors.push(ManifestError::new(file, line, message));
     }
 
     fn take(&mut self, (file, text): (&str, &str), manifests: Manifests, removes_others: bool) {

@@ -14,7 +14,7 @@ pub fn document(planned: &[Planned], errors: &[String]) -> String {
     let sum = if errors.is_empty() {
         sum(planned)
     } else {
-        "invalid manifests".to_owned()
+        "some manifests cannot be planned".to_owned()
     };
     let mut text = format!("{MARKER}\n### Retention plan: {sum}\n\n");
     for error in errors {

@@ -1,6 +1,6 @@
 //! `tidemark plan`: what would this manifest delete, and who would lose what?
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -161,7 +161,10 @@ impl PlanCommand {
     /// # Errors
     /// A manifest is invalid, or the engine cannot be asked.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
-        let Subject { questions, errors } = match self.cluster.question() {
+        let Subject {
+            questions,
+            mut errors,
+        } = match self.cluster.question() {
             Some(question) => Subject {
                 questions: vec![question],
                 ..Subject::default()
@@ -179,14 +182,20 @@ impl PlanCommand {
             _ if questions.is_empty() && !errors.is_empty() => Vec::new(),
             (Some(bootstrap), _) => {
                 let client = self.cluster.connection.client(bootstrap)?;
-                runtime()?.block_on(with_progress(bootstrap, kafka::ask(&client, &questions)))?
+                runtime()?.block_on(with_progress(
+                    bootstrap,
+                    kafka::ask(&client, &questions, &mut errors),
+                ))?
             }
-            (None, Some(data)) => runtime()?
-                .block_on(async { engine::at_rest(data, self.check_interval)?.ask(&questions).await })?,
+            (None, Some(data)) => runtime()?.block_on(async {
+                engine::at_rest(data, self.check_interval)?
+                    .ask(&questions, &mut errors)
+                    .await
+            })?,
             (None, None) => {
                 let storage = self.engine.client()?;
                 runtime()?
-                    .block_on(RunningEngine(&storage).ask(&questions))
+                    .block_on(RunningEngine(&storage).ask(&questions, &mut errors))
                     .map_err(|error| self.helped(error))?
             }
         };
@@ -215,9 +224,12 @@ impl PlanView {
     /// # Errors
     /// A manifest is invalid, or the engine cannot be asked.
     pub async fn ask(&self, storage: &impl Storage, namespace: &str) -> anyhow::Result<ExitStatus> {
-        let subject = self.read(Kinds::Topic, namespace)?;
-        let planned = RunningEngine(storage).ask(&subject.questions).await?;
-        self.print(&planned, &subject.errors)
+        let Subject {
+            questions,
+            mut errors,
+        } = self.read(Kinds::Topic, namespace)?;
+        let planned = RunningEngine(storage).ask(&questions, &mut errors).await?;
+        self.print(&planned, &errors)
     }
 
     /// What to plan: without a base every Topic, else those that changed or are gone.
@@ -249,11 +261,27 @@ impl PlanView {
         let gone = before
             .into_iter()
             .filter(|(key, _)| !read.hidden && !read.named.contains(key));
-        questions.extend(gone.map(|(_, before)| Question::Deleted(before)));
+        questions.extend(gone.map(|(_, before)| {
+            let file = self.removed_from(&before.file).unwrap_or(before.file);
+            Question::Deleted(Declared { file, ..before })
+        }));
         Ok(Subject {
-            questions: selector::select(self.selector.as_ref(), questions)?,
+            questions: selector::select(self.selector.as_ref(), questions, &mut read.errors),
             errors: read.errors,
         })
+    }
+
+    /// Where a file of the base was among the planned ones: the base is often a temporary copy.
+    fn removed_from(&self, file: &str) -> Option<String> {
+        let ([base], [now]) = (&self.base[..], &self.files[..]) else {
+            return None;
+        };
+        let within = Path::new(file).strip_prefix(base).ok()?;
+        let path = match base.is_dir() {
+            true => now.join(within),
+            false => now.clone(),
+        };
+        (now.as_os_str() != "-").then(|| path.display().to_string())
     }
 
     fn check_missing(&self, read: &Read) -> anyhow::Result<()> {
@@ -283,7 +311,7 @@ impl PlanView {
 
 fn invalid(errors: &[ManifestError]) -> anyhow::Error {
     let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
-    anyhow::anyhow!("invalid manifests:\n  {}", errors.join("\n  "))
+    anyhow::anyhow!("manifests that cannot be planned:\n  {}", errors.join("\n  "))
 }
 
 impl Output {
@@ -316,9 +344,10 @@ fn table(planned: &[Planned], columns: Option<usize>) -> String {
         .iter()
         .map(|one| {
             let verdict = render::verdict(&one.topic, &one.verdict, columns);
-            match one.changes() {
-                changes if changes.is_empty() => verdict,
-                _ => format!("{}\n{verdict}", one.title()),
+            // The title of the only Topic may add nothing.
+            match planned.len() == 1 && one.changes().is_empty() && one.resource == one.topic {
+                true => verdict,
+                false => format!("{}\n{verdict}", one.title()),
             }
         })
         .collect();

@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Context;
 
-use super::manifests::Declared;
+use super::manifests::{Declared, ManifestError};
 use super::operator_rules::{ClaimedNames, paused};
 use super::planned::Planned;
 use crate::operator::plan::PAUSED_MESSAGE;
@@ -24,6 +24,19 @@ impl Question {
     pub fn manifest(&self) -> &Declared {
         let (Self::Declared(manifest) | Self::Deleted(manifest)) = self;
         manifest
+    }
+
+    fn needs_check(&self) -> bool {
+        !matches!(self, Self::Deleted(deleted) if preview::kept(&deleted.topic).is_some())
+    }
+
+    /// The error of a Topic that is valid and has no verdict.
+    pub fn error(&self, why: &str) -> ManifestError {
+        let Declared {
+            topic, file, line, ..
+        } = self.manifest();
+        let message = format!("{} is not planned: {why}", preview::owner(topic).name);
+        ManifestError::new(file, *line, message)
     }
 
     fn planned(&self, verdict: Verdict) -> Planned {
@@ -52,11 +65,25 @@ pub trait Planner: Sized {
     /// The verdict on a Topic that is deleted with `deletionPolicy: Delete`.
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict>;
 
-    /// The verdict on each question, with what the others mean for it.
-    async fn ask(&self, questions: &[Question]) -> anyhow::Result<Vec<Planned>> {
+    /// Why this storage has no verdict on a question, if so.
+    fn cannot_plan(_question: &Question) -> Option<String> {
+        None
+    }
+
+    /// The verdict on each question, with what the others mean for it. One that cannot be planned is added
+    /// to `errors`, so that it neither hides the others nor passes as safe.
+    async fn ask(
+        &self,
+        questions: &[Question],
+        errors: &mut Vec<ManifestError>,
+    ) -> anyhow::Result<Vec<Planned>> {
         let mut planned = Vec::with_capacity(questions.len());
         let mut claimed = ClaimedNames::default();
         for question in questions {
+            if let Some(why) = Self::cannot_plan(question).filter(|_| question.needs_check()) {
+                errors.push(question.error(&why));
+                continue;
+            }
             let verdict = match question {
                 Question::Declared(declared) => {
                     let verdict = after_deletions(self, declared, questions).await;

@@ -6,6 +6,7 @@ use anyhow::bail;
 use kube::ResourceExt as _;
 use kube::core::{Expression, Selector, SelectorExt as _};
 
+use super::manifests::ManifestError;
 use super::planner::Question;
 use crate::commands::output;
 
@@ -51,11 +52,13 @@ fn expression(term: &str) -> anyhow::Result<Expression> {
     })
 }
 
-/// The questions about selected Topics; the others are noted.
-///
-/// # Errors
-/// A Topic names an engine, and there is no selector.
-pub fn select(selector: Option<&TopicSelector>, questions: Vec<Question>) -> anyhow::Result<Vec<Question>> {
+/// The questions about selected Topics; the others are noted. Without a selector, a Topic that names an engine
+/// is added to `errors`.
+pub fn select(
+    selector: Option<&TopicSelector>,
+    questions: Vec<Question>,
+    errors: &mut Vec<ManifestError>,
+) -> Vec<Question> {
     let mut selected = Vec::with_capacity(questions.len());
     for question in questions {
         let (topic, file) = (&question.manifest().topic, &question.manifest().file);
@@ -68,14 +71,15 @@ pub fn select(selector: Option<&TopicSelector>, questions: Vec<Question>) -> any
                 ));
             }
             None if topic.labels().contains_key(ENGINE_LABEL) && topic.cluster().is_none() => {
-                bail!(
-                    "{name} ({file}) has the label {ENGINE_LABEL}; pass the --selector of the engine that is asked"
+                let why = format!(
+                    "it has the label {ENGINE_LABEL}; pass the --selector of the engine that is asked"
                 );
+                errors.push(question.error(&why));
             }
             _ => selected.push(question),
         }
     }
-    Ok(selected)
+    selected
 }
 
 #[cfg(test)]

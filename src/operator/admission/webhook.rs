@@ -153,7 +153,7 @@ async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>) -> Answer {
         ManifestChange::Declared(topic, _) => topic.is_paused(),
         ManifestChange::Deleted(topic) => topic.is_paused() && preview::kept(topic).is_none(),
     };
-    match tokio::time::timeout(PLANNED_WITHIN, Box::pin(preview::verdict_of(storage, change))).await {
+    match tokio::time::timeout(PLANNED_WITHIN, Box::pin(preview::verdict(storage, change))).await {
         // GitOps tools apply the new Topic before they delete the old one.
         Ok(Ok(verdict)) if adopts && verdict.reason == Reason::Conflict => {
             Answer::unchecked("the topic is adopted only if its owner is gone")
