@@ -108,7 +108,7 @@ pub(super) async fn check(
     request: Request,
     next: Next,
 ) -> Response {
-    if let Some(why) = web::foreign(request.method(), request.headers(), &sessions.access.hosts) {
+    if let Some(why) = web::foreign_to_page(request.method(), request.headers(), &sessions.access.hosts) {
         return (StatusCode::FORBIDDEN, why).into_response();
     }
     let path = request.uri().path();

@@ -119,18 +119,18 @@ impl ReadApi {
     }
 }
 
-fn admits(token_file: Option<PathBuf>, method: &Method, headers: &HeaderMap) -> bool {
+fn admits(token_file: Option<PathBuf>, headers: &HeaderMap) -> bool {
     match token_file {
         Some(file) => {
             let token = std::fs::read_to_string(file).unwrap_or_default();
             !token.trim().is_empty() && web::has_token(headers, token.trim())
         }
-        None => web::foreign(method, headers, &[]).is_none(),
+        None => web::foreign(headers).is_none(),
     }
 }
 
 async fn admit(State(token_file): State<Option<PathBuf>>, request: Request, next: Next) -> Response {
-    match admits(token_file, request.method(), request.headers()) {
+    match admits(token_file, request.headers()) {
         true => next.run(request).await,
         false => (
             StatusCode::UNAUTHORIZED,

@@ -13,6 +13,9 @@ use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
+/// The limit of a request head, which is read before any token is checked. `hyper` compares after each read,
+/// so its buffer stays below four times this.
+const HEAD_BYTES: usize = 32 << 10;
 /// How long a connection may be without a whole request head, from its begin or from its last answer on.
 const HEAD_TIME: Duration = Duration::from_secs(10);
 /// How long the body of a request may take after its head.
@@ -35,6 +38,7 @@ pub async fn serve_connection(
         http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(HEAD_TIME)
+            .max_buf_size(HEAD_BYTES)
             .serve_connection(TokioIo::new(stream), service)
     );
     let served = tokio::select! {

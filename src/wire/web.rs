@@ -40,18 +40,26 @@ fn is_ours(authority: &str, hosts: &[String]) -> bool {
 }
 
 /// Why a request is refused that a page of another site may have made: its host is a name that is not ours
-/// (DNS rebinding), or the browser reports that it is from elsewhere. Such a page may only link here.
-pub fn foreign(method: &Method, headers: &HeaderMap, hosts: &[String]) -> Option<&'static str> {
+/// (DNS rebinding), or the browser reports that it is from elsewhere.
+pub fn foreign(headers: &HeaderMap) -> Option<&'static str> {
+    refusal(headers, &[], false)
+}
+
+/// The same for a page that people open: it has further `hosts`, and other sites may link to it.
+pub fn foreign_to_page(method: &Method, headers: &HeaderMap, hosts: &[String]) -> Option<&'static str> {
+    let mode = text(headers, HeaderName::from_static("sec-fetch-mode"));
+    refusal(headers, hosts, method == Method::GET && mode == Some("navigate"))
+}
+
+fn refusal(headers: &HeaderMap, hosts: &[String], is_link: bool) -> Option<&'static str> {
     let host = text(headers, HOST).unwrap_or_default();
     if !is_ours(host, hosts) {
         return Some("this server does not accept this host name");
     }
-    let fetched = |name| text(headers, HeaderName::from_static(name));
-    let links_here = method == Method::GET && fetched("sec-fetch-mode") == Some("navigate");
     let same_origin = |origin: &str| origin.split_once("://").is_some_and(|(_, from)| from == host);
-    let is_foreign = fetched("sec-fetch-site") == Some("cross-site")
+    let is_foreign = text(headers, HeaderName::from_static("sec-fetch-site")) == Some("cross-site")
         || text(headers, ORIGIN).is_some_and(|origin| !same_origin(origin));
-    (is_foreign && !links_here).then_some("cross-site requests are refused")
+    (is_foreign && !is_link).then_some("cross-site requests are refused")
 }
 
 #[cfg(test)]
@@ -95,7 +103,7 @@ mod tests {
             ("10.0.0.1:9099", false),
             ("", false),
         ] {
-            let refused = foreign(&Method::GET, &headers(&[("host", host)]), &hosts);
+            let refused = foreign_to_page(&Method::GET, &headers(&[("host", host)]), &hosts);
             assert_eq!(refused.is_none(), is_ours, "{host}");
         }
     }
@@ -111,7 +119,7 @@ mod tests {
                 ("origin", origin),
             ];
             let given: Vec<_> = all.into_iter().filter(|(_, value)| !value.is_empty()).collect();
-            foreign(&method, &headers(&given), &[]).is_none()
+            foreign_to_page(&method, &headers(&given), &[]).is_none()
         };
         assert!(from(Method::GET, "same-origin", "cors", "http://localhost:9099"));
         assert!(from(Method::GET, "cross-site", "navigate", ""), "a link");

@@ -135,6 +135,35 @@ async fn a_token_is_asked_for_where_one_is_configured_and_required_where_others_
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn no_page_of_another_site_may_ask_or_link() {
+    let scene = Scene::new().await;
+    for headers in [
+        "origin: http://evil.example\r\n",
+        "sec-fetch-site: cross-site\r\n",
+        "sec-fetch-site: cross-site\r\nsec-fetch-mode: navigate\r\n",
+    ] {
+        let reply = ask(&scene, "GET", "/v1/topics", headers, "").await;
+        assert!(reply.starts_with("HTTP/1.1 403"), "{headers}: {reply}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_head_may_have_32_kib() {
+    let scene = Scene::with(|config| config.control_token = Some(Secret::new("secret"))).await;
+    for (bytes, is_read) in [(31 << 10, true), (128 << 10, false)] {
+        let address = scene.engine.control_address().unwrap();
+        let mut stream = tokio::net::TcpStream::connect(address).await.unwrap();
+        let head = format!(
+            "GET /v1/topics HTTP/1.1\r\nconnection: close\r\nx: {}\r\n\r\n",
+            "x".repeat(bytes)
+        );
+        let _reset = stream.write_all(head.as_bytes()).await;
+        let reply = crate::support::peer::rest(&mut stream).await;
+        assert_eq!(reply.starts_with(b"HTTP/1.1 401"), is_read, "{bytes}");
+    }
+}
+
 /// The operator's wake-ups: a refusal, and that the change went in by itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn events_report_a_refusal_and_its_end() {

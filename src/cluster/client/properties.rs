@@ -1,7 +1,7 @@
 //! The format of Java's properties files.
 
-/// A key and its value, at the line where the key is.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A key and its value, at the line where the key is. Not `Debug`: the value may be a password.
+#[derive(Clone, PartialEq, Eq)]
 pub(super) struct Property {
     pub line: usize,
     pub key: String,

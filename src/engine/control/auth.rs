@@ -11,7 +11,7 @@ use crate::wire::web;
 /// ask.
 pub(super) async fn require_token(State(control): State<Control>, request: Request, next: Next) -> Response {
     let headers = request.headers();
-    let foreign = web::foreign(request.method(), headers, &[]).filter(|_| control.shared.is_loopback);
+    let foreign = web::foreign(headers).filter(|_| control.shared.is_loopback);
     let refused = match &control.shared.token {
         Some(token) if !web::has_token(headers, token.expose()) => Some(Failure::unauthorized()),
         _ => foreign.map(Failure::forbidden),

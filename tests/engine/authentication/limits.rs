@@ -91,6 +91,29 @@ async fn a_peer_may_send_64_kib() {
 }
 
 #[tokio::test]
+async fn a_password_may_have_1_kib_and_the_acknowledgement_of_a_failure_4_kib() {
+    let mut secured = Secured::start(&[]);
+    let longest = "p".repeat(1_024);
+    mount(&secured.home, "users", &[("alice", &longest)]);
+    secured.engine.kill();
+    secured.engine.start_again();
+    for (password, code) in [(longest.clone(), 0), (longest + "p", FAILED)] {
+        let mut client = connect(&secured.sasl_plaintext).await;
+        assert_eq!(
+            log_in(&mut client, "PLAIN", "alice", &password).await.error_code,
+            code
+        );
+    }
+    for (bytes, is_answered) in [(4_000, true), (4_096, false)] {
+        let mut client = connect(&secured.sasl_plaintext).await;
+        handshake(&mut client, 1, "OAUTHBEARER").await;
+        step(&mut client, "n,,\x01auth=Bearer wrong\x01\x01").await;
+        let answer = client.call(2, &message(vec![1; bytes])).await;
+        assert_eq!(answer.is_ok(), is_answered, "{bytes}");
+    }
+}
+
+#[tokio::test]
 async fn others_are_served_beside_5000_half_done_handshakes() {
     const PEERS: usize = 5_000;
     let mut files = getrlimit(Resource::Nofile);

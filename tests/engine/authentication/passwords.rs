@@ -27,7 +27,10 @@ async fn only_the_right_password_is_accepted_and_no_secret_is_kept() {
         );
         create(&mut client, mechanism).await;
         let mut client = open().await;
+        let began = Instant::now();
         let wrong = log_in(&mut client, mechanism, "alice", "wrong-horse").await;
+        // A lower bound holds on any machine.
+        assert!(began.elapsed() >= Duration::from_millis(100));
         assert_eq!(wrong.error_code, FAILED);
         assert!(!is_served(&mut client).await);
         assert_eq!(
