@@ -79,7 +79,10 @@ impl<C: ClusterClient> Exporter<C> {
             .retain(|_, metadata| metadata.as_ref().is_ok_and(|metadata| !metadata.internal));
         let now_ms = self.clock.wall_ms();
         state.verdicts = Arc::clone(self.metrics.verdicts());
-        let lags = self.lags.poll(&self.client, &state, now_ms).await?;
+        let lags = self
+            .lags
+            .poll(&self.client, &state, |_| Vec::new(), now_ms)
+            .await?;
         for lowered in &lags.lowered {
             self.check_lowered(&state, lowered, now_ms).await;
             self.metrics.lowered_outside(&lowered.topic);

@@ -85,7 +85,7 @@ impl LagPoller {
         }
     }
 
-    /// The lag of every reader in `state`.
+    /// The lag of every reader in `state`, and of the groups that are `required` on a topic, known or not.
     ///
     /// # Errors
     /// When the limits of topics cannot be read.
@@ -93,10 +93,11 @@ impl LagPoller {
         &mut self,
         client: &impl ClusterClient,
         state: &ClusterState,
+        required: impl Fn(&str) -> Vec<String>,
         now_ms: i64,
     ) -> Result<Lags, ClusterError> {
         let lowered = self.limits.poll(client, state).await?;
-        let mut readers = positions(state);
+        let mut readers = positions(state, required);
         let unread: Vec<UnreadFrom> = readers.iter().filter_map(|(_, from)| from.clone()).collect();
         let sizes = sizes(client, state, &self.limits, &unread).await;
         let fetch_failure = self.next_records.fetch(client, &unread, self.most_fetches).await;
@@ -149,11 +150,18 @@ impl ReaderLag {
 }
 
 /// Every reader on every partition, with where it has records to read.
-fn positions(state: &ClusterState) -> Vec<(ReaderLag, Option<UnreadFrom>)> {
+fn positions(
+    state: &ClusterState,
+    required: impl Fn(&str) -> Vec<String>,
+) -> Vec<(ReaderLag, Option<UnreadFrom>)> {
     let mut readers = Vec::new();
     let known = state.topics.iter().filter(|(_, metadata)| metadata.is_ok());
     for (topic, _) in known {
-        let counted = counted_readers(state.readers(topic), &ReadersPolicy::default());
+        let policy = ReadersPolicy {
+            required: required(topic),
+            ..ReadersPolicy::default()
+        };
+        let counted = counted_readers(state.readers(topic), &policy);
         if counted.is_empty() {
             continue;
         }

@@ -181,16 +181,21 @@ pub enum Role {
 impl Role {
     /// What `policy` makes of `reader`. A group that is both required and ignored is required.
     pub fn of(reader: &Reader, policy: &ReadersPolicy) -> Self {
-        if !reader.kind.is_group() {
+        Self::named(reader.kind, &reader.name, policy)
+    }
+
+    /// The same for a reader of which only kind and name are at hand.
+    pub fn named(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> Self {
+        if !kind.is_group() {
             return Self::Counted;
         }
-        if policy.required.iter().any(|group| **group == *reader.name) {
+        if policy.required.iter().any(|group| group == name) {
             return Self::Required;
         }
         policy
             .ignored
             .iter()
-            .position(|ignored| matches(&ignored.group, &reader.name))
+            .position(|ignored| matches(&ignored.group, name))
             .map_or(Self::Counted, Self::Ignored)
     }
 

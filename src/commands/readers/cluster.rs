@@ -35,7 +35,11 @@ pub(super) async fn poll(
         .topics
         .retain(|topic, metadata| named.contains(topic) || !metadata.as_ref().is_ok_and(is_internal));
     let now_ms = SystemClock::new().wall_ms();
-    let lags = poller.lock().await.poll(client, &state, now_ms).await?;
+    let lags = poller
+        .lock()
+        .await
+        .poll(client, &state, |_| Vec::new(), now_ms)
+        .await?;
     for problem in &lags.problems {
         output::note(problem);
     }

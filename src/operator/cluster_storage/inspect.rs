@@ -17,7 +17,7 @@ use crate::resource::contract::{
     SegmentList, SegmentQuery, TopicFigures, TopicOverview, TopicOverviews, TopicQuery, Verdict,
 };
 use crate::resource::event_history::EventHistory;
-use crate::retention::matches;
+use crate::retention::Role;
 
 /// The most positions whose next record is fetched for one poll.
 const MOST_FETCHES: usize = 200;
@@ -113,11 +113,10 @@ impl ReadTopic {
         }
         let policy = &self.managed.readers;
         let name = lag.reader.to_string();
-        let ignored = policy
-            .ignored
-            .iter()
-            .find(|ignored| matches(&ignored.group, &name));
-        let ignored = ignored.filter(|_| lag.kind.is_group() && !policy.required.contains(&name));
+        let ignored = match Role::named(lag.kind, &name, policy) {
+            Role::Ignored(pattern) => policy.ignored.get(pattern),
+            Role::Required | Role::Counted => None,
+        };
         let mut at_risk = self
             .managed
             .pending
@@ -173,8 +172,9 @@ async fn polled<C: ClusterClient>(storage: &ClusterStorage<C>) -> Result<Arc<Pol
     if let Some(last) = last.as_ref().filter(|last| Arc::ptr_eq(&last.state, &state)) {
         return Ok(Arc::clone(last));
     }
+    let required = |topic: &str| storage.topics.get(topic).readers.required;
     let lags = poller
-        .poll(&storage.client, &state, storage.clock.wall_ms())
+        .poll(&storage.client, &state, required, storage.clock.wall_ms())
         .await?;
     let mut topics = BTreeMap::new();
     for (name, managed) in storage.topics.all() {

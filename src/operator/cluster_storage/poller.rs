@@ -184,7 +184,12 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let lags = lags
             .lock()
             .await
-            .poll(&self.client, state, self.clock.wall_ms())
+            .poll(
+                &self.client,
+                state,
+                |topic| self.topics.get(topic).readers.required,
+                self.clock.wall_ms(),
+            )
             .await;
         let Ok(mut lags) = lags else {
             return self.metrics.poll_failed();

@@ -87,6 +87,23 @@ async fn a_topic_with_unread_records_is_not_deleted() {
     assert_eq!(world.deletions(), 0);
 }
 
+#[tokio::test]
+async fn a_required_group_that_the_cluster_does_not_know_is_listed() {
+    use crate::operator::inspect::InspectStorage as _;
+
+    let world = world(3).await;
+    let mut desired = DesiredTopic {
+        owner: Some(owner("1")),
+        ..DesiredTopic::default()
+    };
+    desired.readers.required = vec!["audit".to_owned()];
+    world.storage.apply("orders", &desired).await.unwrap();
+    let listed = world.storage.readers("orders", 0).await.unwrap();
+    let mut names: Vec<&str> = listed.readers.iter().map(|reader| reader.name.as_str()).collect();
+    names.sort_unstable();
+    assert_eq!(names, ["audit", "billing"]);
+}
+
 fn declared(retention_ms: &str) -> DesiredTopic {
     DesiredTopic {
         owner: Some(owner("1")),
