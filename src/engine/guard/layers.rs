@@ -142,6 +142,29 @@ mod tests {
     }
 
     #[test]
+    fn every_key_that_changes_what_a_pass_deletes_is_guarded() {
+        let rules = |config: &[(&str, &str)]| {
+            layers(config, None)
+                .settings(0)
+                .ok()
+                .map(|settings| Rules::from(&settings))
+        };
+        let numbers = ["1", "2000000"];
+        // One of the keys has an effect on compacted topics only.
+        for base in [&[][..], &[("cleanup.policy", "compact")]] {
+            for key in crate::resource::keys::TOPIC_KEYS {
+                let mut values = key.allowed.iter().chain(&["true", "false"]).chain(&numbers);
+                let changes_rules = values.any(|value| {
+                    let changed = rules(&[base, &[(key.name, *value)]].concat());
+                    changed.is_some() && changed != rules(base)
+                });
+                assert!(!changes_rules || is_guarded(key.name), "{}", key.name);
+                assert!(changes_rules || key.name != "retention.ms");
+            }
+        }
+    }
+
+    #[test]
     fn a_blocked_change_keeps_guarded_keys_in_every_layer() {
         let in_force = layers(
             &[("retention.ms", "10"), ("flush.ms", "5")],
