@@ -51,8 +51,11 @@ pub(super) fn from_json<T: DeserializeOwned>(table: Table, bytes: &[u8]) -> Resu
 }
 
 pub(super) fn put_name(bytes: &mut Vec<u8>, name: &str) {
-    // A name came in a request, whose size is bounded far below 4 GiB.
-    let len = u32::try_from(name.len()).unwrap_or(u32::MAX);
+    #[expect(
+        clippy::expect_used,
+        reason = "a name came in a request, which is far smaller"
+    )]
+    let len = u32::try_from(name.len()).expect("a name below 4 GiB");
     bytes.extend_from_slice(&len.to_be_bytes());
     bytes.extend_from_slice(name.as_bytes());
 }

@@ -385,7 +385,11 @@ pub(crate) fn put_crc(batch: &mut [u8], crc: u32) {
 /// `header.size` and `header.crc` are computed, not taken.
 pub fn encode(header: &BatchHeader, records: &[u8]) -> Vec<u8> {
     let mut batch = Vec::with_capacity(HEADER_LEN + records.len());
-    let length = i32::try_from(HEADER_LEN - PREFIX_LEN + records.len()).unwrap_or(i32::MAX);
+    #[expect(
+        clippy::expect_used,
+        reason = "requests and decompressed batches are far smaller"
+    )]
+    let length = i32::try_from(HEADER_LEN - PREFIX_LEN + records.len()).expect("a batch below 2 GiB");
     batch.extend_from_slice(&header.base_offset.to_be_bytes());
     batch.extend_from_slice(&length.to_be_bytes());
     batch.extend_from_slice(&header.leader_epoch.to_be_bytes());

@@ -26,7 +26,8 @@ pub fn encode(states: &ProducerStates) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(HEADER_LEN + producers.len() * ENTRY_LEN);
     bytes.extend_from_slice(&VERSION.to_be_bytes());
     bytes.extend_from_slice(&[0; 4]);
-    let count = i32::try_from(producers.len()).unwrap_or(i32::MAX);
+    #[expect(clippy::expect_used, reason = "the memory limit keeps the count far lower")]
+    let count = i32::try_from(producers.len()).expect("fewer than 2^31 producers");
     bytes.extend_from_slice(&count.to_be_bytes());
     for (producer_id, entry) in producers {
         let last = entry.batches().last();
@@ -39,10 +40,8 @@ pub fn encode(states: &ProducerStates) -> Vec<u8> {
         bytes.extend_from_slice(&entry.coordinator_epoch.to_be_bytes());
         bytes.extend_from_slice(&entry.open_txn_from.unwrap_or(-1).to_be_bytes());
     }
-    let crc = crc32c::crc32c(bytes.get(CRC_FROM..).unwrap_or(&[]));
-    if let Some(field) = bytes.get_mut(2..CRC_FROM) {
-        field.copy_from_slice(&crc.to_be_bytes());
-    }
+    let crc = crc32c::crc32c(&bytes[CRC_FROM..]);
+    bytes[2..CRC_FROM].copy_from_slice(&crc.to_be_bytes());
     bytes
 }
 

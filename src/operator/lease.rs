@@ -171,7 +171,8 @@ impl Elector {
     }
 
     fn spec_as_holder(&self, transitions: i32) -> LeaseSpec {
-        let now = jiff::Timestamp::from_millisecond(self.clock.wall_ms()).unwrap_or_default();
+        #[expect(clippy::expect_used, reason = "no system clock is beyond the year 9999")]
+        let now = jiff::Timestamp::from_millisecond(self.clock.wall_ms()).expect("a valid time");
         let now = MicroTime(now);
         LeaseSpec {
             holder_identity: Some(self.identity.clone()),

@@ -162,7 +162,9 @@ impl PartitionOpener {
             .flatten()
             .filter_map(|log| {
                 let path = log.directory().join(names::LEADER_EPOCH_CHECKPOINT);
-                LeaderEpochs::load(self.files.as_ref(), &path).ok()?.latest()
+                let epochs = LeaderEpochs::load(self.files.as_ref(), &path);
+                let unread = |error: &crate::log::error::LogError| tracing::warn!(%error, "cannot read leader epochs; using the stored epoch of the topic");
+                epochs.inspect_err(unread).ok()?.latest()
             })
             .map(|start| start.epoch)
             .max();
