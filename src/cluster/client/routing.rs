@@ -4,6 +4,7 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use futures::future::join_all;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
@@ -21,7 +22,7 @@ use crate::wire::error_code::ErrorCode;
 
 /// How often a key is asked for while its broker moves, and the pause before the second time; each pause is
 /// twice the one before.
-const ATTEMPTS: u32 = 4;
+const RETRIES: usize = 3;
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Where things were when they were last asked for.
@@ -185,11 +186,15 @@ impl Routing {
         let retry_until = Instant::now() + self.options().deadline / 4;
         let mut answers = Answers::new();
         let mut open = keys;
-        let mut pause = PAUSE;
-        for attempt in 1..=ATTEMPTS {
+        let mut pauses = ExponentialBuilder::new()
+            .with_min_delay(PAUSE)
+            .with_max_times(RETRIES)
+            .build();
+        let mut is_retry = false;
+        loop {
             let mut asked: BTreeMap<i32, Vec<K>> = BTreeMap::new();
             let mut failed = Vec::new();
-            for (key, broker) in route(mem::take(&mut open), attempt > 1).await {
+            for (key, broker) in route(mem::take(&mut open), is_retry).await {
                 match broker {
                     Ok(broker) => asked.entry(broker).or_default().push(key),
                     // Reported by a cluster that was just asked, not by a broker that may lag behind.
@@ -199,29 +204,13 @@ impl Routing {
                     Err(error) => failed.push((key, error)),
                 }
             }
-            let ask = &ask;
-            let parts = join_all(asked.into_iter().map(|(id, keys)| async move {
-                let part = match self.broker(id, deadline).await {
-                    Ok(broker) => ask(Arc::clone(&broker), keys.clone())
-                        .await
-                        .map(|part| (part, broker)),
-                    Err(error) => Err(error),
-                };
-                (keys, part)
-            }));
-            for (keys, part) in parts.await {
-                match part {
-                    Ok((mut part, broker)) => {
-                        for key in keys {
-                            match part.remove(&key) {
-                                Some(Ok(answer)) => drop(answers.insert(key, Ok(answer))),
-                                Some(Err(error)) => failed.push((key, error)),
-                                None => failed
-                                    .push((key, broker.invalid("a request", "a requested entry is missing"))),
-                            }
-                        }
-                    }
-                    Err(error) => failed.extend(keys.into_iter().map(|key| (key, error.clone()))),
+            let parts = asked
+                .into_iter()
+                .map(|(id, keys)| self.ask_broker(id, keys, &ask, deadline));
+            for (key, answer) in join_all(parts).await.into_iter().flatten() {
+                match answer {
+                    Ok(answer) => drop(answers.insert(key, Ok(answer))),
+                    Err(error) => failed.push((key, error)),
                 }
             }
             for (key, error) in failed {
@@ -230,13 +219,41 @@ impl Routing {
                 }
                 answers.insert(key, Err(error));
             }
-            if open.is_empty() || Instant::now() + pause >= retry_until || attempt == ATTEMPTS {
-                break;
+            match pauses.next() {
+                Some(pause) if !open.is_empty() && Instant::now() + pause < retry_until => sleep(pause).await,
+                _ => return answers,
             }
-            sleep(pause).await;
-            pause *= 2;
+            is_retry = true;
         }
-        answers
+    }
+
+    /// The answer of one broker for each key.
+    async fn ask_broker<K: Ord + Clone, V, Asked>(
+        &self,
+        id: i32,
+        keys: Vec<K>,
+        ask: &impl Fn(Arc<BrokerClient>, Vec<K>) -> Asked,
+        deadline: Instant,
+    ) -> Answers<K, V>
+    where
+        Asked: Future<Output = Result<Answers<K, V>, ClusterError>>,
+    {
+        let mut answered = match self.broker(id, deadline).await {
+            Ok(broker) => ask(Arc::clone(&broker), keys.clone())
+                .await
+                .map(|part| (part, broker)),
+            Err(error) => Err(error),
+        };
+        let answer = |key: K| {
+            let answer = match &mut answered {
+                Ok((part, broker)) => part
+                    .remove(&key)
+                    .unwrap_or_else(|| Err(broker.invalid("a request", "a requested entry is missing"))),
+                Err(error) => Err(error.clone()),
+            };
+            (key, answer)
+        };
+        keys.into_iter().map(answer).collect()
     }
 
     /// The leader of each partition.
