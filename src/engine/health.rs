@@ -40,9 +40,9 @@ pub struct FileSystem {
 
 /// How the file system is asked; tests give other answers.
 #[derive(Clone)]
-pub struct AskFileSystem(pub Arc<Ask>);
+pub struct AskFileSystem(pub Arc<FileSystemProbe>);
 
-type Ask = dyn Fn(&Path) -> std::io::Result<FileSystem> + Send + Sync;
+type FileSystemProbe = dyn Fn(&Path) -> std::io::Result<FileSystem> + Send + Sync;
 
 impl Default for AskFileSystem {
     fn default() -> Self {

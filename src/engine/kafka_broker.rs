@@ -27,7 +27,8 @@ use crate::telemetry::metrics::Metrics;
 use crate::wire::api_error::ApiError;
 use crate::wire::authorization::Authorizer;
 use crate::wire::broker::{
-    Broker, ConfigChange, ConfigEntry, ConfigResource, CreatedTopic, Endpoint, LogDirectory, NewTopic, Topic,
+    Broker, ConfigChange, ConfigEntry, ConfigResource, CreatedTopic, Endpoint, LogDirectory, NewTopic,
+    ServedTopic,
 };
 use crate::wire::creator::Creator;
 use crate::wire::error_code::ErrorCode;
@@ -87,21 +88,21 @@ impl Broker for KafkaBroker {
         &self.metrics
     }
 
-    fn topic(&self, name: &str) -> Option<Arc<Topic>> {
+    fn topic(&self, name: &str) -> Option<Arc<ServedTopic>> {
         self.topics
             .catalog
             .by_name(name)
             .map(|state| Arc::clone(&state.topic))
     }
 
-    fn topic_by_id(&self, id: Uuid) -> Option<Arc<Topic>> {
+    fn topic_by_id(&self, id: Uuid) -> Option<Arc<ServedTopic>> {
         self.topics
             .catalog
             .by_id(id)
             .map(|state| Arc::clone(&state.topic))
     }
 
-    fn topics(&self) -> Vec<Arc<Topic>> {
+    fn topics(&self) -> Vec<Arc<ServedTopic>> {
         self.topics
             .catalog
             .snapshot()

@@ -44,7 +44,7 @@ struct FetchConnection {
 }
 
 /// Group id and member id; the latter is empty for a commit without a member.
-type GroupMember = (Arc<str>, Arc<str>);
+type MemberKey = (Arc<str>, Arc<str>);
 
 /// Client id, address and principal. With the principal, no client replaces the positions of another by
 /// taking its client id.
@@ -60,7 +60,7 @@ struct FetchSource {
     /// Its positions without a group before the engine started, by topic.
     restored: HashMap<Uuid, BTreeMap<i32, FetchedPosition>>,
     /// Topic and member -> time of the last commit or LeaveGroup.
-    members: HashMap<(Arc<str>, GroupMember), i64>,
+    members: HashMap<(Arc<str>, MemberKey), i64>,
 }
 
 #[derive(Debug, Default)]
@@ -72,7 +72,7 @@ fn weight_of_source(client: &ClientIdentity) -> usize {
     NODE + 2 * (client.id.len() + client.host.len())
 }
 
-fn weight_of_member(topic: &str, (group, member): &GroupMember) -> usize {
+fn weight_of_member(topic: &str, (group, member): &MemberKey) -> usize {
     NODE + topic.len() + group.len() + member.len()
 }
 
@@ -103,7 +103,7 @@ pub struct Fetcher {
     pub host: Arc<str>,
     pub principal: Principal,
     /// Members that committed on the topic from this client, or left a group that reads it.
-    pub members: BTreeSet<GroupMember>,
+    pub members: BTreeSet<MemberKey>,
     /// Partition -> offset and wall-clock time of each connection's last fetch, the lowest offset first.
     pub positions: BTreeMap<i32, Vec<(Offset, Millis)>>,
     /// Its positions without a group before the engine started.
@@ -317,7 +317,7 @@ impl Fetchers {
     pub fn attribute<'a>(
         &self,
         client: &ClientIdentity,
-        member: &GroupMember,
+        member: &MemberKey,
         topics: impl IntoIterator<Item = &'a str>,
         now_ms: i64,
     ) {

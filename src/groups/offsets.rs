@@ -13,12 +13,12 @@ use crate::groups::record::{
 use crate::resource::newtypes::TopicRef;
 
 /// Topic -> partition -> position.
-type Positions = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
+type PositionsByTopic = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
 
 /// The positions of one group.
 #[derive(Debug, Default)]
 pub struct GroupOffsets {
-    topics: Positions,
+    topics: PositionsByTopic,
     interests: BTreeMap<Arc<str>, Interest>,
     /// Commits that are being written, the oldest first.
     pending: VecDeque<(PositionKey, CommittedOffset)>,
@@ -26,7 +26,7 @@ pub struct GroupOffsets {
 
 impl GroupOffsets {
     /// Every topic with its partitions.
-    pub fn topics(&self) -> &Positions {
+    pub fn topics(&self) -> &PositionsByTopic {
         &self.topics
     }
 

@@ -79,13 +79,13 @@ pub fn base_url(address: &str) -> Result<String, String> {
 /// Whether the engine answers in time.
 #[derive(Debug, Default)]
 struct Hang {
-    state: Mutex<Answers>,
+    state: Mutex<Responsiveness>,
     /// Held by the one call that finds out.
     probe: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-enum Answers {
+enum Responsiveness {
     #[default]
     InTime,
     /// The event stream did not begin: the engine may hang.
@@ -306,18 +306,18 @@ impl ControlClient {
 }
 
 impl Hang {
-    fn state(&self) -> Answers {
+    fn state(&self) -> Responsiveness {
         *self.state.lock()
     }
 
-    fn set(&self, state: Answers) {
+    fn set(&self, state: Responsiveness) {
         *self.state.lock() = state;
     }
 
     fn suspect(&self) {
         let mut state = self.state.lock();
-        if *state == Answers::InTime {
-            *state = Answers::Unclear;
+        if *state == Responsiveness::InTime {
+            *state = Responsiveness::Unclear;
         }
     }
 }
@@ -349,19 +349,19 @@ impl Storage for ControlClient {
             Err(StorageError::Unreachable(format!("no answer within {within} s")))
         };
         let _probe = match self.hang.state() {
-            Answers::InTime => None,
-            Answers::Unclear | Answers::Late(_) => Some(self.hang.probe.lock().await),
+            Responsiveness::InTime => None,
+            Responsiveness::Unclear | Responsiveness::Late(_) => Some(self.hang.probe.lock().await),
         };
         let within = match self.hang.state() {
-            Answers::InTime => self.observed_within,
-            Answers::Late(at) if at.elapsed() < HANGS_FOR => return late(),
-            Answers::Unclear | Answers::Late(_) => PROBED_WITHIN.min(self.observed_within),
+            Responsiveness::InTime => self.observed_within,
+            Responsiveness::Late(at) if at.elapsed() < HANGS_FOR => return late(),
+            Responsiveness::Unclear | Responsiveness::Late(_) => PROBED_WITHIN.min(self.observed_within),
         };
         let path = format!("/v1/topics/{}", segment(topic));
         let answer = tokio::time::timeout(within, self.ask(Method::GET, &path, None::<&()>)).await;
         self.hang.set(match &answer {
-            Ok(_) => Answers::InTime,
-            Err(_) => Answers::Late(Instant::now()),
+            Ok(_) => Responsiveness::InTime,
+            Err(_) => Responsiveness::Late(Instant::now()),
         });
         let Ok(answer) = answer else { return late() };
         match answer {
@@ -402,7 +402,7 @@ impl Storage for ControlClient {
             self.hang.suspect();
             return Err(StorageError::Unreachable("no event stream in time".to_owned()));
         };
-        self.hang.set(Answers::InTime);
+        self.hang.set(Responsiveness::InTime);
         let response = response?;
         if !response.status().is_success() {
             let status = response.status();

@@ -17,7 +17,7 @@ use crate::wire::partition::Partition;
 
 /// A topic; replaced as a whole when partitions are added.
 #[derive(Debug)]
-pub struct Topic {
+pub struct ServedTopic {
     pub name: Arc<str>,
     /// Its id (KIP-516); never nil.
     pub id: Uuid,
@@ -26,7 +26,7 @@ pub struct Topic {
     pub partitions: Vec<Arc<Partition>>,
 }
 
-impl Topic {
+impl ServedTopic {
     pub fn partition(&self, index: i32) -> Option<&Arc<Partition>> {
         usize::try_from(index)
             .ok()
@@ -181,12 +181,12 @@ pub trait Broker: Send + Sync + 'static {
 
     fn metrics(&self) -> &Metrics;
 
-    fn topic(&self, name: &str) -> Option<Arc<Topic>>;
+    fn topic(&self, name: &str) -> Option<Arc<ServedTopic>>;
 
-    fn topic_by_id(&self, id: Uuid) -> Option<Arc<Topic>>;
+    fn topic_by_id(&self, id: Uuid) -> Option<Arc<ServedTopic>>;
 
     /// Every topic, by name.
-    fn topics(&self) -> Vec<Arc<Topic>>;
+    fn topics(&self) -> Vec<Arc<ServedTopic>>;
 
     /// Whether Metadata may create what it does not find (`auto.create.topics.enable`; off unless set).
     fn auto_create_topics(&self) -> bool {

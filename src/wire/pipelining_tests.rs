@@ -10,7 +10,7 @@ use kafka_protocol::protocol::Decodable;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::wire::broker::Topic;
+use crate::wire::broker::ServedTopic;
 use crate::wire::client::Client;
 use crate::wire::limits::{ELEMENT_BYTES, Limits};
 use crate::wire::test_broker::TestBroker;
@@ -21,7 +21,7 @@ const VERSION: i16 = 7;
 const DEADLINE: Duration = Duration::from_secs(240);
 
 /// A request with one record of `bytes`.
-async fn request(topic: &Topic, acks: i16, bytes: usize) -> Vec<u8> {
+async fn request(topic: &ServedTopic, acks: i16, bytes: usize) -> Vec<u8> {
     let mut frame = Vec::new();
     let request = produce_request(topic, VERSION, acks, vec![(0, batch(1, bytes))]);
     let mut client = Client::new(Cursor::new(&mut frame), "tests");
@@ -29,7 +29,7 @@ async fn request(topic: &Topic, acks: i16, bytes: usize) -> Vec<u8> {
     frame
 }
 
-fn appended(topic: &Topic) -> i64 {
+fn appended(topic: &ServedTopic) -> i64 {
     topic.partition(0).unwrap().log().unwrap().log_end()
 }
 

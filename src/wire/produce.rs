@@ -20,7 +20,7 @@ use crate::log::partition::PartitionLog;
 use crate::log::validate;
 use crate::resource::access::Operation;
 use crate::wire::api_error::ApiError;
-use crate::wire::broker::{Broker, Topic};
+use crate::wire::broker::{Broker, ServedTopic};
 use crate::wire::byte_reader::{ByteReader, MalformedRequest};
 use crate::wire::close_reason::CloseReason;
 use crate::wire::codec::CallError;
@@ -66,7 +66,7 @@ pub fn entry<S>() -> ApiEntry<S> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum TopicKey<'a> {
+enum NameOrId<'a> {
     Name(&'a str),
     Id(Uuid),
 }
@@ -82,7 +82,7 @@ struct Envelope<'a> {
 
 #[derive(Debug)]
 struct EnvelopeTopic<'a> {
-    key: TopicKey<'a>,
+    key: NameOrId<'a>,
     /// Its partitions within [`Envelope::partitions`].
     partitions: Range<usize>,
 }
@@ -107,9 +107,9 @@ fn read(version: i16, body: &[u8]) -> Result<Envelope<'_>, MalformedRequest> {
     };
     for _ in 0..topic_count {
         let key = if version >= WITH_TOPIC_IDS {
-            TopicKey::Id(reader.uuid()?)
+            NameOrId::Id(reader.uuid()?)
         } else {
-            TopicKey::Name(reader.string()?)
+            NameOrId::Name(reader.string()?)
         };
         let first = envelope.partitions.len();
         for _ in 0..reader.array_length()? {
@@ -233,8 +233,8 @@ pub(crate) async fn respond<S: Broker>(
     let rejection = reject_all(&**service, &envelope);
     for topic in &envelope.topics {
         let known = match topic.key {
-            TopicKey::Name(name) => service.topic(name),
-            TopicKey::Id(id) => service.topic_by_id(id),
+            NameOrId::Name(name) => service.topic(name),
+            NameOrId::Id(id) => service.topic_by_id(id),
         };
         let denied = authorize(call, topic.key, known.as_deref())
             .err()
@@ -289,11 +289,11 @@ pub(crate) async fn respond<S: Broker>(
 }
 
 /// An unknown id is answered as unknown to every client, as in Kafka.
-fn authorize(call: &Call, key: TopicKey<'_>, topic: Option<&Topic>) -> Result<(), ErrorCode> {
+fn authorize(call: &Call, key: NameOrId<'_>, topic: Option<&ServedTopic>) -> Result<(), ErrorCode> {
     match (key, topic) {
-        (TopicKey::Name(name), _) => call.permissions.check_topic(Operation::Write, name),
-        (TopicKey::Id(_), Some(topic)) => call.permissions.check_topic(Operation::Write, &topic.name),
-        (TopicKey::Id(_), None) => Ok(()),
+        (NameOrId::Name(name), _) => call.permissions.check_topic(Operation::Write, name),
+        (NameOrId::Id(_), Some(topic)) => call.permissions.check_topic(Operation::Write, &topic.name),
+        (NameOrId::Id(_), None) => Ok(()),
     }
 }
 
@@ -313,13 +313,13 @@ struct PartitionRecords<'a> {
 }
 
 fn find<'a>(
-    key: TopicKey<'_>,
-    topic: Option<&'a Topic>,
+    key: NameOrId<'_>,
+    topic: Option<&'a ServedTopic>,
     index: i32,
-) -> Result<(&'a Topic, &'a Arc<Partition>), Rejected> {
+) -> Result<(&'a ServedTopic, &'a Arc<Partition>), Rejected> {
     let topic = topic.ok_or_else(|| match key {
-        TopicKey::Name(name) => ApiError::unknown_topic(name).into(),
-        TopicKey::Id(id) => rejected(ErrorCode::UnknownTopicId, format!("No topic has the id {id}.")),
+        NameOrId::Name(name) => ApiError::unknown_topic(name).into(),
+        NameOrId::Id(id) => rejected(ErrorCode::UnknownTopicId, format!("No topic has the id {id}.")),
     })?;
     let partition = topic
         .partition(index)
@@ -329,7 +329,7 @@ fn find<'a>(
 
 async fn append(
     budget: &mut ProduceBudget<'_>,
-    topic: &Topic,
+    topic: &ServedTopic,
     partition: &Arc<Partition>,
     sent: PartitionRecords<'_>,
 ) -> Result<(Arc<Partition>, Appended), Rejected> {
@@ -399,8 +399,8 @@ fn write(
     encode::array_length(&mut out, envelope.topics.len(), flexible);
     for topic in &envelope.topics {
         match topic.key {
-            TopicKey::Name(name) => encode::string(&mut out, name, flexible),
-            TopicKey::Id(id) => out.put_slice(id.as_bytes()),
+            NameOrId::Name(name) => encode::string(&mut out, name, flexible),
+            NameOrId::Id(id) => out.put_slice(id.as_bytes()),
         }
         encode::array_length(&mut out, topic.partitions.len(), flexible);
         for at in topic.partitions.clone() {

@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::ApiVersionsRequest;
 
 use crate::wire::apis::text;
-use crate::wire::broker::Topic;
+use crate::wire::broker::ServedTopic;
 use crate::wire::client::Client;
 use crate::wire::limits::Limits;
 use crate::wire::test_broker::TestBroker;
@@ -149,7 +149,7 @@ async fn errors_are_reported_per_partition_and_the_rest_is_appended() {
     let response = produce(&mut client, &internal, 9, vec![(0, good.clone())]).await;
     assert_eq!(codes(&response), [(0, 17, -1)]);
 
-    let unknown = Topic {
+    let unknown = ServedTopic {
         name: "nowhere".into(),
         id: uuid::Uuid::from_u128(9),
         internal: false,

@@ -36,7 +36,7 @@ use crate::wire::api_error::ApiError;
 use crate::wire::authorization::GroupTopics;
 use crate::wire::broker::{
     Broker, ConfigChange, ConfigEntry, ConfigResource, ConfigSource, CreatedTopic, Endpoint, LogDirectory,
-    NewTopic, Topic,
+    NewTopic, ServedTopic,
 };
 use crate::wire::creator::Creator;
 use crate::wire::error_code::ErrorCode;
@@ -61,7 +61,7 @@ pub(crate) struct TestBroker {
     clock: Arc<dyn Clock>,
     metrics: Metrics,
     handles: Arc<HandleCache>,
-    topics: Mutex<BTreeMap<String, Arc<Topic>>>,
+    topics: Mutex<BTreeMap<String, Arc<ServedTopic>>>,
     next_producer: AtomicI64,
     pub(crate) full: AtomicBool,
     /// Appends that end beyond this offset never become durable.
@@ -99,11 +99,11 @@ impl TestBroker {
     }
 
     /// A topic with default settings.
-    pub(crate) fn add(&self, name: &str, partitions: i32) -> Arc<Topic> {
+    pub(crate) fn add(&self, name: &str, partitions: i32) -> Arc<ServedTopic> {
         self.add_with(name, partitions, TopicSettings::default())
     }
 
-    pub(crate) fn add_with(&self, name: &str, partitions: i32, settings: TopicSettings) -> Arc<Topic> {
+    pub(crate) fn add_with(&self, name: &str, partitions: i32, settings: TopicSettings) -> Arc<ServedTopic> {
         let settings = Arc::new(settings);
         let partitions = (0..partitions).map(|index| {
             let directory = self.directory.path().join(format!("{name}-{index}"));
@@ -125,7 +125,7 @@ impl TestBroker {
             });
             Partition::new(PartitionIndex(index), 5, Ok(Arc::new(log.unwrap())))
         });
-        let topic = Arc::new(Topic {
+        let topic = Arc::new(ServedTopic {
             name: Arc::from(name),
             id: Uuid::new_v4(),
             internal: name.starts_with("__"),
@@ -180,15 +180,15 @@ impl Broker for TestBroker {
         &self.metrics
     }
 
-    fn topic(&self, name: &str) -> Option<Arc<Topic>> {
+    fn topic(&self, name: &str) -> Option<Arc<ServedTopic>> {
         self.topics.lock().get(name).cloned()
     }
 
-    fn topic_by_id(&self, id: Uuid) -> Option<Arc<Topic>> {
+    fn topic_by_id(&self, id: Uuid) -> Option<Arc<ServedTopic>> {
         self.topics.lock().values().find(|topic| topic.id == id).cloned()
     }
 
-    fn topics(&self) -> Vec<Arc<Topic>> {
+    fn topics(&self) -> Vec<Arc<ServedTopic>> {
         self.topics.lock().values().cloned().collect()
     }
 

@@ -7,7 +7,7 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{FetchRequest, FetchResponse, ProduceRequest, ProduceResponse};
 
 use crate::wire::apis::topic_name;
-use crate::wire::broker::Topic;
+use crate::wire::broker::ServedTopic;
 use crate::wire::client::{Client, ClientRecord, encode_batch};
 use crate::wire::test_broker::NOW_MS;
 
@@ -19,7 +19,7 @@ pub(crate) fn batch(count: usize, size: usize) -> Bytes {
 }
 
 pub(crate) fn produce_request(
-    topic: &Topic,
+    topic: &ServedTopic,
     version: i16,
     acks: i16,
     partitions: Vec<(i32, Bytes)>,
@@ -43,7 +43,7 @@ pub(crate) fn produce_request(
 
 pub(crate) async fn produce(
     client: &mut Client,
-    topic: &Topic,
+    topic: &ServedTopic,
     version: i16,
     partitions: Vec<(i32, Bytes)>,
 ) -> ProduceResponse {
@@ -69,11 +69,11 @@ pub(crate) struct Ask<'a> {
     pub(crate) min_bytes: i32,
     pub(crate) max_bytes: i32,
     pub(crate) session: (i32, i32),
-    pub(crate) partitions: Vec<(&'a Topic, i32, i64)>,
+    pub(crate) partitions: Vec<(&'a ServedTopic, i32, i64)>,
 }
 
 impl<'a> Ask<'a> {
-    pub(crate) fn of(version: i16, partitions: Vec<(&'a Topic, i32, i64)>) -> Self {
+    pub(crate) fn of(version: i16, partitions: Vec<(&'a ServedTopic, i32, i64)>) -> Self {
         Self {
             version,
             wait_ms: 0,

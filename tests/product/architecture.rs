@@ -380,11 +380,17 @@ fn a_reason_is_written_only_in_its_enum() {
 }
 
 #[test]
-fn no_two_public_types_have_one_name() {
-    let declaration =
-        regex::Regex::new(r"(?m)^ *pub(?:\([^)]+\))? (?:struct|enum|trait|type) (\w+)").unwrap();
+fn no_two_types_have_one_name() {
+    let declaration = regex::Regex::new(
+        r#"(?m)(?:^(?: *pub(?:\([^)]+\))? )?(?:struct|enum|trait|type) |^ +kind = ")(\w+)"#,
+    )
+    .unwrap();
     let mut files: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (file, code) in shipped().into_iter().filter(|(file, _)| !file.contains("/test_")) {
+    for (file, code) in shipped().into_iter().filter(|(file, _)| {
+        !["test", "harness", "fake_"]
+            .iter()
+            .any(|part| file.contains(part))
+    }) {
         for declared in declaration.captures_iter(&code) {
             files
                 .entry(declared[1].to_owned())

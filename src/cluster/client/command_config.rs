@@ -33,7 +33,7 @@ pub struct CommandConfigError {
 }
 
 /// The properties that were not used yet.
-struct Unread<'a> {
+struct UnusedProperties<'a> {
     file: &'a Path,
     properties: BTreeMap<String, Property>,
 }
@@ -53,7 +53,7 @@ impl CommandConfig {
             .into_iter()
             .map(|property| (property.key.clone(), property))
             .collect();
-        let mut unread = Unread { file, properties };
+        let mut unread = UnusedProperties { file, properties };
         let mut options = ConnectOptions::new(bootstrap.split(',').map(str::trim));
         unread.protocol(&mut options)?;
         if let Some(timeout) = unread.take("default.api.timeout.ms") {
@@ -71,7 +71,7 @@ impl CommandConfig {
     }
 }
 
-impl Unread<'_> {
+impl UnusedProperties<'_> {
     fn take(&mut self, key: &str) -> Option<Property> {
         self.properties.remove(key)
     }

@@ -12,7 +12,7 @@ use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 
 use super::problem::Failure;
-use super::{Control, Shared};
+use super::{Control, ControlState};
 use crate::telemetry::exposition::Exposition;
 use crate::telemetry::old_names::with_old_names;
 
@@ -34,7 +34,7 @@ pub(super) async fn scrape(State(control): State<Control>, headers: HeaderMap) -
 
 /// Figures of an engine that may not have started yet, or cannot.
 #[derive(Debug)]
-pub(super) struct Early(pub Weak<Shared>);
+pub(super) struct Early(pub Weak<ControlState>);
 
 impl Collector for Early {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {

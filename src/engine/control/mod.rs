@@ -41,11 +41,11 @@ const MOST_BODY_BYTES: usize = 4 << 20;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Control {
-    shared: Arc<Shared>,
+    shared: Arc<ControlState>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct ControlState {
     backend: OnceLock<Weak<ControlBackend>>,
     /// Why there is no engine yet, or none at all.
     waiting: Mutex<Health>,
@@ -60,7 +60,7 @@ struct Shared {
     stop: CancellationToken,
 }
 
-impl Shared {
+impl ControlState {
     fn waiting(&self) -> Health {
         let mut waiting = self.waiting.lock().clone();
         if waiting.reason == Reason::Recovering && self.recovery.has_begun() {
@@ -73,7 +73,7 @@ impl Shared {
 impl Control {
     /// Nothing to show yet.
     pub(crate) fn new(config: &EngineConfig, credentials: CredentialStore, stop: CancellationToken) -> Self {
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ControlState {
             backend: OnceLock::new(),
             waiting: Mutex::new(Health {
                 reason: Reason::Recovering,

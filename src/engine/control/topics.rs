@@ -11,7 +11,7 @@ use crate::resource::contract::{
     ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, Verdict,
 };
 
-type Answer<T> = Result<Json<T>, Failure>;
+type JsonResult<T> = Result<Json<T>, Failure>;
 type Name = Result<Path<String>, PathRejection>;
 pub(super) type Asked<T> = Result<Query<T>, QueryRejection>;
 type Desired = Result<Json<DesiredTopic>, JsonRejection>;
@@ -19,7 +19,7 @@ type Desired = Result<Json<DesiredTopic>, JsonRejection>;
 async fn ask<T: Send + 'static>(
     control: &Control,
     question: impl FnOnce(&ControlBackend) -> Result<T, Refusal> + Send + 'static,
-) -> Answer<T> {
+) -> JsonResult<T> {
     let Some(backend) = control.backend() else {
         return Err(Failure::not_ready(&control.waiting()));
     };
@@ -29,24 +29,28 @@ async fn ask<T: Send + 'static>(
     Ok(Json(answer?))
 }
 
-pub(super) async fn list(State(control): State<Control>) -> Answer<TopicList> {
+pub(super) async fn list(State(control): State<Control>) -> JsonResult<TopicList> {
     ask(&control, |backend| Ok(backend.observer.observe_all())).await
 }
 
 pub(super) async fn overview(
     State(control): State<Control>,
     query: Asked<TopicQuery>,
-) -> Answer<TopicOverviews> {
+) -> JsonResult<TopicOverviews> {
     let Query(query) = query?;
     ask(&control, move |backend| Ok(backend.observer.overview(&query))).await
 }
 
-pub(super) async fn show(State(control): State<Control>, topic: Name) -> Answer<ObservedTopic> {
+pub(super) async fn show(State(control): State<Control>, topic: Name) -> JsonResult<ObservedTopic> {
     let Path(topic) = topic?;
     ask(&control, move |backend| backend.observer.observe(&topic)).await
 }
 
-pub(super) async fn apply(State(control): State<Control>, topic: Name, desired: Desired) -> Answer<Verdict> {
+pub(super) async fn apply(
+    State(control): State<Control>,
+    topic: Name,
+    desired: Desired,
+) -> JsonResult<Verdict> {
     let (Path(topic), Json(desired)) = (topic?, desired?);
     ask(&control, move |backend| backend.guard.apply(&topic, &desired)).await
 }
@@ -56,7 +60,7 @@ pub(super) async fn plan(
     topic: Name,
     query: Asked<PlanQuery>,
     desired: Desired,
-) -> Answer<Verdict> {
+) -> JsonResult<Verdict> {
     let (Path(topic), Query(query), Json(desired)) = (topic?, query?, desired?);
     ask(&control, move |backend| {
         backend.guard.plan(&topic, &desired, query)
@@ -68,7 +72,7 @@ pub(super) async fn delete(
     State(control): State<Control>,
     topic: Name,
     request: Result<Query<DeleteTopic>, QueryRejection>,
-) -> Answer<Verdict> {
+) -> JsonResult<Verdict> {
     let (Path(topic), Query(request)) = (topic?, request?);
     ask(&control, move |backend| backend.guard.delete(&topic, &request)).await
 }
@@ -77,7 +81,7 @@ pub(super) async fn readers(
     State(control): State<Control>,
     topic: Name,
     query: Asked<PositionQuery>,
-) -> Answer<ReaderList> {
+) -> JsonResult<ReaderList> {
     let (Path(topic), Query(query)) = (topic?, query?);
     ask(&control, move |backend| {
         backend.observer.observe_readers(&topic, query)
@@ -89,7 +93,7 @@ pub(super) async fn readers(
 pub(super) async fn all_readers(
     State(control): State<Control>,
     query: Asked<ReaderQuery>,
-) -> Answer<ReaderOverviews> {
+) -> JsonResult<ReaderOverviews> {
     let Query(query) = query?;
     ask(&control, move |backend| {
         Ok(backend.observer.observe_all_readers(query))
@@ -101,7 +105,7 @@ pub(super) async fn segments(
     State(control): State<Control>,
     path: Result<Path<(String, i32)>, PathRejection>,
     query: Asked<SegmentQuery>,
-) -> Answer<SegmentList> {
+) -> JsonResult<SegmentList> {
     let (Path((topic, partition)), Query(query)) = (path?, query?);
     ask(&control, move |backend| {
         backend.observer.observe_segments(&topic, partition, &query)
@@ -109,20 +113,20 @@ pub(super) async fn segments(
     .await
 }
 
-pub(super) async fn pass(State(control): State<Control>) -> Answer<PassReport> {
+pub(super) async fn pass(State(control): State<Control>) -> JsonResult<PassReport> {
     ask(&control, |backend| Ok(backend.passes.run())).await
 }
 
 /// The operator's word that the wall clock is right; then the pass that had waited for it.
-pub(super) async fn confirm_clock(State(control): State<Control>) -> Answer<PassReport> {
+pub(super) async fn confirm_clock(State(control): State<Control>) -> JsonResult<PassReport> {
     ask(&control, |backend| Ok(backend.confirm_clock())).await
 }
 
 /// The operator's word that the state store is to be used as it is; then the pass that had waited for it.
-pub(super) async fn confirm_state(State(control): State<Control>) -> Answer<PassReport> {
+pub(super) async fn confirm_state(State(control): State<Control>) -> JsonResult<PassReport> {
     ask(&control, |backend| backend.confirm_state()).await
 }
 
-pub(super) async fn owned_topics(State(control): State<Control>) -> Answer<Vec<OwnedTopic>> {
+pub(super) async fn owned_topics(State(control): State<Control>) -> JsonResult<Vec<OwnedTopic>> {
     ask(&control, |backend| Ok(backend.observer.owned_topics())).await
 }

@@ -11,18 +11,18 @@ use crate::engine::topics::catalog::TopicState;
 const MOST_READ: usize = 1_000;
 
 /// Topic, partition and offset.
-type Place = (Uuid, i32, i64);
+type RecordKey = (Uuid, i32, i64);
 
 /// The timestamps that the last scrape asked for, ms.
 #[derive(Debug, Default)]
-pub(crate) struct RecordTimes(Mutex<HashMap<Place, i64>>);
+pub(crate) struct RecordTimes(Mutex<HashMap<RecordKey, i64>>);
 
 /// What one scrape asks for.
 #[derive(Debug)]
 pub(crate) struct Lookup<'a> {
     kept: &'a RecordTimes,
-    before: HashMap<Place, i64>,
-    now: HashMap<Place, i64>,
+    before: HashMap<RecordKey, i64>,
+    now: HashMap<RecordKey, i64>,
     left: usize,
 }
 

@@ -10,7 +10,7 @@ use crate::engine::topics::record::TopicRecord;
 use crate::groups::ports::LogEnds;
 use crate::log::partition::PartitionLog;
 use crate::resource::reason::Reason;
-use crate::wire::broker::Topic;
+use crate::wire::broker::ServedTopic;
 use crate::wire::partition::OpenedLog;
 
 /// One topic as the engine holds it; replaced as a whole when anything of it changes.
@@ -18,7 +18,7 @@ use crate::wire::partition::OpenedLog;
 pub struct TopicState {
     pub record: TopicRecord,
     /// What the protocol sees of it.
-    pub topic: Arc<Topic>,
+    pub topic: Arc<ServedTopic>,
     /// Its partitions, by number.
     pub partitions: Vec<OpenedLog>,
 }

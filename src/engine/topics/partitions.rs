@@ -17,7 +17,7 @@ use crate::log::recovery_progress::RecoveryProgress;
 use crate::resource::names as topic_names;
 use crate::resource::newtypes::PartitionIndex;
 use crate::telemetry::clock::Clock;
-use crate::wire::broker::Topic;
+use crate::wire::broker::ServedTopic;
 use crate::wire::partition::{OfflineLog, OpenRetry, OpenedLog, Partition};
 
 /// How a log was left.
@@ -175,7 +175,7 @@ impl PartitionOpener {
         let led = |(index, log): (i32, &OpenedLog)| {
             Partition::new(PartitionIndex(index), record.leader_epoch, log.clone())
         };
-        let topic = Arc::new(Topic {
+        let topic = Arc::new(ServedTopic {
             name: Arc::from(record.name.as_str()),
             id: record.id,
             internal: topic_names::is_internal(&record.name),

@@ -27,13 +27,13 @@ const AT_ONCE: usize = 10;
 /// What is kept for the console. Lags are read when a page needs them, and once a poll at most.
 #[derive(Debug)]
 pub(super) struct ClusterView {
-    lags: tokio::sync::Mutex<(LagPoller, Option<Arc<PolledReaders>>)>,
+    lags: tokio::sync::Mutex<(LagPoller, Option<Arc<PolledLags>>)>,
     history: parking_lot::Mutex<EventHistory>,
 }
 
 /// The managed topics of one poll with their readers.
 #[derive(Debug)]
-struct PolledReaders {
+struct PolledLags {
     state: Arc<ClusterState>,
     topics: BTreeMap<String, ReadTopic>,
     /// What could not be read.
@@ -166,7 +166,7 @@ impl TopicFigures for &ReadTopic {
     }
 }
 
-async fn polled<C: ClusterClient>(storage: &ClusterStorage<C>) -> Result<Arc<PolledReaders>, StorageError> {
+async fn polled<C: ClusterClient>(storage: &ClusterStorage<C>) -> Result<Arc<PolledLags>, StorageError> {
     let state = storage.state(None).await?;
     let (poller, last) = &mut *storage.view.lags.lock().await;
     if let Some(last) = last.as_ref().filter(|last| Arc::ptr_eq(&last.state, &state)) {
@@ -192,7 +192,7 @@ async fn polled<C: ClusterClient>(storage: &ClusterStorage<C>) -> Result<Arc<Pol
             topic.add(lag);
         }
     }
-    Ok(Arc::clone(last.insert(Arc::new(PolledReaders {
+    Ok(Arc::clone(last.insert(Arc::new(PolledLags {
         state,
         topics,
         problems: lags.problems,

@@ -46,7 +46,7 @@ pub struct DirectorySource<S> {
     clock: Arc<dyn Clock>,
     records: StatusFiles,
     report: Reporter,
-    topics: BTreeMap<Key, Entry>,
+    topics: BTreeMap<Key, ScheduledTopic>,
     errors: BTreeMap<String, Vec<ValidationError>>,
     /// Whether the list of them is of this run.
     reported_errors: bool,
@@ -67,7 +67,7 @@ impl<S> std::fmt::Debug for DirectorySource<S> {
 }
 
 #[derive(Debug)]
-struct Entry {
+struct ScheduledTopic {
     topic: Topic,
     due: Option<Instant>,
     figures: Option<Instant>,
@@ -109,7 +109,7 @@ impl<S: Storage> DirectorySource<S> {
         for (key, topic) in self.records.load() {
             // Without its manifest a record waits for nothing but the end of a deletion that has begun.
             if topic.metadata.deletion_timestamp.is_some() {
-                self.topics.insert(key, Entry::due(topic));
+                self.topics.insert(key, ScheduledTopic::due(topic));
             }
         }
         let (changed, mut changes) = mpsc::channel(1);
@@ -330,7 +330,7 @@ impl<S: Storage> DirectorySource<S> {
             return;
         };
         let file = topic.annotations().get(MANIFEST_ANNOTATION).cloned();
-        let mut entry = Entry::due(topic);
+        let mut entry = ScheduledTopic::due(topic);
         entry.presence = file.map(Presence::recalled);
         self.topics.insert(key.clone(), entry);
     }
@@ -360,7 +360,7 @@ impl<S: Storage> DirectorySource<S> {
         let entry = self
             .topics
             .entry(key.clone())
-            .or_insert_with(|| Entry::due(topic.clone()));
+            .or_insert_with(|| ScheduledTopic::due(topic.clone()));
         Presence::found(&mut entry.presence, file, place, now);
         if same {
             return;
@@ -513,7 +513,7 @@ impl<S: Storage> DirectorySource<S> {
     }
 }
 
-impl Entry {
+impl ScheduledTopic {
     fn due(topic: Topic) -> Self {
         Self {
             topic,

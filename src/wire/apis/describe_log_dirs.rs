@@ -8,7 +8,7 @@ use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 
 use crate::resource::access::Operation;
 use crate::wire::apis::{once, text, topic_name, weight};
-use crate::wire::broker::{Broker, Topic};
+use crate::wire::broker::{Broker, ServedTopic};
 use crate::wire::partition::Partition;
 use crate::wire::registry::Call;
 
@@ -55,7 +55,10 @@ pub(super) async fn handle<S: Broker>(
     ])
 }
 
-fn describe<'a>(topic: &Topic, partitions: impl Iterator<Item = &'a Arc<Partition>>) -> DescribeLogDirsTopic {
+fn describe<'a>(
+    topic: &ServedTopic,
+    partitions: impl Iterator<Item = &'a Arc<Partition>>,
+) -> DescribeLogDirsTopic {
     let partitions = partitions.map(|partition| {
         DescribeLogDirsPartition::default()
             .with_partition_index(partition.index())

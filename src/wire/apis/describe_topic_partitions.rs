@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
 
 use crate::resource::access::Operation;
 use crate::wire::apis::topic_name;
-use crate::wire::broker::{Broker, Topic};
+use crate::wire::broker::{Broker, ServedTopic};
 use crate::wire::error_code::ErrorCode;
 use crate::wire::partition::Partition;
 use crate::wire::registry::Call;
@@ -94,7 +94,11 @@ fn missing(name: TopicName) -> DescribeTopicPartitionsResponseTopic {
         .with_name(Some(name))
 }
 
-fn describe(topic: &Topic, page: &[Arc<Partition>], node: BrokerId) -> DescribeTopicPartitionsResponseTopic {
+fn describe(
+    topic: &ServedTopic,
+    page: &[Arc<Partition>],
+    node: BrokerId,
+) -> DescribeTopicPartitionsResponseTopic {
     let partitions = page.iter().map(|partition| {
         let described = DescribeTopicPartitionsResponsePartition::default()
             .with_partition_index(partition.index())

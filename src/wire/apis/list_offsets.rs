@@ -17,7 +17,7 @@ use crate::log::timestamp_lookup::FoundOffset;
 use crate::resource::access::Operation;
 use crate::wire::api_error;
 use crate::wire::apis::repeated;
-use crate::wire::broker::{Broker, Topic};
+use crate::wire::broker::{Broker, ServedTopic};
 use crate::wire::error_code::ErrorCode;
 use crate::wire::partition::Partition;
 use crate::wire::registry::Call;
@@ -117,7 +117,7 @@ fn encode(
 }
 
 fn look_up(
-    topic: Option<&Topic>,
+    topic: Option<&ServedTopic>,
     requested: &ListOffsetsPartition,
     isolation: Isolation,
     version: i16,

@@ -14,7 +14,7 @@ use uuid::Uuid;
 use crate::resource::access::Operation;
 use crate::wire::apis::{once, operations, text};
 use crate::wire::authorization::Permissions;
-use crate::wire::broker::{Broker, NewTopic, Topic};
+use crate::wire::broker::{Broker, NewTopic, ServedTopic};
 use crate::wire::error_code::ErrorCode;
 use crate::wire::group_coordinator::ClientIdentity;
 use crate::wire::registry::Call;
@@ -146,7 +146,7 @@ fn missing(code: ErrorCode) -> MetadataResponseTopic {
     MetadataResponseTopic::default().with_error_code(code.code())
 }
 
-fn describe(topic: &Topic, node: BrokerId) -> MetadataResponseTopic {
+fn describe(topic: &ServedTopic, node: BrokerId) -> MetadataResponseTopic {
     let partitions = topic.partitions.iter().map(|partition| {
         let described = MetadataResponsePartition::default()
             .with_partition_index(partition.index())

@@ -9,7 +9,7 @@ use kafka_protocol::messages::offset_for_leader_epoch_response::{
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
 use crate::resource::access::Operation;
-use crate::wire::broker::{Broker, Topic};
+use crate::wire::broker::{Broker, ServedTopic};
 use crate::wire::error_code::ErrorCode;
 use crate::wire::registry::Call;
 
@@ -38,7 +38,7 @@ pub(super) async fn handle<S: Broker>(
     OffsetForLeaderEpochResponse::default().with_topics(topics.collect())
 }
 
-fn end_of(topic: Option<&Topic>, asked: &OffsetForLeaderPartition) -> Result<(i32, i64), ErrorCode> {
+fn end_of(topic: Option<&ServedTopic>, asked: &OffsetForLeaderPartition) -> Result<(i32, i64), ErrorCode> {
     let partition = topic.and_then(|topic| topic.partition(asked.partition));
     let partition = partition.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     partition.check_leader_epoch(asked.current_leader_epoch)?;

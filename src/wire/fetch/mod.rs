@@ -22,7 +22,7 @@ use crate::log::phase::Phase;
 use crate::log::read::{ByteLimit, Isolation, ReadError};
 use crate::resource::access::Operation;
 use crate::wire::api_error;
-use crate::wire::broker::{Broker, Topic};
+use crate::wire::broker::{Broker, ServedTopic};
 use crate::wire::byte_reader::MAX_ELEMENTS;
 use crate::wire::close_reason::CloseReason;
 use crate::wire::error_code::ErrorCode;
@@ -67,7 +67,7 @@ pub(crate) struct FetchState {
 struct FetchTarget {
     key: TopicReference,
     position: RequestedPartition,
-    topic: Option<Arc<Topic>>,
+    topic: Option<Arc<ServedTopic>>,
     /// The last response for it; only within a session.
     last_response: Option<LastResponse>,
     /// Answered even if nothing is new.
@@ -239,7 +239,7 @@ fn targets_of_request<S: Broker>(broker: &S, request: &FetchRequest) -> Vec<Fetc
 fn targets_of_session<S: Broker>(broker: &S, session: &Session, full: bool) -> Vec<FetchTarget> {
     let count = session.partitions.len();
     let order = (session.first..count).chain(0..session.first.min(count));
-    let mut last: Option<(TopicReference, Option<Arc<Topic>>)> = None;
+    let mut last: Option<(TopicReference, Option<Arc<ServedTopic>>)> = None;
     let mut targets = Vec::with_capacity(count);
     for index in order {
         let Some(((key, _), followed)) = session.partitions.get_index(index) else {
@@ -262,7 +262,7 @@ fn targets_of_session<S: Broker>(broker: &S, session: &Session, full: bool) -> V
     targets
 }
 
-fn resolve<S: Broker>(broker: &S, key: &TopicReference) -> Option<Arc<Topic>> {
+fn resolve<S: Broker>(broker: &S, key: &TopicReference) -> Option<Arc<ServedTopic>> {
     match key {
         TopicReference::Name(name) => broker.topic(name),
         TopicReference::Id(id) => broker.topic_by_id(*id),

@@ -51,10 +51,10 @@ pub struct SaslSession<'a> {
     previous: Option<Authenticated>,
     mechanism: Option<Mechanism>,
     has_headers: bool,
-    stage: Stage,
+    stage: SaslStage,
 }
 
-enum Stage {
+enum SaslStage {
     FirstMessage,
     Proof(Box<ScramExchange>),
     /// A client whose token was rejected answers once more, and then gets the error (RFC 7628, 3.2.3).
@@ -79,7 +79,7 @@ impl<'a> SaslSession<'a> {
             previous,
             mechanism: None,
             has_headers: true,
-            stage: Stage::FirstMessage,
+            stage: SaslStage::FirstMessage,
         }
     }
 
@@ -90,7 +90,7 @@ impl<'a> SaslSession<'a> {
 
     /// Whether the client has failed, and gets its error as the response to one more frame.
     pub fn awaits_acknowledgement(&self) -> bool {
-        matches!(self.stage, Stage::Acknowledgement)
+        matches!(self.stage, SaslStage::Acknowledgement)
     }
 
     /// Takes a frame without its length. Returns a whole response frame, or no bytes where there is none.
@@ -161,7 +161,7 @@ impl<'a> SaslSession<'a> {
         match self.check(mechanism, message).await {
             Ok((message, outcome)) => (Some(message), outcome),
             Err(error @ AuthenticationError::InvalidToken(_)) => {
-                self.stage = Stage::Acknowledgement;
+                self.stage = SaslStage::Acknowledgement;
                 (Some(bearer::REJECTION.to_owned()), SaslOutcome::Failed(error))
             }
             Err(error) => (None, SaslOutcome::Failed(error)),
@@ -176,27 +176,27 @@ impl<'a> SaslSession<'a> {
         let Authenticator { users, tokens, .. } = self.authenticator;
         let users = users.as_deref().ok_or(AuthenticationError::UnsupportedMechanism);
         let tokens = tokens.as_deref().ok_or(AuthenticationError::UnsupportedMechanism);
-        let hash = match (std::mem::replace(&mut self.stage, Stage::Finished), mechanism) {
-            (Stage::FirstMessage, Mechanism::ScramSha256) => ScramHash::Sha256,
-            (Stage::FirstMessage, Mechanism::ScramSha512) => ScramHash::Sha512,
-            (Stage::FirstMessage, Mechanism::Plain) => {
+        let hash = match (std::mem::replace(&mut self.stage, SaslStage::Finished), mechanism) {
+            (SaslStage::FirstMessage, Mechanism::ScramSha256) => ScramHash::Sha256,
+            (SaslStage::FirstMessage, Mechanism::ScramSha512) => ScramHash::Sha512,
+            (SaslStage::FirstMessage, Mechanism::Plain) => {
                 let user = plain::check(users?, message).await?;
                 return Ok((String::new(), self.admit(mechanism, &user, Duration::MAX)?));
             }
-            (Stage::FirstMessage, Mechanism::OauthBearer) => {
+            (SaslStage::FirstMessage, Mechanism::OauthBearer) => {
                 let (user, valid_for) = bearer::check(tokens?, message).await?;
                 return Ok((String::new(), self.admit(mechanism, &user, valid_for)?));
             }
-            (Stage::Proof(exchange), _) => {
+            (SaslStage::Proof(exchange), _) => {
                 let (user, signature) = exchange.finish(message)?;
                 return Ok((signature, self.admit(mechanism, &user, Duration::MAX)?));
             }
-            (Stage::Acknowledgement | Stage::Finished, _) => {
+            (SaslStage::Acknowledgement | SaslStage::Finished, _) => {
                 return Err(AuthenticationError::UnexpectedRequest);
             }
         };
         let (exchange, challenge) = ScramExchange::start(users?, hash, message)?;
-        self.stage = Stage::Proof(Box::new(exchange));
+        self.stage = SaslStage::Proof(Box::new(exchange));
         Ok((challenge, SaslOutcome::Continue))
     }
 

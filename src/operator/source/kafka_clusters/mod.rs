@@ -60,7 +60,7 @@ pub struct Shared {
 pub struct KafkaClusters {
     shared: Shared,
     /// `None` until the KafkaClusters have been listed.
-    clusters: Mutex<Option<BTreeMap<Key, Run>>>,
+    clusters: Mutex<Option<BTreeMap<Key, ClusterWorker>>>,
 }
 
 /// Finds the cluster of a Topic while this process leads.
@@ -94,17 +94,17 @@ impl ClusterLookup {
 }
 
 /// One KafkaCluster and its worker.
-struct Run {
+struct ClusterWorker {
     uid: Option<String>,
     resource: watch::Sender<Arc<KafkaCluster>>,
-    connection: Arc<Mutex<Connection>>,
+    connection: Arc<Mutex<ConnectionState>>,
     stop: CancellationToken,
     task: JoinHandle<()>,
 }
 
 /// How far a worker has come.
 #[derive(Clone)]
-enum Connection {
+enum ConnectionState {
     /// It connects for the first time.
     Starting,
     /// It cannot.
@@ -148,9 +148,9 @@ impl KafkaClusters {
             return Place::Nowhere(NotApplied::new(Reason::NotAuthorized, message));
         }
         match &*run.connection.lock() {
-            Connection::Starting => Place::Unknown,
-            Connection::Blocked(blocked) => Place::Nowhere(blocked.clone()),
-            Connection::Serving(served) => Place::Cluster(Arc::clone(served)),
+            ConnectionState::Starting => Place::Unknown,
+            ConnectionState::Blocked(blocked) => Place::Nowhere(blocked.clone()),
+            ConnectionState::Serving(served) => Place::Cluster(Arc::clone(served)),
         }
     }
 
@@ -159,7 +159,7 @@ impl KafkaClusters {
         let mut clusters = self.clusters.lock();
         let clusters = clusters.get_or_insert_default();
         let key = |cluster: &KafkaCluster| (cluster.namespace().unwrap_or_default(), cluster.name_any());
-        let same = |run: &Run, cluster: &KafkaCluster| run.uid == cluster.metadata.uid;
+        let same = |run: &ClusterWorker, cluster: &KafkaCluster| run.uid == cluster.metadata.uid;
         for (known, run) in &*clusters {
             if !present
                 .iter()
@@ -191,10 +191,10 @@ impl KafkaClusters {
         cluster: Arc<KafkaCluster>,
         previous: Option<JoinHandle<()>>,
         topics: Vec<Store<Topic>>,
-    ) -> Run {
+    ) -> ClusterWorker {
         let uid = cluster.metadata.uid.clone();
         let (resource, edits) = watch::channel(cluster);
-        let connection = Arc::new(Mutex::new(Connection::Starting));
+        let connection = Arc::new(Mutex::new(ConnectionState::Starting));
         let stop = CancellationToken::new();
         let worker = Worker::new(self.shared.clone(), key, edits, Arc::clone(&connection), topics);
         let stopped = stop.clone();
@@ -205,7 +205,7 @@ impl KafkaClusters {
             }
             worker.run(stopped).await;
         });
-        Run {
+        ClusterWorker {
             uid,
             resource,
             connection,
@@ -217,7 +217,7 @@ impl KafkaClusters {
     /// Forgets what clusters know of Topics that are gone: their pending changes are not applied any more.
     pub fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
         for run in self.clusters.lock().iter().flat_map(BTreeMap::values) {
-            if let Connection::Serving(served) = &*run.connection.lock() {
+            if let ConnectionState::Serving(served) = &*run.connection.lock() {
                 served.forget_missing(&exists);
             }
         }

@@ -15,7 +15,7 @@ use super::kafka_topics::{self, KafkaTopic};
 use super::records::StatusRecords;
 use super::served_cluster::{ServedCluster, owner};
 use super::status::{CheckInterval, status};
-use super::{Connection, Shared};
+use super::{ConnectionState, Shared};
 use crate::cluster::client::{BrokerEndpoint, ClusterClient, KafkaClient};
 use crate::cluster::managed::ManagedTopics;
 use crate::cluster::metrics::ClusterMetrics;
@@ -41,7 +41,7 @@ pub struct Worker {
     shared: Shared,
     key: Key,
     resource: watch::Receiver<Arc<KafkaCluster>>,
-    connection: Arc<Mutex<Connection>>,
+    connection: Arc<Mutex<ConnectionState>>,
     /// The Topics of all clusters.
     topics: Vec<Store<Topic>>,
     secrets: SecretData,
@@ -62,7 +62,7 @@ impl Worker {
         shared: Shared,
         key: Key,
         resource: watch::Receiver<Arc<KafkaCluster>>,
-        connection: Arc<Mutex<Connection>>,
+        connection: Arc<Mutex<ConnectionState>>,
         topics: Vec<Store<Topic>>,
     ) -> Self {
         let present = resource.borrow().clone();
@@ -109,7 +109,7 @@ impl Worker {
             let blocked = connected
                 .err()
                 .unwrap_or_else(|| NotApplied::new(Reason::Progressing, ""));
-            self.set_connection(Connection::Blocked(blocked.clone()));
+            self.set_connection(ConnectionState::Blocked(blocked.clone()));
             return Err(blocked);
         };
         let storage = served.reconciler.storage();
@@ -122,7 +122,7 @@ impl Worker {
             self.wake_topics();
         }
         let polled = storage.poll().await.map_err(|error| blocked_by_error(&error));
-        self.set_connection(Connection::Serving(served));
+        self.set_connection(ConnectionState::Serving(served));
         connected.and(polled)
     }
 
@@ -152,11 +152,11 @@ impl Worker {
     }
 
     /// Has every Topic of the cluster reconciled if this is another state than before.
-    fn set_connection(&self, connection: Connection) {
+    fn set_connection(&self, connection: ConnectionState) {
         let before = std::mem::replace(&mut *self.connection.lock(), connection.clone());
         let same = match (before, connection) {
-            (Connection::Blocked(before), Connection::Blocked(now)) => before == now,
-            (Connection::Serving(_), Connection::Serving(_)) => true,
+            (ConnectionState::Blocked(before), ConnectionState::Blocked(now)) => before == now,
+            (ConnectionState::Serving(_), ConnectionState::Serving(_)) => true,
             _ => false,
         };
         if !same {
