@@ -89,7 +89,7 @@ enum State {
     Verifying {
         again: bool,
     },
-    Waiting,
+    Backoff,
     RollingBack {
         from: Overrides,
     },
@@ -135,7 +135,7 @@ impl Apply {
             State::Storing => Step::Store(self.note.clone()),
             State::Altering => Step::Alter(self.edits()),
             State::Verifying { .. } | State::ConfirmingRollback => Step::Verify,
-            State::Waiting => Step::Wait(VERIFY_AGAIN_MS),
+            State::Backoff => Step::Wait(VERIFY_AGAIN_MS),
             State::RollingBack { from } => Step::RollBack(self.edits_back(from)),
             State::Withdrawing(edits) => Step::RollBack(edits.clone()),
             State::Dropping(_) => Step::DropNote,
@@ -161,7 +161,7 @@ impl Apply {
             // After a lost response the change may be in force.
             (State::Altering, _) => State::Verifying { again: false },
             (State::Verifying { again }, StepResult::Verified(found)) => self.verified(*again, found),
-            (State::Waiting, _) => State::Verifying { again: true },
+            (State::Backoff, _) => State::Verifying { again: true },
             (State::RollingBack { .. }, StepResult::Done) => State::ConfirmingRollback,
             (State::Withdrawing(_), StepResult::Done) => State::Dropping(ApplyOutcome::NotApplied),
             (State::ConfirmingRollback, StepResult::Verified(found)) => self.rolled_back(found),
@@ -192,7 +192,7 @@ impl Apply {
             (false, _) => State::RollingBack {
                 from: overrides.clone(),
             },
-            (true, false) => State::Waiting,
+            (true, false) => State::Backoff,
             (true, true) => State::Dropping(ApplyOutcome::Applied),
         }
     }

@@ -10,7 +10,7 @@ fn known(groups: &ClusterGroups) -> Vec<(String, PositionState)> {
     let readers = groups.readers(&"orders".into(), 1);
     readers
         .iter()
-        .map(|reader| (reader.name.to_string(), reader.position(0).known))
+        .map(|reader| (reader.name.to_string(), reader.position(0).state))
         .collect()
 }
 

@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_year_in_a_minute_is_held_and_verdicts_use_the_time_it_should_be() {
+    fn a_year_in_a_minute_is_doubted_and_verdicts_use_the_time_it_should_be() {
         let (clock, guard) = guarded(Some(Duration::from_secs(3600)));
         clock.advance_ms(MINUTE);
         assert_eq!(guard.now_for_deletion(), Ok(T + MINUTE));
@@ -369,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_jump_is_held_for_as_long_as_the_first() {
+    fn a_second_jump_is_doubted_for_as_long_as_the_first() {
         let (clock, guard) = guarded(Some(Duration::from_secs(3600)));
         clock.step_wall_ms(-DAY);
         assert!(guard.now_for_deletion().is_ok());
@@ -384,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_wakes_up_far_ahead_of_what_was_last_seen_waits_and_then_goes_on() {
+    fn a_machine_that_wakes_up_far_ahead_of_the_last_observed_time_waits_and_then_goes_on() {
         let clock = Arc::new(ManualClock::at(T));
         let restarted = |wall_ms| {
             let hold = Some(Duration::from_secs(3600));
@@ -413,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_wakes_up_in_the_past_is_asked_about_what_was_last_seen_too() {
+    fn a_machine_that_wakes_up_in_the_past_is_asked_about_the_last_observed_time_too() {
         let clock = Arc::new(ManualClock::at(0));
         let earlier = seen_in_another_boot(T);
         let guard = ClockGuard::new(clock.clone(), Some(Duration::from_secs(3600)), &earlier);
@@ -467,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_seen_survives_the_store() {
+    fn the_last_observed_time_survives_the_store() {
         for (text, boot) in [
             ("-5", None),
             ("1700000000000 b-1 86400000", Some(("b-1", 86_400))),

@@ -48,7 +48,7 @@ pub(crate) struct Housekeeping {
     pub health: Arc<StorageHealth>,
     pub events: Arc<Events>,
     pub stop: StopSignal,
-    /// Topic, partition and what is wrong with it, as of the last tick.
+    /// Topic, partition and its damage, as of the last tick.
     pub damaged: Mutex<HashSet<(String, i32, String)>>,
 }
 

@@ -123,7 +123,7 @@ impl Node {
     pub fn known(&self, group: &str, partition: i32) -> PositionState {
         let readers = self.positions.readers("orders", ORDERS, 4);
         let reader = readers.iter().find(|reader| *reader.name == *group).unwrap();
-        reader.position(partition).known
+        reader.position(partition).state
     }
 
     /// A member of state Stable that owns partition 0.
@@ -441,7 +441,7 @@ async fn a_position_on_an_earlier_topic_of_the_name_is_known_as_such() {
     let node = Node::new();
     assert_eq!(node.commit("g", 0, 10).await, None);
     let again = Uuid::from_u128(2);
-    let known = |node: &Node| node.positions.readers("orders", again, 4)[0].position(0).known;
+    let known = |node: &Node| node.positions.readers("orders", again, 4)[0].position(0).state;
     // As after a crash between the deletion of the topic and that of its commits.
     assert_eq!(known(&node), PositionState::EarlierTopic(10));
     assert!(node.positions.remove_topic("orders").wait().await);

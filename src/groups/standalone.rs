@@ -113,7 +113,7 @@ impl StandaloneConsumer {
         let position = |partition| {
             let position = self.positions.get(&partition);
             position.map_or_else(Position::default, |(Offset(offset), Millis(at_ms))| Position {
-                known: PositionState::At(*offset),
+                state: PositionState::At(*offset),
                 updated_ms: *at_ms,
             })
         };

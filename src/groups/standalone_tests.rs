@@ -20,8 +20,8 @@ fn alone(node: &Node) -> Vec<(String, PositionState, PositionState)> {
         .map(|reader| {
             (
                 reader.name.to_string(),
-                reader.position(0).known,
-                reader.position(1).known,
+                reader.position(0).state,
+                reader.position(1).state,
             )
         })
         .collect()

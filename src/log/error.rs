@@ -22,7 +22,7 @@ pub enum LogError {
     #[error("{}: {what}", path.display())]
     Malformed {
         path: PathBuf,
-        /// What is wrong with it: field, value and bound.
+        /// Why it is invalid: field, value and bound.
         what: String,
     },
     /// A batch in a log file is damaged.

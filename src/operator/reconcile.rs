@@ -287,7 +287,10 @@ async fn removal(topic: &Topic, us: &Owner, owners: &impl Owners) -> Removal {
     let (topic, namespace) = (&us.name, &us.namespace);
     match &removal {
         Removal::Requested => {}
-        Removal::Uninstall(cause) => info!(topic, namespace, cause, "keep the data of a deleted Topic"),
+        Removal::Uninstall(cause) => info!(
+            topic,
+            namespace, cause, "keeping the data of a Topic that is deleted by an uninstall"
+        ),
         Removal::Unconfirmed(error) => {
             warn!(
                 topic,

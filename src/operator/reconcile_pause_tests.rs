@@ -37,7 +37,7 @@ async fn pause_keeps_hands_off() {
 }
 
 #[tokio::test]
-async fn what_waits_goes_in_after_the_pause_and_not_before() {
+async fn a_pending_change_is_applied_after_the_pause_and_not_before() {
     let mut scene = Scene::new("{config: {retention.ms: 7d}}");
     scene.settle().await;
     scene.storage().behaviour.lock().reader_at = Some(40);
@@ -83,7 +83,7 @@ async fn a_topic_that_goes_on_without_an_edit_asks_for_what_waited() {
 }
 
 #[tokio::test]
-async fn a_deletion_that_waits_in_the_engine_is_taken_back_until_the_pause_ends() {
+async fn a_pending_deletion_in_the_engine_is_taken_back_until_the_pause_ends() {
     let mut scene = Scene::new("{deletionPolicy: Delete}");
     scene.settle().await;
     scene.topic.metadata.deletion_timestamp =

@@ -232,7 +232,7 @@ async fn a_refusal_stays_reported_and_the_change_goes_in_when_the_reader_has_cau
 }
 
 #[tokio::test]
-async fn a_revert_clears_what_waits_and_another_edit_replaces_it() {
+async fn a_revert_clears_a_pending_change_and_another_edit_replaces_it() {
     let mut scene = Scene::new("{config: {retention.ms: 7d}}");
     scene.settle().await;
     scene.storage().behaviour.lock().reader_at = Some(40);

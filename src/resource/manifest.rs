@@ -23,7 +23,7 @@ pub struct ValidationError {
     pub field: String,
     /// The value as written, where it is about one.
     pub value: String,
-    /// What is wrong, with the bound.
+    /// Why it is invalid, with the bound.
     pub message: String,
     /// `namespace/name` of the Topic, where it has one.
     pub topic: Option<String>,

@@ -351,7 +351,7 @@ pub fn allowed(unit: Unit, (min, max): (i64, i64)) -> String {
 /// Reads a number as the schema allows it.
 ///
 /// # Errors
-/// What is wrong with it, what was meant, and what is allowed; the text follows the field and the value.
+/// Why it is invalid, what was meant, and what is allowed; the text follows the field and the value.
 pub fn parse_number(text: &str, unit: Unit, (min, max): (i64, i64)) -> Result<i64, String> {
     let read = match unit {
         Unit::Ms => units::parse_duration_ms(text),

@@ -159,8 +159,8 @@ fn slowest_positions(
     let mut slowest: Vec<Option<i64>> = vec![None; projections.len()];
     for (reader, required) in counted.all() {
         for (projection, slowest) in projections.iter().zip(&mut slowest) {
-            let known = reader.position(projection.partition).known;
-            let Some(counted_position) = CountedPosition::of(known, required, projection.log_end) else {
+            let state = reader.position(projection.partition).state;
+            let Some(counted_position) = CountedPosition::of(state, required, projection.log_end) else {
                 continue;
             };
             if let CountedPosition::At(position) = counted_position
@@ -299,12 +299,12 @@ fn partition_verdicts(projections: &[ProjectedPartition]) -> Vec<PartitionVerdic
 
 fn at_risk(projection: &ProjectedPartition, safe_at: i64, reader: &Reader, required: bool) -> Option<AtRisk> {
     let position = reader.position(projection.partition);
-    let counted_position = CountedPosition::of(position.known, required, projection.log_end)?;
+    let counted_position = CountedPosition::of(position.state, required, projection.log_end)?;
     let next = counted_position.next_offset(projection.log_start);
     let mut unread = projection.taken.iter().filter(|taken| next < taken.end);
     let lost = next.max(unread.clone().next()?.start)..unread.next_back()?.end;
     (lost.start < safe_at).then(|| AtRisk {
-        kind: match position.known {
+        kind: match position.state {
             PositionState::Absent | PositionState::Expired(_) if required => ReaderKind::Required,
             _ => reader.kind,
         },

@@ -130,16 +130,16 @@ impl<'a> PassView<'a> {
     /// What the pass deletes under `rules` alone. The cost is logarithmic in the number of segments.
     pub fn plan(&self, rules: &Rules) -> Plan {
         let Self { profile, now_ms, .. } = *self;
-        let reach = self.reach(rules);
+        let bounds = self.bounds(rules);
         let expired = match rules.age_limit_ms() {
-            Some(_) => self.first_not_expired(&reach, rules),
-            None => reach.by_size,
+            Some(_) => self.first_not_expired(&bounds, rules),
+            None => bounds.by_size,
         };
         let blocked = profile
             .get(expired)
             .map(|stop| (stop, stop.time_at_ms(now_ms, rules)))
             .filter(|(_, time_ms)| {
-                rules.age_limit_ms().is_some() && expired < reach.limit && *time_ms > now_ms
+                rules.age_limit_ms().is_some() && expired < bounds.limit && *time_ms > now_ms
             })
             .map(|(stop, time_ms)| Blocked {
                 base_offset: stop.base_offset,
@@ -152,22 +152,22 @@ impl<'a> PassView<'a> {
             });
         Plan {
             new_log_start: self.start_after(expired),
-            by_start: reach.by_start,
-            by_size: reach.by_size - reach.by_start,
-            by_time: expired - reach.by_size,
+            by_start: bounds.by_start,
+            by_size: bounds.by_size - bounds.by_start,
+            by_time: expired - bounds.by_size,
             rolls_active: expired > 0 && expired == profile.len(),
             blocked,
         }
     }
 
     /// The first segment eligible for deletion that the time rule keeps; the limit where it takes all.
-    fn first_not_expired(&self, reach: &Reach, rules: &Rules) -> usize {
+    fn first_not_expired(&self, bounds: &DeletionBounds, rules: &Rules) -> usize {
         let Self { profile, now_ms, .. } = *self;
-        let mut index = reach.by_size;
+        let mut index = bounds.by_size;
         loop {
-            index = profile.first_time(index, reach.limit, |time_ms| !rules.is_expired(time_ms, now_ms));
+            index = profile.first_time(index, bounds.limit, |time_ms| !rules.is_expired(time_ms, now_ms));
             // What stays by its largest timestamp may go where that one is ignored.
-            let goes = index < reach.limit
+            let goes = index < bounds.limit
                 && profile
                     .get(index)
                     .is_some_and(|stop| rules.is_expired(stop.time_at_ms(now_ms, rules), now_ms));
@@ -178,7 +178,7 @@ impl<'a> PassView<'a> {
         }
     }
 
-    pub(super) fn reach(&self, rules: &Rules) -> Reach {
+    pub(super) fn bounds(&self, rules: &Rules) -> DeletionBounds {
         let profile = self.profile;
         let closed = profile.closed_ending_by(self.high_watermark);
         let active_may_go = closed + 1 == profile.len()
@@ -196,7 +196,7 @@ impl<'a> PassView<'a> {
             }
             _ => by_start,
         };
-        Reach {
+        DeletionBounds {
             limit,
             by_start,
             by_size,
@@ -215,7 +215,7 @@ impl<'a> PassView<'a> {
 
 /// How far each rule that does not depend on time reaches, as numbers of segments from the oldest.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Reach {
+pub(super) struct DeletionBounds {
     /// Segments that any rule may take: the high watermark covers them, and an empty active one is none of
     /// them.
     pub limit: usize,

@@ -11,7 +11,7 @@
 //! `segment.bytes` would close it first, the records in it age without that help.
 use std::ops::Range;
 
-use super::plan::{PassView, Reach};
+use super::plan::{DeletionBounds, PassView};
 use super::profile::SegmentProfile;
 use super::rules::Rules;
 use crate::resource::newtypes::Millis;
@@ -282,7 +282,7 @@ fn segments_taken_sooner(
     let mut end = later.plan(&new.rules).deleted();
     // Where the size rule in force takes the active segment, no record that comes in saves it.
     let saved_ms = last_append_ms
-        .filter(|_| old.reach.by_size <= active)
+        .filter(|_| old.bounds.by_size <= active)
         .map(|append_ms| {
             old.rules
                 .age_limit_ms()
@@ -296,7 +296,7 @@ fn segments_taken_sooner(
         // segment may go in a while and not any more at the end of it. What is taken sooner lies between the
         // first and the last such segment.
         let (goes, stays) = (new.timeline(), old.timeline());
-        let sooner: Vec<usize> = (first..new.reach.limit)
+        let sooner: Vec<usize> = (first..new.bounds.limit)
             .filter(|index| {
                 let kept_until = saved_ms.filter(|_| *index == active).unwrap_or(i64::MIN);
                 goes[*index] <= later_ms && goes[*index] < stays[*index].max(kept_until)
@@ -317,7 +317,7 @@ fn segments_taken_sooner(
     // such a prefix, the active segment may be taken sooner on its own account.
     let candidates_end = end;
     let mut apart = end;
-    if new.reach.by_size <= old.reach.by_size {
+    if new.bounds.by_size <= old.bounds.by_size {
         first = partition_point(first, end, |index| !sooner(index));
     } else if saved_ms.is_some() && end == profile.len() && sooner(active) {
         let prefix = partition_point(first, active, sooner);
@@ -364,7 +364,7 @@ pub(super) struct ExpiryTimes<'a> {
     /// From when on there are passes: a timestamp may be ignored now and not any more when its segment would
     /// have expired.
     now_ms: i64,
-    reach: Reach,
+    bounds: DeletionBounds,
     rules: Rules,
 }
 
@@ -373,7 +373,7 @@ impl<'a> ExpiryTimes<'a> {
         Self {
             profile: view.profile,
             now_ms: view.now_ms,
-            reach: view.reach(&rules),
+            bounds: view.bounds(&rules),
             rules,
         }
     }
@@ -381,10 +381,10 @@ impl<'a> ExpiryTimes<'a> {
     /// The first moment, in milliseconds, at which a pass takes the segment: `i64::MIN` where size or the log
     /// start already do, `i64::MAX` for never.
     pub fn expires_at(&self, index: usize) -> i64 {
-        if index < self.reach.by_size {
+        if index < self.bounds.by_size {
             return i64::MIN;
         }
-        let (Some(limit_ms), true) = (self.rules.age_limit_ms(), index < self.reach.limit) else {
+        let (Some(limit_ms), true) = (self.rules.age_limit_ms(), index < self.bounds.limit) else {
             return i64::MAX;
         };
         if self.rules.ignored_ahead_ms().is_some() {
@@ -392,7 +392,7 @@ impl<'a> ExpiryTimes<'a> {
         }
         let newest_ms = self
             .profile
-            .latest_time_ms(self.reach.by_size, index)
+            .latest_time_ms(self.bounds.by_size, index)
             .unwrap_or(i64::MAX);
         plus(newest_ms, limit_ms)
     }
@@ -401,10 +401,10 @@ impl<'a> ExpiryTimes<'a> {
     fn timeline(&self) -> Vec<i64> {
         let mut at_ms = i64::MIN;
         let goes = self.profile.iter().enumerate().map(|(index, segment)| {
-            if index < self.reach.by_size {
+            if index < self.bounds.by_size {
                 return i64::MIN;
             }
-            let (Some(limit_ms), true) = (self.rules.age_limit_ms(), index < self.reach.limit) else {
+            let (Some(limit_ms), true) = (self.rules.age_limit_ms(), index < self.bounds.limit) else {
                 return i64::MAX;
             };
             let ignoring = segment.without_future.and_then(|without| {
@@ -431,7 +431,7 @@ impl<'a> ExpiryTimes<'a> {
                 .rules
                 .size_limit_bytes()
                 .map(|limit| limit.saturating_add(self.profile.bytes_in_first(first + 1)))
-                .filter(|_| first < self.reach.limit),
+                .filter(|_| first < self.bounds.limit),
             on_append: takes_active,
         }
     }

@@ -28,7 +28,7 @@ pub enum PositionState {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Position {
-    pub known: PositionState,
+    pub state: PositionState,
     /// When it was committed or fetched, in milliseconds; negative where that is not known.
     pub updated_ms: i64,
 }
@@ -36,16 +36,16 @@ pub struct Position {
 impl Default for Position {
     fn default() -> Self {
         Self {
-            known: PositionState::Absent,
+            state: PositionState::Absent,
             updated_ms: -1,
         }
     }
 }
 
 impl From<PositionState> for Position {
-    fn from(known: PositionState) -> Self {
+    fn from(state: PositionState) -> Self {
         Self {
-            known,
+            state,
             updated_ms: -1,
         }
     }
@@ -85,7 +85,7 @@ impl Reader {
     /// Whether all that is known of it is that its commits have expired.
     fn is_gone(&self) -> bool {
         let gone =
-            |position: &Position| matches!(position.known, PositionState::Absent | PositionState::Expired(_));
+            |position: &Position| matches!(position.state, PositionState::Absent | PositionState::Expired(_));
         self.positions.iter().all(gone)
     }
 
@@ -128,8 +128,8 @@ pub enum Unknown {
 impl CountedPosition {
     /// The checked position of a reader on a log that ends at `log_end`; `None` where it does not read the
     /// partition.
-    pub fn of(known: PositionState, required: bool, log_end: i64) -> Option<Self> {
-        match known {
+    pub fn of(state: PositionState, required: bool, log_end: i64) -> Option<Self> {
+        match state {
             PositionState::Absent if required => Some(Self::Unknown(Unknown::NeverCommitted)),
             PositionState::Absent => None,
             PositionState::Assigned => Some(Self::FromStart),
@@ -219,7 +219,7 @@ pub struct CountedReader {
 impl CountedReader {
     /// Its checked position on a partition whose log ends at `log_end`; `None` where it does not read it.
     pub fn counted_position(&self, partition: i32, log_end: i64) -> Option<CountedPosition> {
-        CountedPosition::of(self.reader.position(partition).known, self.required, log_end)
+        CountedPosition::of(self.reader.position(partition).state, self.required, log_end)
     }
 }
 

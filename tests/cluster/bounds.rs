@@ -281,7 +281,7 @@ async fn deleted_records_hide_the_first_that_is_kept(cluster: &mut Cluster) {
             .read_declared(&cluster.client, &declared, cluster.now + 1)
             .await;
         assert_eq!(
-            state.declared["deleted"].as_ref().unwrap()[0].position(0).known,
+            state.declared["deleted"].as_ref().unwrap()[0].position(0).state,
             PositionState::At(position)
         );
     }

@@ -363,7 +363,7 @@ fn d7_a_required_reader_whose_position_expired_refuses_and_an_undeclared_one_can
 fn d9_a_group_that_moved_on_refuses_until_it_is_ignored_by_name() {
     let mut old = at("old", 10);
     old.positions[0] = Position {
-        known: PositionState::At(10),
+        state: PositionState::At(10),
         updated_ms: T - 60 * DAY,
     };
     let readers = [old, at("live", 950)];

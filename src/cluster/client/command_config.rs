@@ -28,7 +28,7 @@ pub struct CommandConfigError {
     pub file: PathBuf,
     /// The line of the key; `None` where the file as a whole, or a key that is missing, is the problem.
     pub line: Option<usize>,
-    /// The key, and what is wrong with its value.
+    /// The key, and why its value is invalid.
     pub problem: String,
 }
 

@@ -54,7 +54,7 @@ pub enum ClusterError {
         broker: String,
         /// The request.
         api: &'static str,
-        /// What is wrong with it.
+        /// Why it is invalid.
         problem: String,
     },
     /// An answer larger than this client reads; ask for less at once.

@@ -134,13 +134,13 @@ impl Checker {
         };
         let mut projections: Vec<ProjectedPartition> = Vec::with_capacity(topic.partitions.len());
         let mut proposed: Vec<(i32, Rules, Proposed)> = Vec::with_capacity(topic.partitions.len());
-        let mut unseen = Vec::new();
+        let mut unreadable = Vec::new();
         for (partition, log) in (0..).zip(&topic.partitions) {
             if !proposal.concerns(partition) {
                 continue;
             }
             let Some((in_force, change)) = proposal.on(topic.record.baseline(), partition) else {
-                unseen.push(partition);
+                unreadable.push(partition);
                 continue;
             };
             match log {
@@ -150,7 +150,7 @@ impl Checker {
                     );
                     proposed.push((partition, in_force, change));
                 }
-                Err(_) if might_lower(&in_force, &change) => unseen.push(partition),
+                Err(_) if might_lower(&in_force, &change) => unreadable.push(partition),
                 Err(_) => {}
             }
         }
@@ -179,7 +179,7 @@ impl Checker {
                 .collect(),
             guard_verdict,
             clamped,
-            unseen,
+            unreadable,
             doubt: None,
         }
     }

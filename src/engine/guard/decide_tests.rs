@@ -191,7 +191,7 @@ impl Model {
             log_ends: vec![self.log_end()],
             guard_verdict,
             clamped,
-            unseen: Vec::new(),
+            unreadable: Vec::new(),
             doubt: None,
         }
     }

@@ -16,7 +16,7 @@ pub(crate) struct Evaluation {
     /// How old the first record is that each of the readers listed has not read, ms.
     pub behind_ms: Vec<Option<i64>>,
     /// Partitions that cannot be read and that the change might lower.
-    pub unseen: Vec<i32>,
+    pub unreadable: Vec<i32>,
     /// Why what is known of the readers cannot be believed, where the change might lower anything.
     pub doubt: Option<String>,
     /// What would change the verdict.
@@ -27,7 +27,7 @@ pub(crate) struct Evaluation {
 
 impl Evaluation {
     pub fn decision(&self) -> Decision {
-        if self.unseen.is_empty() && self.doubt.is_none() {
+        if self.unreadable.is_empty() && self.doubt.is_none() {
             self.guard_verdict.decision
         } else {
             Decision::Refuse
@@ -52,7 +52,7 @@ impl Evaluation {
             guard_verdict: worse.guard_verdict.without_clamp(),
             clamped: Vec::new(),
             behind_ms: worse.behind_ms,
-            unseen: worse.unseen,
+            unreadable: worse.unreadable,
             doubt: worse.doubt,
             log_ends: worse.log_ends,
         }
@@ -81,17 +81,17 @@ impl Evaluation {
         for (reader, behind_ms) in verdict.readers_at_risk.iter_mut().zip(&self.behind_ms) {
             reader.behind_ms = *behind_ms;
         }
-        if !self.unseen.is_empty() {
+        if !self.unreadable.is_empty() {
             verdict.verdict = Outcome::Refused;
             verdict.reason = Reason::ReaderUnknown;
-            let unseen = format!(
+            let unreadable = format!(
                 "partitions {:?} are offline or have unreadable settings, so the records that would be deleted there are unknown",
-                self.unseen
+                self.unreadable
             );
             verdict.message = if self.guard_verdict.decision == Decision::Refuse {
-                format!("{}; {unseen}", verdict.message)
+                format!("{}; {unreadable}", verdict.message)
             } else {
-                format!("{} blocked: {unseen}", self.guard_verdict.subject())
+                format!("{} blocked: {unreadable}", self.guard_verdict.subject())
             };
         }
         if let Some(doubt) = &self.doubt {

@@ -39,7 +39,7 @@ pub(crate) fn headroom_of(
         None => Rules::from(&*log.settings()),
     };
     log.with_pass_view(now_ms, |view| {
-        let counted_position = CountedPosition::of(reader.position(partition).known, false, view.log_end)?;
+        let counted_position = CountedPosition::of(reader.position(partition).state, false, view.log_end)?;
         if counted_position.is_unknown() {
             return None;
         }

@@ -62,7 +62,7 @@ impl ReaderSeries {
         let next = counted
             .counted_position(partition, bounds.log_end)?
             .next_offset(bounds.log_start);
-        let committed = match reader.position(partition).known {
+        let committed = match reader.position(partition).state {
             PositionState::At(committed) if reader.kind.is_group() => Some(committed),
             _ => None,
         };

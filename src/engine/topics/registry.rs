@@ -193,7 +193,7 @@ impl TopicRegistry {
         let mut batch = Batch::new();
         batch.remove(Table::Topics, record.name.as_str());
         if let Err(error) = self.store.write_blocking(batch) {
-            tracing::warn!(%error, topic = record.name, "a topic that could not be created is created at the next start");
+            tracing::warn!(%error, topic = record.name, "cannot roll back the failed creation of a topic; the next start will create it");
         }
     }
 
@@ -256,7 +256,7 @@ impl TopicRegistry {
             Err((_, error)) => {
                 self.remove_directories(&topic.record.name, now..count);
                 if let Err(error) = self.store_record(&topic.record) {
-                    tracing::warn!(%error, "new partitions that could not be created are created at the next start");
+                    tracing::warn!(%error, "cannot roll back the failed addition of partitions; the next start will create them");
                 }
                 Err(error.into())
             }

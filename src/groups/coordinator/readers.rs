@@ -59,27 +59,27 @@ impl GroupReader {
         // A group that commits without members reads the partitions it chose; new partitions it could not
         // choose yet.
         let is_new = self.partitions_at_first.is_some_and(|known| partition >= known);
-        let (known, updated_ms) = match (self.committed.get(&partition), self.former.get(&partition)) {
+        let (state, updated_ms) = match (self.committed.get(&partition), self.former.get(&partition)) {
             (Some(committed), _) => {
-                let known = match committed.offset {
+                let state = match committed.offset {
                     offset if !committed.is_on(id) => PositionState::EarlierTopic(offset),
                     offset if committed.beyond_end => PositionState::BeyondEnd(offset),
                     offset => PositionState::At(offset),
                 };
-                (known, committed.commit_ms)
+                (state, committed.commit_ms)
             }
             (None, Some(former)) => {
-                let known = match former.reason {
+                let state = match former.reason {
                     RemovalReason::TopicDeleted => PositionState::EarlierTopic(former.last.offset),
                     RemovalReason::Expired if is_assigned => PositionState::Assigned,
                     RemovalReason::Expired => PositionState::Expired(Some(former.last.offset)),
                 };
-                (known, former.last.commit_ms)
+                (state, former.last.commit_ms)
             }
             (None, None) if is_assigned || is_new => return PositionState::Assigned.into(),
             (None, None) => return Position::default(),
         };
-        Position { known, updated_ms }
+        Position { state, updated_ms }
     }
 
     /// Whether it counts as a reader. An interest alone does not: it is recorded before the first commit is

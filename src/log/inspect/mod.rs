@@ -55,7 +55,7 @@ impl Report {
 /// it.
 ///
 /// # Errors
-/// If the directory cannot be read, or holds nothing of the kind. What is wrong with a partition is in its
+/// If the directory cannot be read, or holds nothing of the kind. Damage of a partition is in its
 /// report instead.
 pub fn inspect(files: &dyn Files, directory: &Path, depth: Depth) -> Result<Report, LogError> {
     inspect_with_progress(files, directory, depth, &|_| {})

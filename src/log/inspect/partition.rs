@@ -73,7 +73,7 @@ impl PartitionReport {
 /// Inspects one partition directory. `report` gets the number of each segment, from 1, and their count.
 ///
 /// # Errors
-/// Only if something cannot be read; what is wrong with its content is in the report.
+/// Only if something cannot be read; damage of its content is in the report.
 pub fn inspect(
     files: &dyn Files,
     directory: &Path,

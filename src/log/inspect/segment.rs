@@ -123,7 +123,7 @@ impl From<&BatchInFile> for BatchReport {
 /// Inspects the segment at `base_offset`.
 ///
 /// # Errors
-/// Only if a file cannot be read; what is wrong with its content is in the report.
+/// Only if a file cannot be read; damage of its content is in the report.
 pub fn inspect(
     files: &dyn Files,
     directory: &Path,

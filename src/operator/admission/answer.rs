@@ -43,7 +43,7 @@ impl Answer {
     /// The change was not checked, for this reason; it goes through.
     pub fn unchecked(why: &str) -> Self {
         let rest = "; the guard checks it when it is applied";
-        let warning = format!("not checked: {}{rest}", fit(why, room("not checked", rest)));
+        let warning = format!("not checked: {}{rest}", fit(why, available("not checked", rest)));
         Self {
             check: Check::Unchecked,
             warnings: vec![warning],
@@ -138,15 +138,15 @@ fn first_of_reader(lead: &str, reader: &ReaderAtRisk, reason: Reason) -> String 
         None => format!(" has no known position (partition {partition})"),
     };
     let rest = format!("{rest}; tidemark explain {reason}");
-    format!("{lead}: {}{rest}", fit(&reader.name, room(lead, &rest)))
+    format!("{lead}: {}{rest}", fit(&reader.name, available(lead, &rest)))
 }
 
 /// The message, and all of it in a second line where it does not fit.
 fn first(lead: &str, message: &str, reason: Reason) -> Vec<String> {
     let rest = format!("; tidemark explain {reason}");
-    let room = room(lead, &rest);
-    let mut lines = vec![format!("{lead}: {}{rest}", fit(message, room))];
-    if text::escaped(message).chars().count() > room {
+    let available = available(lead, &rest);
+    let mut lines = vec![format!("{lead}: {}{rest}", fit(message, available))];
+    if text::escaped(message).chars().count() > available {
         lines.push(fit(message, LONGEST));
     }
     lines
@@ -175,7 +175,7 @@ fn of_reader(reader: &ReaderAtRisk, verdict: &Verdict) -> String {
 }
 
 /// What is left of the first line between `LEAD: ` and the rest.
-fn room(lead: &str, rest: &str) -> usize {
+fn available(lead: &str, rest: &str) -> usize {
     FIRST.saturating_sub(lead.len() + 2 + rest.len())
 }
 

@@ -142,7 +142,7 @@ impl Presence {
 pub struct Effective<'a> {
     /// The one that counts, unless it has an error or the old one stays for now.
     pub counts: Option<(String, &'a Topic)>,
-    /// What is wrong with the others.
+    /// Validation errors of the others.
     pub errors: Vec<(String, ValidationError)>,
 }
 

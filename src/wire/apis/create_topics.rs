@@ -86,7 +86,7 @@ async fn create<S: Broker>(
             broker.create_topic(new, validate_only).await
         }
         Err(error) => {
-            // What is wrong with the name or the settings comes first, as in Kafka.
+            // An invalid name or setting comes first, as in Kafka.
             broker.create_topic(new, true).await?;
             Err(error)
         }

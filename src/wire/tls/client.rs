@@ -31,7 +31,7 @@ impl std::fmt::Debug for ClientCertificate<'_> {
 /// passes for a broker.
 ///
 /// # Errors
-/// What is wrong with the certificates or the key, without any of their bytes.
+/// Why the certificates or the key are invalid, without any of their bytes.
 pub fn tls_connector(
     roots: Option<&[u8]>,
     client: Option<ClientCertificate<'_>>,

@@ -128,7 +128,7 @@ impl Secrets<'_> {
 /// How to connect.
 ///
 /// # Errors
-/// What is wrong with a certificate, a key or a combination of fields. No secret is in it.
+/// Why a certificate, a key or a combination of fields is invalid. No secret is in it.
 pub fn options(spec: &KafkaClusterSpec, secrets: &SecretData) -> Result<ConnectOptions, NotApplied> {
     let invalid = |message: String| NotApplied::new(Reason::Invalid, message);
     let mut options = ConnectOptions::new(spec.bootstrap_servers.iter().cloned());
