@@ -22,7 +22,23 @@ const MODULES: [&str; 12] = [
 ];
 
 /// Files and directories of a module, from top to bottom. Its `mod.rs` is above them.
-const FILES: [(&str, &[&str]); 4] = [
+const FILES: [(&str, &[&str]); 5] = [
+    (
+        "engine/guard",
+        &[
+            "pending_runner",
+            "declare",
+            "checker",
+            "decide",
+            "spec_changes",
+            "planned",
+            "pending",
+            "movers",
+            "evaluation",
+            "layers",
+            "accepted_losses",
+        ],
+    ),
     (
         "engine",
         &[
@@ -276,6 +292,18 @@ fn names(source: &str, path: &str) -> bool {
     rests.any(|rest| !rest.starts_with(|next: char| next.is_alphanumeric() || next == '_'))
 }
 
+/// The source with `a::{b, c}` written as `a::b, a::c`.
+fn ungrouped(source: &str) -> String {
+    let group = regex::Regex::new(r"([\w:]+)\{([^{}]*)\}").unwrap();
+    let expand = |found: &regex::Captures<'_>| {
+        let paths = found[2]
+            .split(',')
+            .map(|name| format!("{}{}", &found[1], name.trim()));
+        paths.collect::<Vec<_>>().join(", ")
+    };
+    group.replace_all(source, expand).into_owned()
+}
+
 #[test]
 fn a_file_imports_only_from_files_of_its_module_below_it() {
     let is_test = |name: &str| name.contains("test") || name == "harness";
@@ -292,7 +320,8 @@ fn a_file_imports_only_from_files_of_its_module_below_it() {
                 faults.push(format!("{} has no place in the order", file.display()));
                 continue;
             };
-            let source = fs::read_to_string(&file).unwrap();
+            let source = ungrouped(&fs::read_to_string(&file).unwrap());
+            let module = module.replace('/', "::");
             // In a file of the module itself `super` is the module.
             let is_top_level = inner.iter().count() == 1;
             for above in &order[..position] {

@@ -135,24 +135,22 @@ pub(crate) fn would_be_created(record: &TopicRecord) -> Verdict {
     verdict
 }
 
-impl DeclaredTopic {
-    /// The declaration of a desired state whose settings are `target`.
-    pub fn new(
-        desired: &DesiredTopic,
-        target: Target,
-        defaults: &Overrides,
-        not_applied: Vec<NotApplied>,
-    ) -> Self {
-        Self {
-            owner: desired.owner.clone(),
-            readers: desired.readers.clone(),
-            access: desired.access.clone(),
-            deletion_policy: desired.deletion_policy,
-            paused: desired.paused,
-            layers: target.layers(defaults),
-            target,
-            request_id: desired.request_id.clone(),
-            not_applied,
-        }
+/// The declaration of a desired state whose settings are `target`.
+pub fn declaration(
+    desired: &DesiredTopic,
+    target: Target,
+    defaults: &Overrides,
+    not_applied: Vec<NotApplied>,
+) -> DeclaredTopic {
+    DeclaredTopic {
+        owner: desired.owner.clone(),
+        readers: desired.readers.clone(),
+        access: desired.access.clone(),
+        deletion_policy: desired.deletion_policy,
+        paused: desired.paused,
+        layers: target.layers(defaults),
+        target,
+        request_id: desired.request_id.clone(),
+        not_applied,
     }
 }

@@ -28,10 +28,7 @@ use std::sync::Arc;
 
 pub(crate) use accepted_losses::LossLedger;
 use checker::{Checker, Proposal};
-use decide::{
-    Change, ChangeFacts, DeclaredTopic, DeletedBy, PendingFacts, PendingUpdate, TopicChange, Transition,
-    decide,
-};
+use decide::{Change, ChangeFacts, DeletedBy, PendingFacts, PendingUpdate, TopicChange, Transition, decide};
 use evaluation::Evaluation;
 use pending::{BeforeCheck, Pending, PendingChanges};
 
@@ -76,19 +73,18 @@ struct Committed {
     events: Vec<(EventKind, String)>,
 }
 
-impl Change {
-    fn proposal(&self) -> Proposal<'_> {
-        match self {
-            Self::Declare(declaration) => Proposal::Settings(&declaration.layers),
-            Self::Alter(layers) | Self::Resume(layers) | Self::EngineDefaults(_, layers) => {
-                Proposal::Settings(layers)
-            }
-            Self::Delete(_) => Proposal::DeleteTopic,
-            Self::DeleteRecords { partition, offset } => Proposal::DeleteRecords {
-                partition: *partition,
-                offset: *offset,
-            },
+/// What the checker evaluates of a change.
+fn proposal(change: &Change) -> Proposal<'_> {
+    match change {
+        Change::Declare(declaration) => Proposal::Settings(&declaration.layers),
+        Change::Alter(layers) | Change::Resume(layers) | Change::EngineDefaults(_, layers) => {
+            Proposal::Settings(layers)
         }
+        Change::Delete(_) => Proposal::DeleteTopic,
+        Change::DeleteRecords { partition, offset } => Proposal::DeleteRecords {
+            partition: *partition,
+            offset: *offset,
+        },
     }
 }
 
@@ -122,7 +118,7 @@ impl Guard {
         };
         let commit_lock = self.commit_lock.exclusive();
         let before = BeforeCheck::of(topic, self.checker.clock_guard.now_for_verdict());
-        let evaluation = self.checker.check_from(at_ms, topic, change.proposal(), policy);
+        let evaluation = self.checker.check_from(at_ms, topic, proposal(&change), policy);
         fail_point("guard::checked");
         let part_in_force = topic.record.before.as_ref().filter(|_| is_paused).map(|_| {
             self.checker
@@ -203,7 +199,7 @@ impl Guard {
         let (partitions, not_applied) = self.check_growth(&lock, &topic, spec.partitions)?;
         declare::check_partitions(&target, partitions)?;
         let topic = self.grow(&lock, topic, partitions, plan.is_some())?;
-        let declaration = DeclaredTopic::new(spec, target, &self.config.defaults, not_applied);
+        let declaration = declare::declaration(spec, target, &self.config.defaults, not_applied);
         self.change_or_plan(&lock, &topic, Change::Declare(Box::new(declaration)), plan)
     }
 
@@ -219,7 +215,7 @@ impl Guard {
         let partitions = desired.partitions.unwrap_or(1);
         self.topics.check_new(name, partitions)?;
         declare::check_partitions(&target, partitions)?;
-        let declaration = DeclaredTopic::new(desired, target, &self.config.defaults, Vec::new());
+        let declaration = declare::declaration(desired, target, &self.config.defaults, Vec::new());
         let mut record = self.topics.new_record(name, partitions, declaration.layers);
         record.owner = declaration.owner;
         record.readers = declaration.readers;
