@@ -3,7 +3,7 @@ use super::plan::ReconcilePlan;
 use super::storage::StorageError;
 use crate::resource::conditions::{CAPACITY_OK, READY, RETENTION_APPLIED};
 use crate::resource::contract::{EngineEvent, EventKind, Outcome, Verdict};
-use crate::resource::reason::Reason;
+use crate::resource::reason::{Reason, Severity};
 use crate::resource::status::{Condition, TopicStatus};
 use crate::telemetry::text::truncated;
 
@@ -103,14 +103,9 @@ fn retention(
     let same_generation = old.is_some_and(|old| old.observed_generation == new.observed_generation);
     let same = same_generation && old.is_some_and(|old| old.reason == new.reason && old.status == new.status);
     match (new.status.as_str(), new.known_reason()) {
-        (
-            "False",
-            Reason::SlowReader
-            | Reason::ReaderUnknown
-            | Reason::NoReadersKnown
-            | Reason::ReadersIncomplete
-            | Reason::LogUnknown,
-        ) if !same => Some(TopicEvent::warning("Refused", "Apply", &new.message)),
+        ("False", reason) if reason.severity() == Severity::Blocked && !same => {
+            Some(TopicEvent::warning("Refused", "Apply", &new.message))
+        }
         ("False", reason @ Reason::Clamped) if !same => {
             Some(TopicEvent::normal(reason.as_str(), "Apply", &new.message))
         }
@@ -131,26 +126,8 @@ fn retention(
 /// A Topic stopped being ready for a reason that is not about readers.
 fn not_ready(old: Option<&Condition>, new: &Condition) -> Option<TopicEvent> {
     let reason = new.known_reason();
-    let reported = matches!(
-        reason,
-        Reason::Conflict
-            | Reason::NameCollision
-            | Reason::Invalid
-            | Reason::Immutable
-            | Reason::PartitionDecrease
-            | Reason::TopicMissing
-            | Reason::DeletionUnconfirmed
-            | Reason::EngineUnreachable
-            | Reason::ClusterUnreachable
-            | Reason::NotAuthorized
-            | Reason::Unsupported
-            | Reason::IdentityMismatch
-            | Reason::DiskFull
-            | Reason::ReadOnly
-            | Reason::Corrupt
-    );
     let same = old.is_some_and(|old| old.reason == new.reason);
-    (reported && new.status != "True" && !same)
+    (reason.severity() == Severity::Error && new.status != "True" && !same)
         .then(|| TopicEvent::warning(reason.as_str(), "Reconcile", &new.message))
 }
 

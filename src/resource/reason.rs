@@ -17,8 +17,19 @@ pub enum Progress {
     Stalled,
 }
 
+/// Which event reports that a condition has got a reason.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Severity {
+    /// None: it is no fault.
+    Info,
+    /// The warning `Refused`: the guard protects a reader.
+    Blocked,
+    /// A warning with this reason: something is invalid, broken or unreachable.
+    Error,
+}
+
 macro_rules! reasons {
-    ($($(#[$doc:meta])+ $name:ident => $progress:ident,)+) => {
+    ($($(#[$doc:meta])+ $name:ident => $progress:ident, $severity:ident;)+) => {
         /// Why a condition has its status, or a verdict its outcome.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
         #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
@@ -56,83 +67,90 @@ macro_rules! reasons {
                     Self::Unrecognized => Progress::Stalled,
                 }
             }
+
+            pub const fn severity(self) -> Severity {
+                match self {
+                    $(Self::$name => Severity::$severity,)+
+                    Self::Unrecognized => Severity::Info,
+                }
+            }
         }
     };
 }
 
 reasons! {
     /// The settings are in force.
-    Applied => Settled,
+    Applied => Settled, Info;
     /// The settings in force are as close to the declared ones as the readers allow.
-    Clamped => Reconciling,
+    Clamped => Reconciling, Info;
     /// The Kafka cluster does not answer.
-    ClusterUnreachable => Reconciling,
+    ClusterUnreachable => Reconciling, Error;
     /// Another Topic owns the topic.
-    Conflict => Stalled,
+    Conflict => Stalled, Error;
     /// Data or state cannot be read.
-    Corrupt => Stalled,
+    Corrupt => Stalled, Error;
     /// A pending deletion goes on when it is asked for again.
-    DeletionUnconfirmed => Stalled,
+    DeletionUnconfirmed => Stalled, Error;
     /// The volume is full.
-    DiskFull => Reconciling,
+    DiskFull => Reconciling, Error;
     /// Settings in force are not those declared.
-    Drift => Reconciling,
+    Drift => Reconciling, Info;
     /// The engine does not answer.
-    EngineUnreachable => Reconciling,
+    EngineUnreachable => Reconciling, Error;
     /// The topic existed, with records, before its Topic did.
-    ExistingData => Settled,
+    ExistingData => Settled, Info;
     /// The most a topic can hold fits on the volume.
-    Fits => Settled,
+    Fits => Settled, Info;
     /// Storage serves.
-    Healthy => Settled,
+    Healthy => Settled, Info;
     /// The data directory belongs to another cluster.
-    IdentityMismatch => Stalled,
+    IdentityMismatch => Stalled, Error;
     /// A field that cannot change was changed.
-    Immutable => Stalled,
+    Immutable => Stalled, Error;
     /// Another process holds the data directory.
-    InUse => Reconciling,
+    InUse => Reconciling, Error;
     /// The spec is invalid.
-    Invalid => Stalled,
+    Invalid => Stalled, Error;
     /// The file system of the data directory cannot lock files.
-    LockUnsupported => Stalled,
+    LockUnsupported => Stalled, Error;
     /// On a Kafka cluster, the size of a log cannot be read.
-    LogUnknown => Stalled,
+    LogUnknown => Stalled, Blocked;
     /// The change is in force although readers lose records by it.
-    LossAccepted => Settled,
+    LossAccepted => Settled, Info;
     /// The name differs from another topic's in dots and underscores only.
-    NameCollision => Stalled,
+    NameCollision => Stalled, Error;
     /// No reader is known that could lose a record.
-    NoReadersKnown => Stalled,
+    NoReadersKnown => Stalled, Blocked;
     /// The Kafka cluster refuses the credentials, or a permission is missing.
-    NotAuthorized => Stalled,
+    NotAuthorized => Stalled, Error;
     /// The KafkaCluster has the mode Observe: nothing is changed on it.
-    ObserveOnly => Settled,
+    ObserveOnly => Settled, Info;
     /// Fewer partitions are asked for than there are.
-    PartitionDecrease => Stalled,
+    PartitionDecrease => Stalled, Error;
     /// The pause annotation is set.
-    Paused => Settled,
+    Paused => Settled, Info;
     /// The topic is being created.
-    Progressing => Reconciling,
+    Progressing => Reconciling, Info;
     /// The volume is read-only.
-    ReadOnly => Stalled,
+    ReadOnly => Stalled, Error;
     /// It is unknown whether a reader would lose records.
-    ReaderUnknown => Stalled,
+    ReaderUnknown => Stalled, Blocked;
     /// On a Kafka cluster, a reader may be hidden.
-    ReadersIncomplete => Stalled,
+    ReadersIncomplete => Stalled, Blocked;
     /// The engine reads its logs.
-    Recovering => Reconciling,
+    Recovering => Reconciling, Info;
     /// A reader would lose records.
-    SlowReader => Stalled,
+    SlowReader => Stalled, Blocked;
     /// The state store is missing or older than the logs.
-    StateMissing => Stalled,
+    StateMissing => Stalled, Error;
     /// The topic vanished from the engine.
-    TopicMissing => Reconciling,
+    TopicMissing => Reconciling, Error;
     /// A listener accepts clients from other machines without authentication.
-    Unauthenticated => Settled,
+    Unauthenticated => Settled, Info;
     /// A Kafka cluster cannot do it, or a policy of it forbids it.
-    Unsupported => Stalled,
+    Unsupported => Stalled, Error;
     /// The most a topic can hold exceeds the volume.
-    WorstCaseExceedsVolume => Settled,
+    WorstCaseExceedsVolume => Settled, Info;
 }
 
 impl Reason {
