@@ -80,18 +80,7 @@ impl<'a> LogLoader<'a> {
         let mut segments = self.load_segments()?;
         segments.damage = self.merge_damage(&segments.profile);
         let log_start = open.log_start.max(segments.first_base());
-        let intact_end = segments.log_end.max(log_start);
-        if intact_end < open.recovery_point {
-            let (from, to) = (intact_end, open.recovery_point);
-            tracing::error!(
-                topic = open.topic,
-                partition = open.partition,
-                from,
-                to,
-                "flushed records are missing from the end of the log"
-            );
-            self.loader.report.lost_end = Some((from, to));
-        }
+        self.check_end(segments.log_end.max(log_start));
         if segments.log_end < log_start {
             // The log start is durable and the records are lost: nothing below it may come back.
             self.loader.report.emptied = Some((log_start, segments.log_end));
@@ -147,6 +136,22 @@ impl<'a> LogLoader<'a> {
             writer: LogWriter { producers, epochs },
             report,
         })
+    }
+
+    /// Reports a log that ends before what was flushed.
+    fn check_end(&mut self, intact_end: i64) {
+        let open = self.open;
+        if intact_end < open.recovery_point {
+            let (from, to) = (intact_end, open.recovery_point);
+            tracing::error!(
+                topic = open.topic,
+                partition = open.partition,
+                from,
+                to,
+                "flushed records are missing from the end of the log"
+            );
+            self.loader.report.lost_end = Some((from, to));
+        }
     }
 
     /// If the checkpoint cannot be read, the epochs come from the batches, as far as these are read.

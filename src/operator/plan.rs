@@ -115,18 +115,9 @@ pub fn decide(
         _ => {}
     }
     let Some(found) = observation.topic() else {
-        let reported = topic
-            .condition("Ready")
-            .is_some_and(|ready| ready.reason == Reason::TopicMissing);
-        match status.and_then(|status| status.topic_id.as_deref()) {
-            Some(id) if !reported => {
-                let message = format!(
-                    "topic {} (id {id}) no longer exists although this Topic was not deleted; it is created again, empty",
-                    topic.topic_name()
-                );
-                plan.blocked = Some(NotApplied::new(Reason::TopicMissing, message));
-            }
-            _ => plan.apply(desired, request),
+        plan.blocked = newly_missing(topic);
+        if plan.blocked.is_none() {
+            plan.apply(desired, request);
         }
         return plan;
     };
@@ -152,6 +143,19 @@ pub fn decide(
         plan.apply(desired, || format!("{prefix}{}", request()));
     }
     plan
+}
+
+/// A topic that existed is reported as missing once, before it is created again.
+fn newly_missing(topic: &Topic) -> Option<NotApplied> {
+    let id = topic.status.as_ref()?.topic_id.as_deref()?;
+    let is_reported = topic
+        .condition("Ready")
+        .is_some_and(|ready| ready.reason == Reason::TopicMissing);
+    let message = format!(
+        "topic {} (id {id}) no longer exists although this Topic was not deleted; it is created again, empty",
+        topic.topic_name()
+    );
+    (!is_reported).then(|| NotApplied::new(Reason::TopicMissing, message))
 }
 
 impl ReconcilePlan {

@@ -147,9 +147,34 @@ impl<S: Storage> Reconciler<S> {
                 ..Reconciliation::quiet("blocked")
             };
         }
+        let (done, answer) = self.act(topic, &plan.actions).await;
+        if deleting && done.finalizer == Some(Finalizer::Remove) {
+            return done;
+        }
+        let after = match &answer {
+            Some(Ok(_)) => self.observe(name).await,
+            _ => before,
+        };
+        let facts = Facts {
+            topic,
+            plan: &plan,
+            after: &after,
+            answer: answer.as_ref(),
+            now_ms: self.clock.wall_ms(),
+        };
+        report(&facts, done, figures_after)
+    }
+
+    /// Carries out the actions; returns what is left for the source, and the last answer of storage.
+    async fn act(
+        &self,
+        topic: &Topic,
+        actions: &[PlannedAction],
+    ) -> (Reconciliation, Option<Result<Verdict, StorageError>>) {
+        let name = topic.topic_name();
         let mut done = Reconciliation::quiet("deleted");
         let mut answer = None;
-        for action in &plan.actions {
+        for action in actions {
             match action {
                 PlannedAction::AddFinalizer => done.finalizer = Some(Finalizer::Add),
                 PlannedAction::RemoveFinalizer => done.finalizer = Some(Finalizer::Remove),
@@ -172,21 +197,7 @@ impl<S: Storage> Reconciler<S> {
                 }
             }
         }
-        if deleting && done.finalizer == Some(Finalizer::Remove) {
-            return done;
-        }
-        let after = match &answer {
-            Some(Ok(_)) => self.observe(name).await,
-            _ => before,
-        };
-        let facts = Facts {
-            topic,
-            plan: &plan,
-            after: &after,
-            answer: answer.as_ref(),
-            now_ms: self.clock.wall_ms(),
-        };
-        report(&facts, done, figures_after)
+        (done, answer)
     }
 
     async fn observe(&self, name: &str) -> Observation {

@@ -80,22 +80,18 @@ pub fn clamp(
         };
     }
     rules.retention_bytes = least(asked.retention_bytes, loosest_bytes, |retention_bytes| {
-        !loses(
-            Rules {
-                retention_bytes,
-                ..rules
-            },
-            last_data,
-        )
+        let tried = Rules {
+            retention_bytes,
+            ..rules
+        };
+        !loses(tried, last_data)
     });
     rules.retention_ms = least(asked.retention_ms, loosest_ms, |retention_ms| {
-        !loses(
-            Rules {
-                retention_ms,
-                ..rules
-            },
-            last_data,
-        )
+        let tried = Rules {
+            retention_ms,
+            ..rules
+        };
+        !loses(tried, last_data)
     });
     let first_taken = taken(view, period).first().map_or(slowest, |taken| taken.start);
     let steps_at = next_step(view, slowest.max(first_taken), last_data);

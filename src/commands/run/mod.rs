@@ -84,14 +84,13 @@ impl Run {
     async fn serve(self) -> anyhow::Result<ExitStatus> {
         if let Some(bootstrap) = &self.kafka {
             let client = self.connection.client(bootstrap)?;
-            return cluster::serve(
-                client,
-                &self.topics,
-                self.engine.data(),
-                self.console.bind().await?,
-            )
-            .await;
+            let console = self.console.bind().await?;
+            return cluster::serve(client, &self.topics, self.engine.data(), console).await;
         }
+        self.serve_engine().await
+    }
+
+    async fn serve_engine(self) -> anyhow::Result<ExitStatus> {
         let config = self.engine.config()?;
         let console = self.console.bind().await?;
         let (data, clock) = (config.data.clone(), Arc::clone(&config.clock));
@@ -146,11 +145,7 @@ impl Run {
             }
         };
         stop_signal().await?;
-        let stopping = "stopping: finishing requests and closing logs";
-        tracing::info!("{stopping}");
-        if std::io::stdout().is_terminal() {
-            let _ = show(&format!("\n{stopping}\n"));
-        }
+        announce_stop();
         stop.cancel();
         if let Some(browsing) = browsing {
             browsing.await.context("the console stopped unexpectedly")?;
@@ -198,6 +193,14 @@ fn announce(engine: &Engine, console: Option<SocketAddr>, topics: &Path, data: &
         data = %data.display(),
         "ready"
     );
+}
+
+fn announce_stop() {
+    let stopping = "stopping: finishing requests and closing logs";
+    tracing::info!("{stopping}");
+    if std::io::stdout().is_terminal() {
+        let _ = show(&format!("\n{stopping}\n"));
+    }
 }
 
 /// Prints or logs the reports of the operator.

@@ -118,6 +118,24 @@ enum Admission {
     Replaces(Arc<str>),
 }
 
+/// The partitions that a member reports to own, if it reports them.
+fn owned_partitions(request: &ConsumerGroupHeartbeatRequest) -> Option<Partitions> {
+    let mut owned = Partitions::new();
+    for topic in request.topic_partitions.as_ref()? {
+        owned.entry(topic.topic_id).or_default().extend(&topic.partitions);
+    }
+    Some(owned)
+}
+
+fn to_assignment(assigned: &Partitions) -> Assignment {
+    let topics = assigned.iter().map(|(topic, partitions)| {
+        TopicPartitions::default()
+            .with_topic_id(*topic)
+            .with_partitions(partitions.iter().copied().collect())
+    });
+    Assignment::default().with_topic_partitions(topics.collect())
+}
+
 impl ConsumerGroup {
     /// Handles a heartbeat that passed [`check_request`].
     pub(in crate::groups) fn heartbeat(
@@ -134,13 +152,7 @@ impl ConsumerGroup {
             || (request.rebalance_timeout_ms != -1
                 && (request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some())
                 && request.topic_partitions.is_some());
-        let owned = request.topic_partitions.as_ref().map(|topics| {
-            let mut owned = Partitions::new();
-            for topic in topics {
-                owned.entry(topic.topic_id).or_default().extend(&topic.partitions);
-            }
-            owned
-        });
+        let owned = owned_partitions(request);
         let member_id: Arc<str> = match request.member_id.as_str() {
             "" => Arc::from(heartbeat.new_id.as_str()),
             given => Arc::from(given),
@@ -177,14 +189,7 @@ impl ConsumerGroup {
         let reassigned = before.0 != member.assigned;
         changed |= reassigned || before.1 != member.revoking || before.2 != member.epoch;
         member.session_deadline_ms = step.deadline(self.config.consumer_session_timeout_ms);
-        let assignment = (is_full || reassigned).then(|| {
-            let topics = member.assigned.iter().map(|(topic, partitions)| {
-                TopicPartitions::default()
-                    .with_topic_id(*topic)
-                    .with_partitions(partitions.iter().copied().collect())
-            });
-            Assignment::default().with_topic_partitions(topics.collect())
-        });
+        let assignment = (is_full || reassigned).then(|| to_assignment(&member.assigned));
         let response = ConsumerGroupHeartbeatResponse::default()
             .with_member_id(Some(text(&*member.id)))
             .with_member_epoch(member.epoch)
