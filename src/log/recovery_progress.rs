@@ -43,8 +43,7 @@ impl RecoveryProgress {
         self.segments_read.fetch_add(1, Ordering::Relaxed);
         self.bytes_read.fetch_add(size, Ordering::Relaxed);
         let mut logged = self.logged.lock();
-        let since = *logged.get_or_insert_with(Instant::now);
-        if since.elapsed() >= LOG_INTERVAL {
+        if logged.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) {
             *logged = Some(Instant::now());
             drop(logged);
             tracing::info!(progress = self.to_string(), "recovering logs");

@@ -56,9 +56,19 @@ fn a_start_that_reads_the_logs_again_says_how_far_it_is() {
     });
     status(home.path(), &["orders", "False", "Recovering", progress]);
     assert_eq!(running.http("GET", "/healthz", None).status, 200, "it is alive");
+    let metrics = running.http("GET", "/metrics", None).body;
+    for series in [
+        "tidemark_recovery_segments 3\n",
+        "tidemark_recovery_checked_segments 1\n",
+        "tidemark_operator_",
+    ] {
+        assert!(metrics.contains(series), "{series}: {metrics}");
+    }
     let released = running.http("DELETE", &format!("/v1/failpoints/{POINT}"), None);
     assert_eq!(released.status, 204, "{}", released.body);
     running.wait_ready();
+    let log = running.process().log();
+    assert!(log.contains("recovering logs") && log.contains(progress), "{log}");
     status(home.path(), &["orders", "True", "Applied"]);
 }
 
