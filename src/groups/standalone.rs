@@ -60,21 +60,34 @@ struct StandaloneConsumer {
 }
 
 impl StandaloneConsumer {
-    /// The fetcher without what belongs to members of groups, if anything is left. Each member with the same
-    /// client id and address explains one connection. Where there are more, a fetch does not show which is
-    /// whose, so the lowest position counts. A restored position counts until the client fetches from the
-    /// partition again.
+    /// The fetcher without what belongs to members of groups, if anything is left. Where a partition has more
+    /// connections than members of that client id and address explain, the lowest position counts: a fetch
+    /// does not show which is whose. A restored position counts until the client fetches from the partition
+    /// again.
     fn of(coordinator: &Coordinator, topic: &str, topic_id: Uuid, fetcher: Fetcher) -> Option<Self> {
         let mut members =
             coordinator.members_at(topic, &fetcher.client_id, &fetcher.host, &fetcher.principal);
-        // A group without a member at this client commits from it, or its last member there has just left.
-        let mut other_groups: BTreeSet<_> = fetcher.members.iter().map(|(group, _)| group).collect();
-        other_groups.retain(|other| members.iter().all(|(group, _)| group != *other));
-        let has_stranger = fetcher.open_connections > members.len() + other_groups.len();
+        let count_groups = |members: &BTreeSet<(Arc<str>, Arc<str>)>| {
+            members
+                .iter()
+                .map(|(group, _)| group)
+                .collect::<BTreeSet<_>>()
+                .len()
+        };
+        let (live, live_groups) = (members.len(), count_groups(&members));
         members.extend(fetcher.members);
+        let groups = count_groups(&members);
+        // A group reads a partition with one member at a time. But after a rebalance two of its connections
+        // have a position there, so that shows a stranger only where there are more connections than members.
+        let has_extra_connection = fetcher.open_connections > live + (groups - live_groups);
+        let explained = if has_extra_connection {
+            groups
+        } else {
+            members.len()
+        };
         let mut positions = fetcher.restored;
         for (partition, connections) in &fetcher.positions {
-            if (has_stranger || connections.len() > members.len())
+            if connections.len() > explained
                 && let Some(lowest) = connections.first()
             {
                 positions.insert(*partition, *lowest);

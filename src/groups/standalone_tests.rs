@@ -162,10 +162,28 @@ async fn one_address_leaves_stored_positions_for_the_others() {
 async fn members_on_other_partitions_do_not_hide_a_consumer_of_their_name() {
     let node = Node::new();
     node.member("g", client("app", 1)).await;
-    fetch(&node, &client("app", 2), 1, 250);
+    let second = tokio::spawn(node.join("g", client("app", 2)));
+    while node.state("g") == "Stable" {
+        tokio::task::yield_now().await;
+    }
+    // Partition 1 moves from one member to the other.
+    for (connection, partition) in [(3, 0), (3, 1), (4, 1)] {
+        fetch(&node, &client("app", connection), partition, 250);
+    }
     assert_eq!(alone(&node), []);
-    fetch(&node, &client("app", 3), 0, 90);
+    fetch(&node, &client("app", 5), 0, 90);
     assert_eq!(alone(&node)[0].1, PositionState::At(90));
+    second.abort();
+}
+
+/// As segmentio/kafka-go reads.
+#[tokio::test]
+async fn a_member_may_have_a_connection_for_each_partition() {
+    let node = Node::new();
+    node.member("g", client("app", 1)).await;
+    fetch(&node, &client("app", 2), 0, 250);
+    fetch(&node, &client("app", 3), 1, 250);
+    assert_eq!(alone(&node), []);
 }
 
 #[tokio::test]
