@@ -20,7 +20,7 @@ use super::requests::Ask;
 use super::{Answers, ClusterError, TopicMetadata, TopicPartition};
 use crate::wire::error_code::ErrorCode;
 
-/// How often a key is asked for while its broker moves, and the pause before the second time; each pause is
+/// How often a key is asked for again while its broker moves, and the first pause; each pause is
 /// twice the one before.
 const RETRIES: usize = 3;
 const PAUSE: Duration = Duration::from_millis(100);
