@@ -174,7 +174,7 @@ fn both_jobs_report_each_kind_of_change(shell: &Shell) {
         (Some("30d"), 0, "nothing changes"),
         (Some("20d"), 0, "retention.ms 30d → 20d"),
         (Some("1.5h"), 1, "orders.yaml: line 6: spec.config.retention.ms"),
-        (None, 2, "orders (topics/orders.yaml)"),
+        (None, 2, "SlowReader"),
         (Some("1h"), 2, "SlowReader"),
     ] {
         shell.run("rm -rf topics/* summary plan");
@@ -188,6 +188,8 @@ fn both_jobs_report_each_kind_of_change(shell: &Shell) {
             comment.starts_with("<!-- tidemark-plan -->") && comment.contains(text),
             "{comment}"
         );
+        let names_manifest = comment.contains("<summary>orders (topics/orders.yaml)");
+        assert!(code != 2 || names_manifest, "{comment}");
         let sarif = serde_json::from_str(&shell.read("plan/plan.sarif")).unwrap();
         schemas::validate("sarif-2.1.0.json", &sarif);
         assert_eq!(sarif["runs"][0]["results"][0].is_object(), code != 0, "{sarif}");
