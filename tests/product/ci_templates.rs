@@ -225,8 +225,8 @@ fn each_engine_has_a_comment_that_is_never_out_of_date(shell: &Shell) {
     assert!(shell.read("comments/77").contains("SlowReader"));
     assert!(shell.read("comments/78").contains("nothing changes"));
     let [github, _] = jobs(shell);
-    shell.run("mv token valid; echo wrong > token");
-    ends_with(&github, 1, "token").unwrap();
-    shell.run("mv valid token");
+    shell.run("git branch -m main renamed");
+    ends_with(&github, 1, "no commit 'main'").unwrap();
+    shell.run("git branch -m renamed main");
     assert!(shell.read("comments/77").contains("Retention plan: failed"));
 }
