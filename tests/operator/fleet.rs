@@ -1,5 +1,6 @@
 //! Many Topics: what one costs the API server until it is ready, and that a settled operator costs it
 //! nothing.
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use crate::proxy::Proxy;
@@ -29,9 +30,6 @@ pub struct Figures {
     pub topics: usize,
     /// Requests to the API server for each Topic from apply to Ready, lists and the lease aside.
     pub requests_per_topic: f64,
-    /// From a Topic's creation to its Ready, in whole seconds as the API server keeps times: median and 99th
-    /// percentile. How long kubectl takes to create them all is no part of it.
-    pub ready_after_s: (i64, i64),
     /// Resident memory of the operator when all are settled, bytes.
     pub resident_bytes: u64,
     /// Time on a processor while settled, in so much time.
@@ -45,18 +43,26 @@ impl std::fmt::Display for Figures {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             formatter,
-            "{} Topics: {:.2} requests each, from creation to Ready p50 {} s and p99 {} s, {:.1} MiB resident, {} ms CPU in {} s when \
-             settled, {} pages",
+            "{} Topics: {:.2} requests each, {:.1} MiB resident, {} ms CPU in {} s when settled, {} pages",
             self.topics,
             self.requests_per_topic,
-            self.ready_after_s.0,
-            self.ready_after_s.1,
             self.resident_bytes as f64 / f64::from(1 << 20),
             self.settled_cpu.0.as_millis(),
             self.settled_cpu.1.as_secs(),
             self.pages
         )
     }
+}
+
+/// Creates the Topics of these numbers with one command.
+#[track_caller]
+pub fn create(kube: &KubeApi, numbers: Range<usize>) {
+    let spec = "{partitions: 3, config: {retention.ms: 7d, retention.bytes: 1Gi}}";
+    let documents: Vec<String> = numbers
+        .map(|number| manifest(&format!("topic-{number}"), spec))
+        .collect();
+    kube.kubectl(["create", "-f", "-"])
+        .run_with(documents.join("---\n").as_bytes());
 }
 
 impl Fleet {
@@ -80,19 +86,12 @@ impl Fleet {
     /// So many Topics in all, from apply to settled, and the operator restarted over them.
     #[track_caller]
     pub fn grow_to(&mut self, topics: usize, watch_for: Duration) -> Figures {
-        let spec = "{partitions: 3, config: {retention.ms: 7d, retention.bytes: 1Gi}}";
-        let documents: Vec<String> = (self.topics..topics)
-            .map(|number| manifest(&format!("topic-{number}"), spec))
-            .collect();
-        let more = documents.len();
+        let more = topics - self.topics;
         let before = self.proxy.requests();
-        self.kube
-            .kubectl(["create", "-f", "-"])
-            .run_with(documents.join("---\n").as_bytes());
+        create(&self.kube, self.topics..topics);
         self.topics = topics;
         self.all_ready();
         let requests = self.proxy.requests() - before;
-        let ready_after_s = self.ready_after_s(more);
         self.silent_when_reconciled();
         let (cpu, settled) = (self.cpu(), Instant::now());
         std::thread::sleep(watch_for);
@@ -116,7 +115,6 @@ impl Fleet {
         Figures {
             topics,
             requests_per_topic,
-            ready_after_s,
             resident_bytes,
             settled_cpu,
             pages,
@@ -188,34 +186,6 @@ impl Fleet {
             self.operator.rounds() >= rounds + self.topics as f64
         });
         assert_eq!(self.proxy.requests(), requests, "a settled operator asks nothing");
-    }
-
-    /// Median and 99th percentile over the `newest` Topics.
-    fn ready_after_s(&self, newest: usize) -> (i64, i64) {
-        let times = "jsonpath={range .items[*]}{.metadata.creationTimestamp} \
-                     {.status.conditions[?(@.type==\"Ready\")].lastTransitionTime}{\"\\n\"}{end}";
-        let listed = kubectl(
-            &self.kube,
-            [
-                "get",
-                "topics",
-                "--sort-by=.metadata.creationTimestamp",
-                "-o",
-                times,
-            ],
-        )
-        .run();
-        let seconds = |time: &str| time.parse::<jiff::Timestamp>().expect("a time").as_second();
-        let mut took: Vec<i64> = listed
-            .lines()
-            .rev()
-            .take(newest)
-            .filter_map(|line| line.split_once(' '))
-            .map(|(created, ready)| seconds(ready) - seconds(created))
-            .collect();
-        took.sort_unstable();
-        assert_eq!(took.len(), newest, "each has both times");
-        (took[took.len() / 2], took[took.len() * 99 / 100])
     }
 
     fn cpu(&self) -> Duration {

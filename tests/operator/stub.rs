@@ -16,6 +16,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, put};
 use serde_json::{Value, json};
 use tidemark::resource::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, OnLoss};
+use tidemark::resource::names::collide;
 use tokio::sync::broadcast;
 
 /// What it holds and how it behaves.
@@ -238,8 +239,7 @@ async fn apply(
         None => return away(),
     };
     engine.changes.push(format!("PUT {name}"));
-    let collides = |other: &String| other != &name && other.replace('.', "_") == name.replace('.', "_");
-    if let Some(other) = engine.topics.keys().find(|other| collides(other)) {
+    if let Some(other) = engine.topics.keys().find(|other| collide(other, &name)) {
         return problem(
             StatusCode::CONFLICT,
             "nameCollision",
