@@ -176,8 +176,7 @@ impl Housekeeping {
 
     /// While memory for producer ids is scarce, the partitions with most of them forget their oldest.
     fn limit_producers(&self) {
-        let topics = self.topics.catalog.snapshot();
-        producer_count::set_partitions(topics.iter().map(|topic| topic.partitions.len()).sum());
+        producer_count::set_partitions(self.topics.catalog.snapshot().partitions());
         if producer_count::is_scarce() {
             let count = |log: &PartitionLog| log.with_producers(|states| states.producers().len());
             let mut most = 0;

@@ -1,14 +1,16 @@
-//! The topics that are served, as one snapshot that readers take without waiting.
+//! The topics that are served, as one snapshot that stays as it is for as long as it is held.
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Bound;
 use std::sync::Arc;
 
-use arc_swap::ArcSwap;
+use parking_lot::{RwLock, RwLockUpgradableReadGuard};
 use uuid::Uuid;
 
 use crate::engine::refusal::Refusal;
 use crate::engine::topics::record::TopicRecord;
 use crate::groups::ports::LogEnds;
 use crate::log::partition::PartitionLog;
+use crate::resource::names;
 use crate::resource::reason::Reason;
 use crate::wire::broker::ServedTopic;
 use crate::wire::partition::OpenedLog;
@@ -70,6 +72,7 @@ impl TopicState {
 pub struct Snapshot {
     by_name: BTreeMap<Arc<str>, Arc<TopicState>>,
     by_id: HashMap<Uuid, Arc<TopicState>>,
+    partitions: usize,
 }
 
 impl Snapshot {
@@ -86,14 +89,42 @@ impl Snapshot {
         self.by_name.values()
     }
 
+    /// The number of partitions of all topics.
     pub fn partitions(&self) -> usize {
-        self.by_name.values().map(|topic| topic.partitions.len()).sum()
+        self.partitions
+    }
+
+    /// The name of a topic that [collides](names::collide) with `name`.
+    pub fn colliding(&self, name: &str) -> Option<&str> {
+        let (shared, _) = name.split_once(['.', '_'])?;
+        let from = self
+            .by_name
+            .range::<str, _>((Bound::Included(shared), Bound::Unbounded));
+        from.map(|(other, _)| &**other)
+            .take_while(|other| other.starts_with(shared))
+            .find(|other| names::collide(name, other))
+    }
+
+    /// Returns the topic that had its name.
+    fn insert(&mut self, topic: Arc<TopicState>) -> Option<Arc<TopicState>> {
+        let replaced = self.remove(&topic.topic.name);
+        self.partitions += topic.partitions.len();
+        self.by_id.insert(topic.record.id, Arc::clone(&topic));
+        self.by_name.insert(Arc::clone(&topic.topic.name), topic);
+        replaced
+    }
+
+    fn remove(&mut self, name: &str) -> Option<Arc<TopicState>> {
+        let topic = self.by_name.remove(name)?;
+        self.by_id.remove(&topic.record.id);
+        self.partitions -= topic.partitions.len();
+        Some(topic)
     }
 }
 
 /// The topics that are served. It is modified only under the lock on changes.
 #[derive(Debug, Default)]
-pub struct Catalog(ArcSwap<Snapshot>);
+pub struct Catalog(RwLock<Arc<Snapshot>>);
 
 impl Catalog {
     /// The topic of this name, for a request that needs it.
@@ -107,43 +138,42 @@ impl Catalog {
     }
 
     pub fn snapshot(&self) -> Arc<Snapshot> {
-        self.0.load_full()
+        Arc::clone(&self.0.read())
     }
 
     pub fn by_name(&self, name: &str) -> Option<Arc<TopicState>> {
-        self.0.load().by_name(name).cloned()
+        self.0.read().by_name(name).cloned()
     }
 
     pub fn by_id(&self, id: Uuid) -> Option<Arc<TopicState>> {
-        self.0.load().by_id(id).cloned()
+        self.0.read().by_id(id).cloned()
     }
 
     /// Puts a topic in, or in the place of what was known of it.
     pub fn put(&self, topic: Arc<TopicState>) {
-        self.put_all([topic]);
+        self.change(|snapshot| snapshot.insert(topic));
     }
 
-    pub fn put_all(&self, topics: impl IntoIterator<Item = Arc<TopicState>>) {
-        let mut snapshot = Snapshot::clone(&self.0.load());
-        for topic in topics {
-            snapshot.by_id.insert(topic.record.id, Arc::clone(&topic));
-            if let Some(old) = snapshot
-                .by_name
-                .insert(Arc::clone(&topic.topic.name), Arc::clone(&topic))
-                && old.record.id != topic.record.id
-            {
-                snapshot.by_id.remove(&old.record.id);
-            }
-        }
-        self.0.store(Arc::new(snapshot));
+    pub fn put_all(&self, topics: Vec<Arc<TopicState>>) {
+        self.change(|snapshot| Vec::from_iter(topics.into_iter().filter_map(|topic| snapshot.insert(topic))));
     }
 
     pub fn remove(&self, name: &str) -> Option<Arc<TopicState>> {
-        let mut snapshot = Snapshot::clone(&self.0.load());
-        let old = snapshot.by_name.remove(name)?;
-        snapshot.by_id.remove(&old.record.id);
-        self.0.store(Arc::new(snapshot));
-        Some(old)
+        self.change(|snapshot| snapshot.remove(name))
+    }
+
+    /// Changes the snapshot in place, or a copy if it is held: to copy it for every change makes the creation
+    /// of many topics quadratic. Requests do not wait for the copy, nor for the files that are closed when
+    /// the result is dropped.
+    fn change<T>(&self, change: impl FnOnce(&mut Snapshot) -> T) -> T {
+        let current = self.0.upgradable_read();
+        let copy = (Arc::strong_count(&current) > 1).then(|| Arc::new(Snapshot::clone(&current)));
+        let mut current = RwLockUpgradableReadGuard::upgrade(current);
+        let held = copy.map(|copy| std::mem::replace(&mut *current, copy));
+        let result = change(Arc::make_mut(&mut current));
+        drop(current);
+        drop(held);
+        result
     }
 }
 
@@ -157,5 +187,66 @@ impl LogEnds for TopicState {
     fn log_end(&self, topic: &str, partition: i32) -> Option<i64> {
         let log = self.log(partition).filter(|_| topic == self.record.name)?;
         Some(log.bounds().log_end)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::topics::record::Layers;
+    use crate::wire::partition::OfflineLog;
+
+    fn topic(name: &str, partitions: usize) -> Arc<TopicState> {
+        let id = Uuid::new_v4();
+        let offline = OfflineLog {
+            reason: Arc::from("it has no directory"),
+            retry: None,
+        };
+        Arc::new(TopicState {
+            record: TopicRecord::new(name, id, partitions.try_into().unwrap(), Layers::default(), 0),
+            topic: Arc::new(ServedTopic {
+                name: Arc::from(name),
+                id,
+                internal: false,
+                partitions: Vec::new(),
+            }),
+            partitions: vec![Err(offline); partitions],
+        })
+    }
+
+    #[test]
+    fn a_snapshot_that_is_held_does_not_change() {
+        let (catalog, first) = (Catalog::default(), topic("orders", 3));
+        catalog.put_all(vec![Arc::clone(&first), topic("payments", 4)]);
+        let before = catalog.snapshot();
+        catalog.put(topic("orders", 5));
+        catalog.remove("payments");
+        assert_eq!((before.iter().count(), before.partitions()), (2, 7));
+        assert!(before.by_id(first.record.id).is_some());
+        let after = catalog.snapshot();
+        assert_eq!((after.iter().count(), after.partitions()), (1, 5));
+        assert!(after.by_id(first.record.id).is_none());
+    }
+
+    #[test]
+    fn a_change_copies_no_snapshot_that_nobody_holds() {
+        let catalog = Catalog::default();
+        let address = Arc::as_ptr(&catalog.snapshot());
+        catalog.put(topic("orders", 1));
+        assert_eq!(Arc::as_ptr(&catalog.snapshot()), address);
+    }
+
+    #[test]
+    fn every_collision_is_found() {
+        let there = ["_a", "a", "a-b", "a.b_c", "a.c", "aZb", "a_d", "b.b"];
+        let catalog = Catalog::default();
+        catalog.put_all(there.map(|name| topic(name, 1)).into());
+        for name in there
+            .into_iter()
+            .chain([".a", "a_b.c", "a_c", "a.d", "a.b", "b_b", "c_b"])
+        {
+            let wanted = there.into_iter().find(|other| names::collide(name, other));
+            assert_eq!(catalog.snapshot().colliding(name), wanted, "{name}");
+        }
     }
 }

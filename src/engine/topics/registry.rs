@@ -94,11 +94,10 @@ impl TopicRegistry {
                 name: name.to_owned(),
             });
         }
-        let mut others = topics.iter();
-        if let Some(other) = others.find(|other| topic_names::collide(name, &other.record.name)) {
+        if let Some(other) = topics.colliding(name) {
             return Err(Refusal::NameCollision {
                 name: name.to_owned(),
-                other: other.record.name.clone(),
+                other: other.to_owned(),
             });
         }
         self.check_partition_count(0, partitions, topics.partitions())
