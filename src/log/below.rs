@@ -1,17 +1,21 @@
 //! Files below one directory that are reached through no symbolic link.
 //!
 //! A link in a data directory could make the engine write to, and delete from, any other place. [`DiskFiles`]
-//! never follows the last component of a path; here no component below the root is followed. Each directory
-//! on the way is opened and the next one is opened relative to it, so nothing can be exchanged between a
-//! check and its use. The root itself may be a link: that is the owner's choice.
+//! never follows the last component of a path; here no component below the root is followed. The kernel is
+//! asked to follow no link at all. Where that fails, each directory on the way is opened and the next one is
+//! opened relative to it. Either way nothing can be exchanged between a check and its use. The root itself
+//! may be a link: that is the owner's choice.
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{Mode, OFlags, ResolveFlags};
+use rustix::io::Errno;
 
-use crate::log::files::{DirectoryEntry, DiskFiles, FileHandle, FileInfo, Files, OpenMode};
+use crate::log::files::{
+    DirectoryEntry, DiskFile, DiskFiles, FileHandle, FileInfo, Files, NEW_FILE, OpenMode,
+};
 
 /// How a directory on the way is opened: only to open files in it.
 const PASS: OFlags = OFlags::PATH.union(OFlags::DIRECTORY).union(OFlags::CLOEXEC);
@@ -35,18 +39,43 @@ impl FilesBelow {
         Arc::new(Self::new(root))
     }
 
-    fn directory(&self, path: &Path) -> io::Result<Opened> {
-        let outside = || {
-            let what = format!("{} is not below {}", path.display(), self.root.display());
-            io::Error::new(io::ErrorKind::InvalidInput, what)
+    /// The part of `path` below the root.
+    fn below<'a>(&self, path: &'a Path) -> io::Result<&'a Path> {
+        let descends = |below: &&Path| below.components().all(|one| matches!(one, Component::Normal(_)));
+        path.strip_prefix(&self.root)
+            .ok()
+            .filter(descends)
+            .ok_or_else(|| {
+                let what = format!("{} is not below {}", path.display(), self.root.display());
+                io::Error::new(io::ErrorKind::InvalidInput, what)
+            })
+    }
+
+    /// Opens with one system call instead of seven. `None` if that takes a [walk](Self::walk): the path has a
+    /// link, which may be the root, or the kernel lacks `openat2` (before Linux 5.6) or forbids it.
+    fn open_at_once(&self, path: &Path, flags: OFlags) -> io::Result<Option<OwnedFd>> {
+        self.below(path)?;
+        let mode = match flags.contains(OFlags::CREATE) {
+            true => NEW_FILE,
+            false => Mode::empty(),
         };
-        let below = path.strip_prefix(&self.root).map_err(|_| outside())?;
+        match rustix::fs::openat2(rustix::fs::CWD, path, flags, mode, ResolveFlags::NO_SYMLINKS) {
+            Ok(opened) => Ok(Some(opened)),
+            Err(Errno::LOOP | Errno::NOSYS | Errno::PERM | Errno::INTR) => Ok(None),
+            Err(errno) => Err(errno.into()),
+        }
+    }
+
+    fn directory(&self, path: &Path) -> io::Result<Opened> {
+        let opened = self.open_at_once(path, PASS)?;
+        opened.map(Opened).map_or_else(|| self.walk(path), Ok)
+    }
+
+    /// Opens a directory by opening each one on the way.
+    fn walk(&self, path: &Path) -> io::Result<Opened> {
         let mut directory = rustix::fs::open(&self.root, PASS, Mode::empty())?;
         let mut passed = self.root.clone();
-        for component in below.components() {
-            let Component::Normal(name) = component else {
-                return Err(outside());
-            };
+        for name in self.below(path)? {
             passed.push(name);
             let next = rustix::fs::openat(&directory, name, PASS | OFlags::NOFOLLOW, Mode::empty());
             directory = next.map_err(|errno| {
@@ -86,7 +115,10 @@ impl Opened {
 
 impl Files for FilesBelow {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn FileHandle>> {
-        self.at(path, |path| DiskFiles.open(path, mode))
+        match self.open_at_once(path, mode.flags())? {
+            Some(file) => Ok(DiskFile::shared(file)),
+            None => self.at(path, |path| DiskFiles.open(path, mode)),
+        }
     }
 
     fn metadata(&self, path: &Path) -> io::Result<FileInfo> {
@@ -126,11 +158,15 @@ mod tests {
     #[test]
     fn what_lies_below_is_used_as_on_any_disk() {
         let home = tempfile::tempdir().unwrap();
-        let real = home.path().join("real");
+        let (real, link) = (home.path().join("real"), home.path().join("link"));
         std::fs::create_dir(&real).unwrap();
-        let root = home.path().join("root");
-        std::os::unix::fs::symlink(&real, &root).unwrap();
-        let files = FilesBelow::new(&root);
+        std::os::unix::fs::symlink(&real, &link).unwrap();
+        use_as_on_any_disk(&real);
+        use_as_on_any_disk(&link);
+    }
+
+    fn use_as_on_any_disk(root: &Path) {
+        let files = FilesBelow::new(root);
         let directory = root.join("a");
         files.create_dir(&directory).unwrap();
         files::replace(&files, &directory.join("x"), b"text").unwrap();
@@ -139,14 +175,14 @@ mod tests {
             let entries = files.list(path).unwrap();
             entries.into_iter().map(|entry| entry.name).collect()
         };
-        assert_eq!(names(&root), ["a", "y"]);
+        assert_eq!(names(root), ["a", "y"]);
         assert_eq!(files.metadata(&root.join("y")).unwrap().len, 4);
         files.unlink(&root.join("y")).unwrap();
         files.remove_dir(&directory).unwrap();
-        assert_eq!(names(&root), [""; 0]);
+        assert_eq!(names(root), [""; 0]);
         let missing = files.open(&directory.join("x"), OpenMode::Read).unwrap_err();
         assert_eq!(missing.kind(), io::ErrorKind::NotFound);
-        for outside in [home.path().join("z"), root.join("../z")] {
+        for outside in [root.with_file_name("z"), root.join("../z")] {
             assert!(files.open(&outside, OpenMode::Truncate).is_err());
         }
     }
@@ -172,6 +208,12 @@ mod tests {
             assert!(files.unlink(&file).is_err());
             assert!(files.rename(&file, &root.join("taken")).is_err());
             assert!(files.remove_dir(&inner.join("inner")).is_err());
+        }
+        std::os::unix::fs::symlink(elsewhere.join("inner/file"), root.join("last")).unwrap();
+        std::os::unix::fs::symlink(elsewhere.join("new"), root.join("dangling")).unwrap();
+        for mode in [OpenMode::Read, OpenMode::CreateNew, OpenMode::Truncate] {
+            assert!(files.open(&root.join("last"), mode).is_err());
+            assert!(files.open(&root.join("dangling"), mode).is_err());
         }
         assert_eq!(files.metadata(&root.join("link")).unwrap().kind, FileKind::Other);
         assert_eq!(std::fs::read(elsewhere.join("inner/file")).unwrap(), b"theirs");

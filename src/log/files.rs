@@ -10,13 +10,15 @@
 //! Positions and lengths are bytes as `u64`, as the operating system counts them; times are milliseconds
 //! since 1970-01-01T00:00:00Z as `i64`.
 use std::fmt::Debug;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, IoSlice};
-use std::os::fd::{AsFd, BorrowedFd};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
+
+use rustix::fs::{Mode, OFlags};
 
 use crate::log::error::{LogError, PathContext};
 use crate::telemetry::clock::since_epoch_ms;
@@ -34,6 +36,21 @@ pub enum OpenMode {
     CreateNew,
     /// Reading and writing; made if missing, cut to zero bytes if not.
     Truncate,
+}
+
+impl OpenMode {
+    /// No mode follows a link, blocks on a FIFO that someone left in our directory, or passes the descriptor
+    /// on.
+    pub(super) fn flags(self) -> OFlags {
+        let own = match self {
+            Self::Read => OFlags::RDONLY,
+            Self::ReadWrite => OFlags::RDWR,
+            Self::OpenOrCreate => OFlags::RDWR | OFlags::CREATE,
+            Self::CreateNew => OFlags::RDWR | OFlags::CREATE | OFlags::EXCL,
+            Self::Truncate => OFlags::RDWR | OFlags::CREATE | OFlags::TRUNC,
+        };
+        own | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC
+    }
 }
 
 /// What a directory entry is, without following links.
@@ -195,15 +212,8 @@ impl DiskFiles {
 
 impl Files for DiskFiles {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn FileHandle>> {
-        let file = OpenOptions::new()
-            .read(true)
-            .write(mode != OpenMode::Read)
-            .create(matches!(mode, OpenMode::OpenOrCreate | OpenMode::Truncate))
-            .create_new(mode == OpenMode::CreateNew)
-            .truncate(mode == OpenMode::Truncate)
-            .custom_flags(NO_FOLLOW)
-            .open(path)?;
-        Ok(Arc::new(DiskFile(file)))
+        let file = rustix::io::retry_on_intr(|| rustix::fs::open(path, mode.flags(), NEW_FILE))?;
+        Ok(DiskFile::shared(file))
     }
 
     fn metadata(&self, path: &Path) -> io::Result<FileInfo> {
@@ -247,15 +257,17 @@ impl Files for DiskFiles {
     }
 }
 
-/// Never follow a link, never block on a FIFO that someone left in our directory, never pass the descriptor
-/// on.
-const NO_FOLLOW: i32 = rustix::fs::OFlags::NOFOLLOW
-    .union(rustix::fs::OFlags::NONBLOCK)
-    .union(rustix::fs::OFlags::CLOEXEC)
-    .bits() as i32;
+/// The permissions of a new file, before the umask.
+pub(super) const NEW_FILE: Mode = Mode::from_raw_mode(0o666);
 
 #[derive(Debug)]
-struct DiskFile(File);
+pub(super) struct DiskFile(File);
+
+impl DiskFile {
+    pub(super) fn shared(file: OwnedFd) -> Arc<dyn FileHandle> {
+        Arc::new(Self(file.into()))
+    }
+}
 
 impl FileHandle for DiskFile {
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
