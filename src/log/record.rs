@@ -47,6 +47,7 @@ impl<'a> RecordHeaders<'a> {
 impl<'a> Iterator for RecordHeaders<'a> {
     type Item = Option<RecordHeader<'a>>;
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         if self.left <= 0 {
             return None;

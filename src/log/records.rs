@@ -122,6 +122,9 @@ impl<'a> CurrentRecords<'a> {
         self.rest = outer.0;
         let record =
             Self::read_body(&self.header, index, &mut body).ok_or_else(|| bad("a field is cut off"))?;
+        if record.header_count == 0 && record.raw_headers.is_empty() {
+            return Ok(record);
+        }
         if record.header_count < 0 || record.header_count as usize > record.raw_headers.len() {
             return Err(bad("its header count does not fit its length"));
         }

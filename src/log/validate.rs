@@ -338,16 +338,27 @@ impl Write for Bounded {
 struct Findings {
     max_timestamp: i64,
     in_order: bool,
-    next_offset: i64,
+    /// The timestamp delta of the last record that was checked, if it passed.
+    accepted_delta: Option<i64>,
     bad_timestamp: bool,
     errors: Vec<RecordError>,
     count: usize,
 }
 
 impl Findings {
+    #[inline(always)]
     fn add(&mut self, record: RecordFacts, header: &BatchHeader, rules: &AppendRules, now_ms: i64) {
-        self.in_order &= i64::from(record.offset_delta) == self.next_offset;
-        self.next_offset = self.next_offset.saturating_add(1);
+        self.in_order &= record.offset_delta == record.index;
+        // Where speed matters, hundreds of records in a row are from the same millisecond.
+        if self.accepted_delta != Some(record.timestamp_delta) || (rules.compacted && !record.has_key) {
+            let errors = self.count;
+            self.check(record, header, rules, now_ms);
+            self.accepted_delta = (self.count == errors).then_some(record.timestamp_delta);
+        }
+    }
+
+    #[inline(never)]
+    fn check(&mut self, record: RecordFacts, header: &BatchHeader, rules: &AppendRules, now_ms: i64) {
         if rules.compacted && !record.has_key {
             self.add_error(record.index, || {
                 "a compacted topic takes no record without key".to_owned()

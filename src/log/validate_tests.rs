@@ -168,6 +168,17 @@ fn the_record_to_blame_is_named_in_a_compressed_batch_too() {
 }
 
 #[test]
+fn every_bad_record_of_one_millisecond_is_named() {
+    let late = NOW + 3_600_001;
+    let bytes = timed(&[NOW, NOW, late, late, NOW, late]);
+    let AppendError::InvalidTimestamp { records, .. } = run(&bytes, &rules()).unwrap_err() else {
+        panic!("the timestamps are to blame");
+    };
+    let named: Vec<i32> = records.iter().map(|record| record.index).collect();
+    assert_eq!(named, [2, 3, 5]);
+}
+
+#[test]
 fn one_bad_timestamp_makes_the_whole_refusal_one_of_timestamps() {
     let mut rules = rules();
     rules.compacted = true;
