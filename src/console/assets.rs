@@ -20,7 +20,7 @@ const ASSETS: [(&str, &str, &str); 3] = [
 
 /// Changes with the content, so that a browser may keep what it has.
 fn version(content: &str) -> String {
-    format!("{:08x}", crc32c::crc32c(content.as_bytes()))
+    format!("{:08x}", crc_fast::crc32_iscsi(content.as_bytes()))
 }
 
 /// The address of an asset.

@@ -9,6 +9,8 @@
 //! message.
 //!
 //! Layout: Kafka's `DefaultRecordBatch` and `LegacyRecord`. All integers are big-endian.
+use crc_fast::CrcAlgorithm;
+
 use crate::log::compression::{Codec, CompressionError};
 
 /// Bytes of a v2 header.
@@ -299,35 +301,26 @@ impl BatchHeader {
 
 /// The checksum of a batch, fed piece by piece: CRC-32C for magic 2, CRC-32 for what came before.
 #[derive(Debug)]
-pub enum Checksum {
-    Castagnoli(u32),
-    Zlib(flate2::Crc),
-}
+pub struct Checksum(crc_fast::Digest);
 
 impl Checksum {
     /// The kind of checksum that batches of this magic have.
     pub fn new(magic: i8) -> Self {
-        if magic >= 2 {
-            Self::Castagnoli(0)
-        } else {
-            Self::Zlib(flate2::Crc::new())
-        }
+        Self(crc_fast::Digest::new(match magic {
+            2.. => CrcAlgorithm::Crc32Iscsi,
+            _ => CrcAlgorithm::Crc32IsoHdlc,
+        }))
     }
 
     /// Takes in the next bytes.
     pub fn update(&mut self, bytes: &[u8]) {
-        match self {
-            Self::Castagnoli(crc) => *crc = crc32c::crc32c_append(*crc, bytes),
-            Self::Zlib(crc) => crc.update(bytes),
-        }
+        self.0.update(bytes);
     }
 
     /// The checksum of all bytes so far.
     pub fn finish(&self) -> u32 {
-        match self {
-            Self::Castagnoli(crc) => *crc,
-            Self::Zlib(crc) => crc.sum(),
-        }
+        // The upper half of a 32-bit checksum is zero.
+        self.0.finalize() as u32
     }
 }
 
@@ -372,7 +365,7 @@ pub fn set_max_timestamp(batch: &mut [u8], log_append_time: bool, max_timestamp:
 /// Computes and stores the checksum of exactly one v2 batch.
 pub fn set_crc(batch: &mut [u8]) {
     if let Some(covered) = batch.get(CRC_FROM..) {
-        put_crc(batch, crc32c::crc32c(covered));
+        put_crc(batch, crc_fast::crc32_iscsi(covered));
     }
 }
 

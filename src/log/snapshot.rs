@@ -40,7 +40,7 @@ pub fn encode(states: &ProducerStates) -> Vec<u8> {
         bytes.extend_from_slice(&entry.coordinator_epoch.to_be_bytes());
         bytes.extend_from_slice(&entry.open_txn_from.unwrap_or(-1).to_be_bytes());
     }
-    let crc = crc32c::crc32c(&bytes[CRC_FROM..]);
+    let crc = crc_fast::crc32_iscsi(&bytes[CRC_FROM..]);
     bytes[2..CRC_FROM].copy_from_slice(&crc.to_be_bytes());
     bytes
 }
@@ -56,7 +56,7 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<(i64, ProducerEntry)>, String> {
         return Err(format!("version {version} is not supported; expected {VERSION}"));
     }
     let stored = u32::from_be_bytes([c0, c1, c2, c3]);
-    let computed = crc32c::crc32c(bytes.get(CRC_FROM..).unwrap_or(&[]));
+    let computed = crc_fast::crc32_iscsi(bytes.get(CRC_FROM..).unwrap_or(&[]));
     if stored != computed {
         return Err(format!(
             "checksum {stored:#010x} is stored, {computed:#010x} computed"

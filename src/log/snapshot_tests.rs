@@ -47,7 +47,7 @@ fn damage_is_reported() {
     // A count that promises two billion entries, with a right checksum.
     let mut bytes = good[..10].to_vec();
     bytes[6..10].copy_from_slice(&i32::MAX.to_be_bytes());
-    let crc = crc32c::crc32c(&bytes[6..]);
+    let crc = crc_fast::crc32_iscsi(&bytes[6..]);
     bytes[2..6].copy_from_slice(&crc.to_be_bytes());
     assert!(decode(&bytes).unwrap_err().contains("do not fit"));
 }

@@ -108,7 +108,7 @@ pub fn reader_label(name: &str) -> String {
         return name.to_owned();
     }
     let beginning: String = text::name(name).chars().take(60).collect();
-    format!("{beginning}…{:08x}", crc32c::crc32c(name.as_bytes()))
+    format!("{beginning}…{:08x}", crc_fast::crc32_iscsi(name.as_bytes()))
 }
 
 /// A histogram of seconds from 50 µs to 26 s.

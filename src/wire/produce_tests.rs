@@ -102,7 +102,7 @@ async fn errors_are_reported_per_partition_and_the_rest_is_appended() {
     assert_eq!(codes(&response), [(0, 0, 0), (1, 2, -1), (2, 3, -1)]);
     let mut counted_wrongly = BytesMut::from(&good[..]);
     counted_wrongly[60] += 1;
-    let crc = crc32c::crc32c(&counted_wrongly[21..]);
+    let crc = crc_fast::crc32_iscsi(&counted_wrongly[21..]);
     counted_wrongly[17..21].copy_from_slice(&crc.to_be_bytes());
     let refused = produce(&mut client, &topic, 9, vec![(0, counted_wrongly.freeze())]).await;
     assert_eq!(codes(&refused), [(0, 87, -1)]);
@@ -211,7 +211,7 @@ async fn an_idempotent_producer_that_repeats_itself_gets_the_first_answer() {
         batch[43..51].copy_from_slice(&id.producer_id.0.to_be_bytes());
         batch[51..53].copy_from_slice(&id.producer_epoch.to_be_bytes());
         batch[53..57].copy_from_slice(&sequence.to_be_bytes());
-        let crc = crc32c::crc32c(&batch[21..]);
+        let crc = crc_fast::crc32_iscsi(&batch[21..]);
         batch[17..21].copy_from_slice(&crc.to_be_bytes());
         batch.freeze()
     };

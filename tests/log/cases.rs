@@ -402,7 +402,7 @@ fn at(base_offset: i64, mut bytes: Vec<u8>) -> Vec<u8> {
 fn checksum_zero(base_offset: i64) -> Vec<u8> {
     let mut bytes = at(base_offset, one(NOW));
     let place = bytes.len() - 8;
-    let crc = |bytes: &[u8]| crc32c::crc32c(&bytes[batch::CRC_FROM..]);
+    let crc = |bytes: &[u8]| crc_fast::crc32_iscsi(&bytes[batch::CRC_FROM..]);
     bytes[place..place + 4].fill(0);
     let zero = crc(&bytes);
     // Gaussian elimination over the 32 bits of the four bytes.
