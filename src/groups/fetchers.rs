@@ -44,7 +44,7 @@ struct FetchConnection {
 }
 
 /// Group id and member id; the latter is empty for a commit without a member.
-type MemberKey = (Arc<str>, Arc<str>);
+pub(super) type MemberKey = (Arc<str>, Arc<str>);
 
 /// Client id, address and principal. With the principal, no client replaces the positions of another by
 /// taking its client id.

@@ -467,6 +467,9 @@ impl CommittedOffsets {
         // Required ones count towards the limit as well.
         let surplus = self.former_count.saturating_sub(old.len()).saturating_sub(max);
         let mut ranked = Vec::new();
+        if surplus == 0 {
+            kept.clear();
+        }
         // They are in the order of their topics.
         for of_topic in kept.chunk_by_mut(|(one, _), (other, _)| one.topic == other.topic) {
             of_topic.sort_by_key(|(_, former)| former.removed_ms);

@@ -14,7 +14,7 @@ use uuid::Uuid;
 use crate::groups::codec::{PositionsError, Unreadable, from_json, put_name, to_json};
 use crate::groups::coordinator::Coordinator;
 use crate::groups::fetcher_memory::ALL_TOPICS;
-use crate::groups::fetchers::{self, Fetcher, Fetchers};
+use crate::groups::fetchers::{self, Fetcher, Fetchers, MemberKey};
 use crate::groups::ports::LogEnds;
 use crate::groups::runtime::CoordinatorRuntime;
 use crate::resource::contract::ReaderKind;
@@ -67,7 +67,7 @@ impl StandaloneConsumer {
     fn of(coordinator: &Coordinator, topic: &str, topic_id: Uuid, fetcher: Fetcher) -> Option<Self> {
         let mut members =
             coordinator.members_at(topic, &fetcher.client_id, &fetcher.host, &fetcher.principal);
-        let count_groups = |members: &BTreeSet<(Arc<str>, Arc<str>)>| {
+        let count_groups = |members: &BTreeSet<MemberKey>| {
             members
                 .iter()
                 .map(|(group, _)| group)

@@ -43,6 +43,8 @@ pub const CONTESTED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// The charge of a decoded element, bytes: about what it takes in a request and its response.
 pub const ELEMENT_BYTES: usize = 256;
+/// A request with up to so many elements is not charged for them.
+pub(crate) const FREE_ELEMENTS: usize = FREE_FRAME_BYTES / ELEMENT_BYTES;
 
 /// Batches that decompress to at most this are checked several at a time, larger ones one at a time.
 pub const SEVERAL_CHECK_BYTES: usize = 8 << 20;
@@ -414,7 +416,7 @@ impl Budget {
     /// Waits for the charge of a request with `count` elements.
     pub async fn charge_elements(&self, count: usize) -> Charge {
         let bytes = count.saturating_mul(ELEMENT_BYTES);
-        if bytes <= FREE_FRAME_BYTES {
+        if count <= FREE_ELEMENTS {
             Charge(None)
         } else if bytes <= LARGE_FRAME_BYTES {
             self.elements.charge(bytes).await

@@ -27,7 +27,7 @@ use crate::wire::codec::CallError;
 use crate::wire::encode;
 use crate::wire::error_code::{self, ErrorCode};
 use crate::wire::frame;
-use crate::wire::limits::{AnswerBudget, Budget, Charge, ELEMENT_BYTES, FREE_FRAME_BYTES};
+use crate::wire::limits::{AnswerBudget, Budget, Charge, FREE_ELEMENTS};
 use crate::wire::partition::{self, Partition};
 use crate::wire::produce_budget::ProduceBudget;
 use crate::wire::registry::{ApiEntry, ApiHandler, Call};
@@ -137,7 +137,7 @@ async fn read_charged<'a>(
 ) -> Result<(Envelope<'a>, Charge), MalformedRequest> {
     let envelope = read(version, body)?;
     let elements = envelope.topics.len() + envelope.partitions.len();
-    if elements <= FREE_FRAME_BYTES / ELEMENT_BYTES {
+    if elements <= FREE_ELEMENTS {
         return Ok((envelope, Charge::none()));
     }
     // It is not held while it waits for its charge.
