@@ -1,7 +1,8 @@
 /* The least that a broker can do with produced bytes: receive, checksum, write to the page cache. No protocol.
  *
- *   floor MEGABYTES FILE
+ *   floor MEGABYTES FILE [BYTES]
  *
+ * It writes what one read has brought, up to 1 MiB; with BYTES no more than that at a time, as a broker does that writes each batch.
  * A sender and a receiver over loopback; prints the receiver's figures as one line of `name value` pairs.
  */
 #include <arpa/inet.h>
@@ -54,8 +55,9 @@ int main(int count, char **argument) {
     unsigned long long sum = 0;
     long long received = 0;
     ssize_t got;
-    if (count != 3)
-        return fprintf(stderr, "usage: floor MEGABYTES FILE\n"), 2;
+    if (count != 3 && count != 4)
+        return fprintf(stderr, "usage: floor MEGABYTES FILE [BYTES]\n"), 2;
+    ssize_t most = count == 4 ? atol(argument[3]) : CHUNK;
     int listener = socket(AF_INET, SOCK_STREAM, 0);
     check(bind(listener, (struct sockaddr *)&address, sizeof address) == 0 && listen(listener, 1) == 0, "listen");
     check(getsockname(listener, (struct sockaddr *)&address, &length) == 0, "getsockname");
@@ -68,7 +70,10 @@ int main(int count, char **argument) {
     while ((got = read(from, data, CHUNK)) > 0) {
         for (ssize_t i = 0; i < got / 8; i++)
             sum = _mm_crc32_u64(sum, data[i]);
-        check(write(file, data, (size_t)got) == got, "write");
+        for (ssize_t at = 0; at < got; at += most) {
+            ssize_t size = got - at < most ? got - at : most;
+            check(write(file, (char *)data + at, (size_t)size) == size, "write");
+        }
         received += got;
     }
     double took = seconds() - start;
