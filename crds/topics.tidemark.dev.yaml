@@ -67,7 +67,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "Topic is a Kafka topic. A change that would delete records before their readers have read them is blocked, and `status` lists those readers. The guarantee and its exceptions: deploy/docs/explanation/guarantee.md."
+        description: "Topic is a Kafka topic. A change that would delete records before their readers have read them is blocked, and `status` lists those readers. The guarantee and its exceptions: docs/explanation/guarantee.md."
         properties:
           spec:
             description: A Kafka topic, and how long and how much each of its partitions keeps.

@@ -55,7 +55,7 @@ macro_rules! reasons {
             /// What it means and what to do about it, in Markdown.
             pub const fn page(self) -> &'static str {
                 match self {
-                    $(Self::$name => include_str!(concat!("../../deploy/docs/reasons/", stringify!($name), ".md")),)+
+                    $(Self::$name => include_str!(concat!("../../docs/reasons/", stringify!($name), ".md")),)+
                     Self::Unrecognized => "A newer version of Tidemark wrote this reason; its own `tidemark explain` has the page.\n",
                 }
             }

@@ -35,7 +35,7 @@ pub const FINALIZER: &str = "tidemark.dev/topic-data";
     plural = "topics",
     singular = "topic",
     namespaced,
-    doc = "Topic is a Kafka topic. A change that would delete records before their readers have read them is blocked, and `status` lists those readers. The guarantee and its exceptions: deploy/docs/explanation/guarantee.md.",
+    doc = "Topic is a Kafka topic. A change that would delete records before their readers have read them is blocked, and `status` lists those readers. The guarantee and its exceptions: docs/explanation/guarantee.md.",
     status = "TopicStatus",
     shortname = "tpc",
     category = "tidemark",

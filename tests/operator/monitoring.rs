@@ -26,7 +26,7 @@ const OF_THE_SCRAPE: [&str; 3] = ["namespace", "job", "instance"];
 const HOUR_MS: i64 = 3_600_000;
 
 /// The page that lists all metrics.
-const REFERENCE: &str = "deploy/docs/reference/metrics.md";
+const REFERENCE: &str = "docs/reference/metrics.md";
 
 #[test]
 fn monitoring_is_taken_and_names_what_there_is() {

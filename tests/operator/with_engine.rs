@@ -180,7 +180,7 @@ fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
 /// What the page of `SlowReader` says to a pipeline: it learns of a blocked change without waiting to a
 /// timeout.
 fn fails_at_once(kube: &KubeApi, topic: &Value) {
-    let page = std::fs::read_to_string(crate::support::peers::source("deploy/docs/reasons/SlowReader.md"));
+    let page = std::fs::read_to_string(crate::support::peers::source("docs/reasons/SlowReader.md"));
     let page = page.unwrap();
     let wait = |condition: &str, timeout: &str| {
         let line = format!("kubectl wait topic/NAME --for={condition} {timeout}");

@@ -455,6 +455,7 @@ fn the_top_level_holds_what_was_agreed() {
         "benches",
         "crds",
         "deploy",
+        "docs",
         "fuzz",
         "src",
         "tests",

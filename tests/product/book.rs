@@ -11,11 +11,11 @@ fn the_book_has_every_page_and_no_broken_link() {
     let shell = Shell::new("book")
         .with_programs(&peers::folder("publishing").join("env/bin"))
         .replacing("SOURCE", env!("CARGO_MANIFEST_DIR"));
-    let log = shell.run("mdbook build 'SOURCE/deploy/docs' --dest-dir \"$PWD/book\" 2>&1");
+    let log = shell.run("mdbook build 'SOURCE/docs' --dest-dir \"$PWD/book\" 2>&1");
     assert!(!log.contains("WARN") && !log.contains("ERROR"), "{log}");
     let remote = Regex::new(r#"<(script|link|img)[^>]*(src|href)="(https?:)?//"#).unwrap();
     for (page, _) in pages().iter().filter(|(page, _)| !page.ends_with("SUMMARY.md")) {
-        let Some(page) = page.strip_prefix("deploy/docs/") else {
+        let Some(page) = page.strip_prefix("docs/") else {
             continue;
         };
         let built = format!("book/{}", page.replace("README", "index").replace(".md", ".html"));
@@ -30,7 +30,7 @@ fn the_book_has_every_page_and_no_broken_link() {
     // As pages of the repository, and as a book.
     let check = "lychee --offline --include-fragments --no-progress --root-dir \"$PWD/book\"";
     shell.run(&format!(
-        "{check} 'SOURCE/README.md' 'SOURCE/.github/*.md' 'SOURCE/deploy/docs/**/*.md' 'book/**/*.html'"
+        "{check} 'SOURCE/README.md' 'SOURCE/.github/*.md' 'SOURCE/docs/**/*.md' 'book/**/*.html'"
     ));
     let broken = format!("echo '[a](book/index.html#nowhere)' > broken.md; {check} broken.md");
     ends_with(&shell.start(&broken), 2, "nowhere").unwrap();

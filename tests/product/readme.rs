@@ -51,7 +51,7 @@ fn pages() -> String {
 #[test]
 fn the_readme_stays_short() {
     let bytes = text().len();
-    assert!(bytes <= 9 * 1024, "{bytes} bytes: move details to deploy/docs");
+    assert!(bytes <= 9 * 1024, "{bytes} bytes: move details to docs");
 }
 
 #[test]

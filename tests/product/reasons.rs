@@ -7,7 +7,7 @@ use tidemark::resource::reason::Reason;
 
 #[test]
 fn the_binary_holds_every_page() {
-    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("deploy/docs/reasons");
+    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("docs/reasons");
     let written: BTreeSet<String> = fs::read_dir(directory)
         .unwrap()
         .map(|entry| {

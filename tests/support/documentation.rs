@@ -30,7 +30,7 @@ fn collect(folder: &Path, found: &mut Vec<PathBuf>) {
 /// Path in the source tree and text of the README and of each page of the book.
 pub fn pages() -> Vec<(String, String)> {
     let mut paths = vec![source("README.md")];
-    collect(&source("deploy/docs"), &mut paths);
+    collect(&source("docs"), &mut paths);
     paths.sort();
     let root = source("");
     let read = |path: PathBuf| {
@@ -109,10 +109,10 @@ pub fn script(text: &str) -> String {
     found.remove(0).text
 }
 
-/// All shell blocks of a page below `deploy/docs`. A block that is added fails the test until it is run.
+/// All shell blocks of a page below `docs`. A block that is added fails the test until it is run.
 #[track_caller]
 pub fn steps<const COUNT: usize>(page: &str) -> [String; COUNT] {
-    let page = format!("deploy/docs/{page}");
+    let page = format!("docs/{page}");
     let own = blocks()
         .into_iter()
         .filter(|block| block.info == "sh" && block.page == page);

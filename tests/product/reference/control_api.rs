@@ -146,7 +146,7 @@ fn document() -> Value {
 #[test]
 fn document_and_page() {
     let document = document();
-    is_current("deploy/docs/reference/openapi.json", &format!("{document:#}\n"));
+    is_current("docs/reference/openapi.json", &format!("{document:#}\n"));
     let mut text = format!(
         "# Control API\n\n{INTRODUCTION}\n\n[`openapi.json`](openapi.json) describes every parameter and field.\n"
     );

@@ -30,7 +30,7 @@ pub fn is_current(path: &str, text: &str) {
 #[track_caller]
 fn page_is_current(name: &str, text: &str) {
     let text = format!("<!-- Generated from the code; .github/CONTRIBUTING.md has the command. -->\n{text}");
-    is_current(&format!("deploy/docs/reference/{name}.md"), &text);
+    is_current(&format!("docs/reference/{name}.md"), &text);
 }
 
 /// A line of a table. Outside of code, nothing in a cell becomes markup.
