@@ -1,7 +1,7 @@
 # Shared by deploy/image/build and deploy/release/build.
 root=$(cd -P "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$root/Cargo.toml" | head -1)
-repository=$(sed -n 's/^repository = "\(.*\)"/\1/p' "$root/Cargo.toml")
+repository=${REPOSITORY_URL:-}
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$root" log -1 --format=%ct 2>/dev/null || echo 946684800)}
 umask 022
 
