@@ -2,12 +2,13 @@
 #   kubectl -n argocd patch configmap argocd-cm --patch-file deploy/argocd/argocd-cm.yaml
 data:
   resource.customizations.health.tidemark.dev_Topic: |
-    -- Health of a Topic for Argo CD. Goes into the ConfigMap argocd-cm under
-    -- resource.customizations.health.tidemark.dev_Topic (see argocd-cm.yaml), or into
-    -- resource_customizations/tidemark.dev/Topic/health.lua of Argo CD itself.
+    -- Health of a Topic or a KafkaCluster for Argo CD. Goes into the ConfigMap argocd-cm under
+    -- resource.customizations.health.tidemark.dev_KIND (see argocd-cm.yaml), or into
+    -- resource_customizations/tidemark.dev/KIND/health.lua of Argo CD itself.
     local health = { status = "Progressing", message = "Waiting for the operator" }
 
-    if obj.metadata.annotations ~= nil and obj.metadata.annotations["tidemark.dev/paused"] == "true" then
+    local annotations = obj.metadata.annotations or {}
+    if obj.kind == "Topic" and annotations["tidemark.dev/paused"] == "true" then
       return { status = "Suspended", message = "Paused by the annotation tidemark.dev/paused" }
     end
 
@@ -32,6 +33,47 @@ data:
     if found["Stalled"] ~= nil and found["Stalled"].status == "True" then
       health.status = "Degraded"
     elseif ready ~= nil and ready.status == "True" then
+      health.status = "Healthy"
+    elseif ready ~= nil and ready.reason == "ObserveOnly" then
+      -- The mode Observe asks for a verdict and no more. Not Suspended: the next sync wave would wait for ever.
+      health.status = "Healthy"
+    end
+    return health
+  resource.customizations.health.tidemark.dev_KafkaCluster: |
+    -- Health of a Topic or a KafkaCluster for Argo CD. Goes into the ConfigMap argocd-cm under
+    -- resource.customizations.health.tidemark.dev_KIND (see argocd-cm.yaml), or into
+    -- resource_customizations/tidemark.dev/KIND/health.lua of Argo CD itself.
+    local health = { status = "Progressing", message = "Waiting for the operator" }
+
+    local annotations = obj.metadata.annotations or {}
+    if obj.kind == "Topic" and annotations["tidemark.dev/paused"] == "true" then
+      return { status = "Suspended", message = "Paused by the annotation tidemark.dev/paused" }
+    end
+
+    local status = obj.status
+    if status == nil or status.conditions == nil then
+      return health
+    end
+    if status.observedGeneration ~= nil and obj.metadata.generation ~= nil
+      and status.observedGeneration ~= obj.metadata.generation then
+      health.message = "Waiting for the operator to see the last edit"
+      return health
+    end
+
+    local found = {}
+    for _, condition in ipairs(status.conditions) do
+      found[condition.type] = condition
+    end
+    local ready = found["Ready"]
+    if ready ~= nil then
+      health.message = ready.reason .. ": " .. (ready.message or "")
+    end
+    if found["Stalled"] ~= nil and found["Stalled"].status == "True" then
+      health.status = "Degraded"
+    elseif ready ~= nil and ready.status == "True" then
+      health.status = "Healthy"
+    elseif ready ~= nil and ready.reason == "ObserveOnly" then
+      -- The mode Observe asks for a verdict and no more. Not Suspended: the next sync wave would wait for ever.
       health.status = "Healthy"
     end
     return health

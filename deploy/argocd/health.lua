@@ -1,9 +1,10 @@
--- Health of a Topic for Argo CD. Goes into the ConfigMap argocd-cm under
--- resource.customizations.health.tidemark.dev_Topic (see argocd-cm.yaml), or into
--- resource_customizations/tidemark.dev/Topic/health.lua of Argo CD itself.
+-- Health of a Topic or a KafkaCluster for Argo CD. Goes into the ConfigMap argocd-cm under
+-- resource.customizations.health.tidemark.dev_KIND (see argocd-cm.yaml), or into
+-- resource_customizations/tidemark.dev/KIND/health.lua of Argo CD itself.
 local health = { status = "Progressing", message = "Waiting for the operator" }
 
-if obj.metadata.annotations ~= nil and obj.metadata.annotations["tidemark.dev/paused"] == "true" then
+local annotations = obj.metadata.annotations or {}
+if obj.kind == "Topic" and annotations["tidemark.dev/paused"] == "true" then
   return { status = "Suspended", message = "Paused by the annotation tidemark.dev/paused" }
 end
 
@@ -28,6 +29,9 @@ end
 if found["Stalled"] ~= nil and found["Stalled"].status == "True" then
   health.status = "Degraded"
 elseif ready ~= nil and ready.status == "True" then
+  health.status = "Healthy"
+elseif ready ~= nil and ready.reason == "ObserveOnly" then
+  -- The mode Observe asks for a verdict and no more. Not Suspended: the next sync wave would wait for ever.
   health.status = "Healthy"
 end
 return health
