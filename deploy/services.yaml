@@ -3,6 +3,8 @@
 # All of these lead to the pod whether or not it is ready. Its readiness is that of both containers, and the operator's says nothing
 # about Kafka: without its rights or while it starts, clients would lose an engine that serves them. There is no second pod that
 # could answer instead, so whether a connection is taken is the engine's own word.
+#
+# They select the first pod only: a further one of a StatefulSet that was scaled up has another volume, and refuses to start.
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,6 +14,7 @@ spec:
   selector:
     app.kubernetes.io/name: tidemark
     app.kubernetes.io/component: engine
+    apps.kubernetes.io/pod-index: "0"
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
 ---
@@ -26,6 +29,7 @@ spec:
   selector:
     app.kubernetes.io/name: tidemark
     app.kubernetes.io/component: engine
+    apps.kubernetes.io/pod-index: "0"
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
 ---
@@ -41,5 +45,6 @@ spec:
   selector:
     app.kubernetes.io/name: tidemark
     app.kubernetes.io/component: engine
+    apps.kubernetes.io/pod-index: "0"
   ports:
     - {name: metrics, port: 9098, targetPort: metrics}

@@ -8,6 +8,7 @@ metadata:
     app.kubernetes.io/component: engine
 spec:
   serviceName: tidemark-pods
+  # More would each have a volume of their own: the engine starts in the first pod only.
   replicas: 1
   # Ordered, a pod that never became ready would have to be deleted by hand before a corrected template takes effect.
   podManagementPolicy: Parallel
@@ -58,6 +59,10 @@ spec:
             - {name: TIDEMARK_ADVERTISE, value: "$(SERVICE).$(NAMESPACE).svc:9092"}
             # There is one copy: what a machine that stops has not flushed is gone.
             - {name: TIDEMARK_DURABILITY, value: interval=1s}
+            - name: TIDEMARK_POD_INDEX
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+          # Why an engine did not start is then in `kubectl describe pod`.
+          terminationMessagePolicy: FallbackToLogsOnError
           ports:
             - {name: kafka, containerPort: 9092}
           startupProbe:

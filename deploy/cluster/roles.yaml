@@ -95,7 +95,7 @@ rules:
     verbs: [patch]
   - apiGroups: [tidemark.dev]
     resources: [kafkaclusters]
-    verbs: [list, watch]
+    verbs: [get, list, watch]
   - apiGroups: [tidemark.dev]
     resources: [kafkaclusters/status]
     verbs: [patch]

@@ -14,5 +14,6 @@ spec:
     app.kubernetes.io/name: tidemark
     app.kubernetes.io/instance: tidemark
     app.kubernetes.io/component: engine
+    apps.kubernetes.io/pod-index: "0"
   ports:
     - {name: console, port: 9099, targetPort: console}

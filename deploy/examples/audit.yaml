@@ -1,4 +1,4 @@
-# Kept for ever, until somebody says otherwise; its data goes with the resource, but never behind a reader.
+# Kept for ever, until somebody says otherwise; its data goes with the resource, once its readers have read it.
 apiVersion: tidemark.dev/v1alpha1
 kind: Topic
 metadata:

@@ -1,4 +1,4 @@
-# A topic whose readers are known: billing must never lose an order, ad-hoc readers do not count.
+# A topic whose readers are known: no change may cost billing an order, ad-hoc readers do not count.
 apiVersion: tidemark.dev/v1alpha1
 kind: Topic
 metadata:

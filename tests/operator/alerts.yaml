@@ -42,7 +42,7 @@ tests:
             exp_annotations:
               summary: Retention deleted records of t that g had not read
               description: tidemark_reader_lost_records_total and the events of the Topic say how many.
-              runbook_url: https://tidemark.dev/source/docs/how-to/monitoring.md#tidemarkrecordslost
+              runbook_url: docs/how-to/monitoring.md#tidemarkrecordslost
       - {eval_time: 55m, alertname: TidemarkRecordsLost}
 
   - name: a loss before the engine was scraped for the first time
@@ -83,13 +83,13 @@ tests:
           - exp_labels: {severity: warning, namespace: n, reason: SlowReader}
             exp_annotations:
               summary: "1 Topics are not ready: SlowReader"
-              description: "`kubectl get topics -A` shows which; `tidemark explain SlowReader` says what to do."
-              runbook_url: https://tidemark.dev/source/docs/reasons/SlowReader.md
+              description: "`kubectl get topics.tidemark.dev -A` shows which; `tidemark explain SlowReader` says what to do."
+              runbook_url: docs/reasons/SlowReader.md
           - exp_labels: {severity: warning, namespace: n, reason: EngineUnreachable}
             exp_annotations:
               summary: "1 Topics are not ready: EngineUnreachable"
-              description: "`kubectl get topics -A` shows which; `tidemark explain EngineUnreachable` says what to do."
-              runbook_url: https://tidemark.dev/source/docs/reasons/EngineUnreachable.md
+              description: "`kubectl get topics.tidemark.dev -A` shows which; `tidemark explain EngineUnreachable` says what to do."
+              runbook_url: docs/reasons/EngineUnreachable.md
       - eval_time: 70m
         alertname: TidemarkEngineUnreachable
         exp_alerts: &unreachable
@@ -97,7 +97,7 @@ tests:
             exp_annotations:
               summary: The operator cannot reach its engine
               description: "Check the container `engine` of the pod: `kubectl logs POD -c engine`."
-              runbook_url: https://tidemark.dev/source/docs/reasons/EngineUnreachable.md
+              runbook_url: docs/reasons/EngineUnreachable.md
       - eval_time: 70m
         alertname: TidemarkStorageUnhealthy
         exp_alerts: &unhealthy
@@ -105,7 +105,7 @@ tests:
             exp_annotations:
               summary: "The engine takes no records: DiskFull"
               description: "`tidemark explain DiskFull` says what to do."
-              runbook_url: https://tidemark.dev/source/docs/reasons/DiskFull.md
+              runbook_url: docs/reasons/DiskFull.md
       - eval_time: 70m
         alertname: TidemarkRetentionBlocked
         exp_alerts: &blocked
@@ -113,7 +113,7 @@ tests:
             exp_annotations:
               summary: "Records past their limit are not deleted: future_timestamp"
               description: The volume may fill up. The status of the Topic names the partition and what to do.
-              runbook_url: https://tidemark.dev/source/docs/how-to/monitoring.md#tidemarkretentionblocked
+              runbook_url: docs/how-to/monitoring.md#tidemarkretentionblocked
       - eval_time: 70m
         alertname: TidemarkVolumeTooSmall
         exp_alerts: &too_small
@@ -121,7 +121,7 @@ tests:
             exp_annotations:
               summary: 1 Topics can come to hold more than their volume
               description: "`kubectl get events -A --field-selector reason=WorstCaseExceedsVolume` shows which; `tidemark explain WorstCaseExceedsVolume` says what to do."
-              runbook_url: https://tidemark.dev/source/docs/reasons/WorstCaseExceedsVolume.md
+              runbook_url: docs/reasons/WorstCaseExceedsVolume.md
       - eval_time: 70m
         alertname: TidemarkReaderInDanger
         exp_alerts: &danger
@@ -129,7 +129,7 @@ tests:
             exp_annotations:
               summary: 1 readers are about to lose records
               description: tidemark_reader_headroom_seconds and the events of the Topics say which.
-              runbook_url: https://tidemark.dev/source/docs/how-to/monitoring.md#tidemarkreaderindanger
+              runbook_url: docs/how-to/monitoring.md#tidemarkreaderindanger
       - {eval_time: 70m, alertname: TidemarkEngineNotScraped}
 
   - name: nothing resolves because its target has ended, before that itself is an alert
@@ -149,7 +149,7 @@ tests:
             exp_annotations: &engine_gone_why
               summary: "The engine is not scraped: it is unknown whether readers lose records"
               description: "Its metrics come through the operator in the same pod: check the pod first, then the Service tidemark-metrics."
-              runbook_url: https://tidemark.dev/source/docs/reasons/EngineUnreachable.md
+              runbook_url: docs/reasons/EngineUnreachable.md
       - eval_time: 77m
         alertname: TidemarkOperatorNotScraped
         exp_alerts: &operator_gone
@@ -157,7 +157,7 @@ tests:
             exp_annotations: &operator_gone_why
               summary: "The operator is not scraped: it is unknown whether Topics are in force"
               description: Check the pod first, then the Service tidemark-metrics. Clients of the engine do not need the operator.
-              runbook_url: https://tidemark.dev/source/docs/how-to/monitoring.md#tidemarkoperatornotscraped
+              runbook_url: docs/how-to/monitoring.md#tidemarkoperatornotscraped
       - {eval_time: 20h, alertname: TidemarkEngineNotScraped, exp_alerts: *engine_gone}
       - {eval_time: 20h, alertname: TidemarkOperatorNotScraped, exp_alerts: *operator_gone}
 

@@ -1,14 +1,11 @@
 apiVersion: v2
 name: tidemark
-description: Kafka topics whose retention never deletes a record that a reader has not read
+description: Blocks changes of Kafka topic retention that would delete unread records
 type: application
-version: 0.1.0
-appVersion: 0.1.0
-# The engine is a native sidecar, whose restarts Kubernetes counts as it should from here on.
-kubeVersion: ">=1.33.0-0"
-home: https://tidemark.dev/source
-sources:
-  - https://tidemark.dev/source
+version: 0.2.0
+appVersion: 0.2.0
+# The rules of the Topic's schema compare with the stored object, which API servers do from 1.30 on.
+kubeVersion: ">=1.30.0-0"
 keywords: [kafka, retention, operator, event streaming]
 annotations:
   artifacthub.io/license: Apache-2.0
@@ -16,10 +13,14 @@ annotations:
   artifacthub.io/operatorCapabilities: Seamless Upgrades
   artifacthub.io/changes: |
     - kind: added
-      description: First version
+      description: Kubernetes 1.30 to 1.32, OpenShift, extra volumes, an image digest, common labels, the webhook's port
+    - kind: security
+      description: operator.namespaces grants no access to Secrets
+    - kind: fixed
+      description: Services select the first pod only, and long release names are shortened
   artifacthub.io/images: |
     - name: tidemark
-      image: tidemark:0.1.0
+      image: tidemark:0.2.0
   artifacthub.io/crds: |
     - kind: Topic
       version: v1alpha1

@@ -1,11 +1,19 @@
 # Values of the chart. With none of them set, the chart gives the same objects as `kubectl apply -k deploy/cluster` and
-# `kubectl apply -k deploy/`. A key that is not in here is refused.
+# `kubectl apply -k deploy/`, but for engine.oldMetricNames. A key that is not in here is refused.
+
+# NAME, which the names of all objects begin with; at most 52 characters. When empty it is RELEASE-tidemark, or RELEASE if that contains
+# `tidemark`; a longer one is cut and gets a hash. The claim is named after it: another NAME starts with an empty volume.
+fullnameOverride: ""
+# More labels of every object and pod; no selector uses them.
+commonLabels: {}
 
 # The image that engine and operator run.
 image:
   repository: tidemark
   # The chart's appVersion when empty.
   tag: ""
+  # sha256:…; it takes the place of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   # Secrets with credentials of the registry: [{name: registry}]
   pullSecrets: []
@@ -17,10 +25,14 @@ engine:
   advertise: ""
   # When a record is on disk: page-cache, or interval=TIME. There is one copy: what a machine that stops has not flushed is gone.
   durability: interval=1s
+  # Export the engine's metrics also under their names without the prefix tidemark_.
+  oldMetricNames: false
   # Further arguments of `tidemark engine`: [--auto-create-topics]
   args: []
   # Further environment variables of the container: [{name: TIDEMARK_HEADROOM_ALERT, value: 2h}]
   env: []
+  # Mounts of extraVolumes in the container.
+  extraVolumeMounts: []
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 1Gi}
@@ -34,17 +46,26 @@ storage:
   existingClaim: ""
 
 operator:
-  # Namespaces whose Topics are kept; the release's own when empty. They must exist: each gets a Role and its binding.
+  # Namespaces whose Topics are kept, besides the release's own. They must exist: each gets a Role and its binding. It does not cover Secrets.
   namespaces: []
+  # False keeps the Topics of `namespaces` only, where another release has those of this namespace.
+  ownNamespace: true
   # Keep the Topics of all namespaces.
   allNamespaces: false
   # Which Topics are this engine's, as in `kubectl get -l`. What two engines select must not overlap.
   selector: "!tidemark.dev/engine"
   # Further environment variables of the container: [{name: TIDEMARK_RESYNC, value: 5m}]
   env: []
+  # Mounts of extraVolumes in the container. For sasl.tokenFile of a KafkaCluster: [{name: kafka, mountPath: /var/run/secrets/tidemark}]
+  extraVolumeMounts: []
   resources:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {memory: 256Mi}
+
+# The operator's account.
+serviceAccount:
+  # For the workload identity of a cloud, for example.
+  annotations: {}
 
 # Where Kafka clients connect. With type NodePort or LoadBalancer and engine.advertise, all clients use the outside address.
 service:
@@ -82,6 +103,8 @@ admission:
   enabled: false
   # warn: the change goes through and stays pending. deny: it is refused.
   effect: warn
+  # The port of the pod that API servers connect to. The firewall of a private GKE cluster admits 10250.
+  port: 9443
   # generated: the operator makes its certificate in memory. mounted: it is in the Secret NAME-admission, from cert-manager for example.
   certificate: generated
   # Of the ValidatingWebhookConfiguration: {cert-manager.io/inject-ca-from: tidemark/tidemark-admission}
@@ -100,6 +123,8 @@ monitoring:
   # For the Prometheus operator, whose definitions must be there.
   serviceMonitor: false
   rules: false
+  # Where your people read the source tree; each alert's runbook_url is this and a path below docs/: https://git.example.org/tidemark/blob/main
+  runbookBase: ""
   # A ConfigMap that Grafana's sidecar finds by its label grafana_dashboard. One release has it for all.
   dashboard: false
   # More labels of these objects, by which your Prometheus finds them.
@@ -111,6 +136,16 @@ crds:
   enabled: true
   # Leave them when the release goes. With false every Topic of the cluster goes with them; their data stays.
   keep: true
+
+# Leave user, group and fsGroup of the pods to OpenShift, which refuses ids outside the range of the namespace. Otherwise they are 65532.
+openshift: false
+# Fields that replace those of the pods' and the containers' security contexts, which meet the Pod Security Standard `restricted`.
+podSecurityContext: {}
+securityContext: {}
+
+# Further volumes of the pod, for engine.extraVolumeMounts and operator.extraVolumeMounts:
+# [{name: kafka, projected: {sources: [{serviceAccountToken: {path: token, audience: kafka}}]}}]
+extraVolumes: []
 
 podAnnotations: {}
 podLabels: {}

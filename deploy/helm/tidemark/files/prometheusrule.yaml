@@ -1,1 +1,100 @@
-../../../monitoring/prometheusrule.yaml
+# An alert whose target is gone would resolve as if all were well. So those about a state keep firing for longer than it takes until
+# TidemarkEngineNotScraped or TidemarkOperatorNotScraped fires. No rule depends on how the scrape calls its jobs.
+# Each runbook_url is a path in the source tree; docs/how-to/kubernetes.md shows how to put the address of your copy before it.
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: tidemark
+  labels:
+    app.kubernetes.io/name: tidemark
+    app.kubernetes.io/instance: tidemark
+    app.kubernetes.io/part-of: tidemark
+spec:
+  groups:
+    - name: tidemark
+      rules:
+        - alert: TidemarkEngineNotScraped
+          expr: >-
+            group by (namespace, job) (last_over_time(tidemark_build_info[1d])) unless group by (namespace, job) (tidemark_build_info)
+            or absent_over_time(tidemark_build_info[1d])
+          for: 5m
+          labels: {severity: critical}
+          annotations:
+            summary: "The engine is not scraped: it is unknown whether readers lose records"
+            description: "Its metrics come through the operator in the same pod: check the pod first, then the Service tidemark-metrics."
+            runbook_url: docs/reasons/EngineUnreachable.md
+        - alert: TidemarkOperatorNotScraped
+          expr: >-
+            group by (namespace, job) (last_over_time(tidemark_operator_build_info[1d])) unless group by (namespace, job) (tidemark_operator_build_info)
+            or absent_over_time(tidemark_operator_build_info[1d])
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "The operator is not scraped: it is unknown whether Topics are in force"
+            description: "Check the pod first, then the Service tidemark-metrics. Clients of the engine do not need the operator."
+            runbook_url: docs/how-to/monitoring.md#tidemarkoperatornotscraped
+        - alert: TidemarkTopicNotReady
+          expr: sum by (namespace, reason) (tidemark_operator_topics{ready!="True", reason!="ObserveOnly"}) > 0
+          for: 15m
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $value }} Topics are not ready: {{ $labels.reason }}"
+            description: "`kubectl get topics.tidemark.dev -A` shows which; `tidemark explain {{ $labels.reason }}` says what to do."
+            runbook_url: "docs/reasons/{{ $labels.reason }}.md"
+        - alert: TidemarkEngineUnreachable
+          expr: sum by (namespace) (tidemark_operator_topics{reason="EngineUnreachable"}) > 0
+          for: 2m
+          keep_firing_for: 10m
+          labels: {severity: critical}
+          annotations:
+            summary: The operator cannot reach its engine
+            description: "Check the container `engine` of the pod: `kubectl logs POD -c engine`."
+            runbook_url: docs/reasons/EngineUnreachable.md
+        - alert: TidemarkStorageUnhealthy
+          expr: max by (namespace, reason) (tidemark_storage_healthy == 0)
+          for: 2m
+          keep_firing_for: 10m
+          labels: {severity: critical}
+          annotations:
+            summary: "The engine takes no records: {{ $labels.reason }}"
+            description: "`tidemark explain {{ $labels.reason }}` says what to do."
+            runbook_url: "docs/reasons/{{ $labels.reason }}.md"
+        - alert: TidemarkRetentionBlocked
+          expr: sum by (namespace, topic, reason) (tidemark_retention_blocked) > 0
+          for: 1h
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "Records past their limit are not deleted: {{ $labels.reason }}"
+            description: "The volume may fill up. The status of the Topic names the partition and what to do."
+            runbook_url: docs/how-to/monitoring.md#tidemarkretentionblocked
+        - alert: TidemarkVolumeTooSmall
+          expr: sum by (namespace) (tidemark_operator_topics_over_capacity) > 0
+          for: 15m
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $value }} Topics can come to hold more than their volume"
+            description: "`kubectl get events -A --field-selector reason=WorstCaseExceedsVolume` shows which; `tidemark explain WorstCaseExceedsVolume` says what to do."
+            runbook_url: docs/reasons/WorstCaseExceedsVolume.md
+        - alert: TidemarkReaderInDanger
+          expr: sum by (namespace) (tidemark_readers_low_headroom) > 0
+          for: 5m
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $value }} readers are about to lose records"
+            description: "tidemark_reader_headroom_seconds and the events of the Topics say which."
+            runbook_url: docs/how-to/monitoring.md#tidemarkreaderindanger
+        # The second part is for losses before the first scrape of a reader, as of an engine that was off for long.
+        - alert: TidemarkRecordsLost
+          expr: >-
+            sum by (namespace, topic, reader) (increase(tidemark_reader_lost_records_total[15m]) > 0 or tidemark_reader_lost_records_total > 0
+            unless tidemark_reader_lost_records_total offset 15m) > 0
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "Retention deleted records of {{ $labels.topic }} that {{ $labels.reader }} had not read"
+            description: "tidemark_reader_lost_records_total and the events of the Topic say how many."
+            runbook_url: docs/how-to/monitoring.md#tidemarkrecordslost

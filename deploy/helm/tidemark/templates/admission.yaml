@@ -38,18 +38,18 @@ roleRef:
   name: {{ $global }}
 subjects:
   - kind: ServiceAccount
-    name: {{ $name }}
-    namespace: {{ $.Release.Namespace }}
+    name: {{ quote $name }}
+    namespace: {{ quote $.Release.Namespace }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-admission
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "tidemark.labels" $ | nindent 4 }}
 spec:
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.selector" $ | nindent 4 }}
+  selector: {{- include "tidemark.firstPod" $ | nindent 4 }}
   ports:
     - {name: admission, port: 443, targetPort: admission}
 {{- end }}

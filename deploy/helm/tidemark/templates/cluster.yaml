@@ -1,17 +1,24 @@
 {{- /*
-What a cluster has once. The definitions are templates because Helm never upgrades what is in a folder `crds`; they go in as text, so that
+What a cluster has once. The definitions are templates because Helm never upgrades what is in a folder `crds`; their specs go in as text, so that
 their 64-bit bounds stay what they are.
 */}}
 {{- if .Values.crds.enabled }}
 {{- $annotations := dict "kustomize.toolkit.fluxcd.io/prune" "disabled" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false" }}
 {{- $keep := .Values.crds.keep | ternary (dict "helm.sh/resource-policy" "keep") dict }}
-{{- $metadata := printf "\nmetadata:\n  annotations: %s\n" (merge $annotations $keep | toJson) }}
-{{ .Files.Get "files/kafkaclusters.tidemark.dev.yaml" | replace "\nmetadata:\n" $metadata }}
+{{- $common := merge (dict) (.Values.commonLabels | default dict) (dict "app.kubernetes.io/part-of" "tidemark") }}
+{{- range list "kafkaclusters" "topics" }}
+{{- $text := $.Files.Get (printf "files/%s.tidemark.dev.yaml" .) | splitn "\nspec:\n" 2 }}
+{{- $head := fromYaml $text._0 }}
+{{- $_ := set $head.metadata "annotations" (merge $annotations $keep) }}
+{{- $_ := mergeOverwrite $head.metadata.labels $common }}
 ---
-{{ .Files.Get "files/topics.tidemark.dev.yaml" | replace "\nmetadata:\n" $metadata }}
+{{ toYaml $head }}
+spec:
+{{ $text._1 }}
+{{- end }}
 {{- range splitList "\n---\n" (.Files.Get "files/roles.yaml") }}
 {{- $role := fromYaml . }}
-{{- $labels := merge (dict "app.kubernetes.io/part-of" "tidemark") ($role.metadata.labels | default dict) }}
+{{- $labels := merge ($role.metadata.labels | default dict) $common }}
 {{- $_ := set $role.metadata "labels" $labels }}
 {{- if $keep }}{{ $_ := set $role.metadata "annotations" $keep }}{{ end }}
 ---

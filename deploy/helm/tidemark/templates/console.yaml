@@ -4,11 +4,11 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "tidemark.name" . }}-console
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
 spec:
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.selector" . | nindent 4 }}
+  selector: {{- include "tidemark.firstPod" . | nindent 4 }}
   ports:
     - {name: console, port: 9099, targetPort: console}
 {{- end }}

@@ -6,15 +6,20 @@
 {{- if $object.spec.selector }}
 {{- $_ := set $object.spec.selector.matchLabels "app.kubernetes.io/instance" $name }}
 {{- end }}
+{{- with $base := $.Values.monitoring.runbookBase }}
+{{- range $object.spec.groups }}
+{{- range .rules }}
+{{- $_ := set .annotations "runbook_url" (printf "%s/%s" (trimSuffix "/" $base) .annotations.runbook_url) }}
+{{- end }}
+{{- end }}
+{{- end }}
 ---
 apiVersion: {{ $object.apiVersion }}
 kind: {{ $object.kind }}
 metadata:
-  name: {{ $name }}
-  namespace: {{ $.Release.Namespace }}
-  labels:
-    {{- include "tidemark.labels" $ | nindent 4 }}
-    {{- with $.Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  name: {{ quote $name }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{- include "tidemark.labelsWith" (list $ $.Values.monitoring.labels) | nindent 4 }}
 spec: {{- toYaml $object.spec | nindent 2 }}
 {{- end }}
 {{- end }}
@@ -24,11 +29,9 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-dashboard
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "tidemark.labels" . | nindent 4 }}
-    grafana_dashboard: "1"
-    {{- with .Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  namespace: {{ quote .Release.Namespace }}
+  {{- $labels := mergeOverwrite (dict "grafana_dashboard" "1") (.Values.monitoring.labels | default dict) }}
+  labels: {{- include "tidemark.labelsWith" (list . $labels) | nindent 4 }}
 data:
   tidemark.json: {{ .Files.Get "files/tidemark.json" | toJson }}
 {{- end }}

@@ -3,8 +3,8 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ include "tidemark.name" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "tidemark.name" . | quote }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
 spec:
   podSelector:
@@ -23,7 +23,7 @@ spec:
     {{- if .Values.admission.enabled }}
     # From anywhere: API servers have no namespace, and no address that is known here.
     - ports:
-        - {protocol: TCP, port: 9443}
+        - {protocol: TCP, port: {{ include "tidemark.admissionPort" . }}}
     {{- end }}
     {{- if .Values.console.enabled }}
     - from:

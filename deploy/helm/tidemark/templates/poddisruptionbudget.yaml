@@ -2,8 +2,8 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "tidemark.name" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "tidemark.name" . | quote }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1

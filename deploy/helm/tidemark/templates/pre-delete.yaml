@@ -4,7 +4,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-release
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
   annotations:
     helm.sh/hook: pre-delete
@@ -18,7 +18,7 @@ spec:
         app.kubernetes.io/component: hook
     spec:
       restartPolicy: OnFailure
-      serviceAccountName: {{ $name }}
+      serviceAccountName: {{ quote $name }}
       automountServiceAccountToken: true
       {{- range $key := list "nodeSelector" "tolerations" }}
       {{- with get $.Values $key }}
@@ -28,23 +28,20 @@ spec:
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{ toJson . }}
       {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        seccompProfile: {type: RuntimeDefault}
+      securityContext: {{- include "tidemark.podSecurityContext" . | nindent 8 }}
       containers:
         - name: release
-          image: {{ include "tidemark.image" . }}
+          image: {{ include "tidemark.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - release-topics
             {{- if .Values.operator.allNamespaces }}
             - --all-namespaces
             {{- else }}
-            - --namespace={{ join "," .Values.operator.namespaces | default .Release.Namespace }}
+            - --namespace={{ include "tidemark.namespaces" . }}
             {{- end }}
             {{- with .Values.operator.selector }}
             - {{ printf "--selector=%s" . | quote }}
             {{- end }}
           resources: {{- toYaml .Values.operator.resources | nindent 12 }}
-          securityContext: {{- include "tidemark.restricted" . | nindent 12 }}
+          securityContext: {{- include "tidemark.securityContext" . | nindent 12 }}

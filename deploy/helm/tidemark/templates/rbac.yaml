@@ -2,25 +2,28 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
+  {{- with (.Values.serviceAccount | default dict).annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
 rules:
-  {{- include "tidemark.topicRules" . | nindent 2 }}
+  {{- include "tidemark.topicRules" (dict "secrets" true) | nindent 2 }}
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    resourceNames: [{{ $name }}]
+    resourceNames: [{{ quote $name }}]
     verbs: [get, update]
 {{- range without .Values.operator.namespaces .Release.Namespace }}
 ---
@@ -29,10 +32,10 @@ kind: Role
 metadata:
   # The release's namespace is in the name: releases of two namespaces may keep Topics of a third.
   name: {{ $.Release.Namespace }}-{{ $name }}
-  namespace: {{ . }}
+  namespace: {{ quote . }}
   labels: {{- include "tidemark.labels" $ | nindent 4 }}
 rules:
-  {{- include "tidemark.topicRules" $ | nindent 2 }}
+  {{- include "tidemark.topicRules" (dict "secrets" false) | nindent 2 }}
 {{- end }}
 {{- range prepend (without .Values.operator.namespaces .Release.Namespace) .Release.Namespace }}
 {{- $role := eq . $.Release.Namespace | ternary $name (printf "%s-%s" $.Release.Namespace $name) }}
@@ -40,17 +43,17 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ $role }}
-  namespace: {{ . }}
+  name: {{ quote $role }}
+  namespace: {{ quote . }}
   labels: {{- include "tidemark.labels" $ | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ $role }}
+  name: {{ quote $role }}
 subjects:
   - kind: ServiceAccount
-    name: {{ $name }}
-    namespace: {{ $.Release.Namespace }}
+    name: {{ quote $name }}
+    namespace: {{ quote $.Release.Namespace }}
 {{- end }}
 {{- if .Values.operator.allNamespaces }}
 ---
@@ -66,6 +69,6 @@ roleRef:
   name: tidemark-operator
 subjects:
   - kind: ServiceAccount
-    name: {{ $name }}
-    namespace: {{ .Release.Namespace }}
+    name: {{ quote $name }}
+    namespace: {{ quote .Release.Namespace }}
 {{- end }}

@@ -5,7 +5,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}-engine
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
 automountServiceAccountToken: false
 ---
@@ -13,7 +13,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}-engine
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
   annotations:
     kubernetes.io/service-account.name: {{ $name }}-engine
@@ -28,11 +28,11 @@ type: kubernetes.io/service-account-token
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
 spec:
-  secretName: {{ .Values.secure.tlsSecret | default (printf "%s-tls" $name) }}
+  secretName: {{ .Values.secure.tlsSecret | default (printf "%s-tls" $name) | quote }}
   dnsNames: {{ list (printf "%s.%s.svc" $name .Release.Namespace) (ternary "" $host $isAddress) | compact | uniq | toJson }}
   {{- if $isAddress }}
   ipAddresses: [{{ trimAll "[]" $host | quote }}]

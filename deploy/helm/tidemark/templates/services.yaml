@@ -3,8 +3,8 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -14,7 +14,7 @@ spec:
   type: {{ .Values.service.type }}
   {{- end }}
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.selector" . | nindent 4 }}
+  selector: {{- include "tidemark.firstPod" . | nindent 4 }}
   ports:
     - name: kafka
       port: {{ include "tidemark.port" . }}
@@ -27,12 +27,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-pods
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.selector" . | nindent 4 }}
+  selector: {{- include "tidemark.firstPod" . | nindent 4 }}
   ports:
     - {name: kafka, port: {{ include "tidemark.port" . }}, targetPort: kafka}
 ---
@@ -40,13 +40,13 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-metrics
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels:
     {{- include "tidemark.labels" . | nindent 4 }}
     app.kubernetes.io/component: metrics
 spec:
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.selector" . | nindent 4 }}
+  selector: {{- include "tidemark.firstPod" . | nindent 4 }}
   ports:
     - {name: metrics, port: 9098, targetPort: metrics}
 {{- with .Values.external }}
@@ -56,13 +56,13 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-external
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "tidemark.labels" $ | nindent 4 }}
   annotations: {{ toJson .annotations }}
 spec:
   type: {{ .type }}
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.selector" $ | nindent 4 }}
+  selector: {{- include "tidemark.firstPod" $ | nindent 4 }}
   ports:
     - name: kafka
       port: 9094

@@ -1,0 +1,63 @@
+{{- /*
+What values.schema.json cannot say, because it takes two values or the release's name. Helm renders before it creates anything, so a failure
+here leaves nothing half installed. This file makes no object.
+*/}}
+
+{{- /* A quantity of Kubernetes as a plain number. */}}
+{{- define "tidemark.quantity" -}}
+{{- $factors := dict "n" 1e-9 "u" 1e-6 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18 }}
+{{- $factor := 1 }}
+{{- range list "Ki" "Mi" "Gi" "Ti" "Pi" "Ei" }}{{ $factor = mul $factor 1024 }}{{ $_ := set $factors . $factor }}{{ end }}
+{{- $unit := regexFind "[a-zA-Z]*$" (toString .) }}
+{{- mulf (trimSuffix $unit (toString .)) (get $factors $unit | default 1) }}
+{{- end }}
+
+{{- $name := include "tidemark.name" . }}
+{{- /* The name of a Service may begin with a digit from 1.36 on. */}}
+{{- $first := semverCompare ">=1.36.0-0" .Capabilities.KubeVersion.Version | ternary "[a-z0-9]" "[a-z]" }}
+{{- if not (regexMatch (printf "^%s[-a-z0-9]*$" $first) $name) }}
+{{- fail (printf "at '/fullnameOverride': %q cannot name a Service; set a name that begins with a letter and has no dot" $name) }}
+{{- end }}
+
+{{- $instance := get (.Values.podLabels | default dict) "app.kubernetes.io/instance" | default $name }}
+{{- if ne $instance $name }}
+{{- fail (printf "at '/podLabels/app.kubernetes.io~1instance': %q is not %q, by which the pod is selected; remove it" $instance $name) }}
+{{- end }}
+
+{{- if and .Values.external.advertise .Values.external.nodePort }}
+{{- if eq (toString .Values.external.nodePort) (toString .Values.service.nodePort) }}
+{{- fail (printf "at '/external/nodePort': %v is service.nodePort too; choose another port" .Values.external.nodePort) }}
+{{- end }}
+{{- end }}
+
+{{- $volumes := list }}
+{{- range $index, $volume := .Values.extraVolumes }}
+{{- if has $volume.name $volumes }}
+{{- fail (printf "at '/extraVolumes/%d/name': %q is there twice; rename one" $index $volume.name) }}
+{{- end }}
+{{- $volumes = append $volumes $volume.name }}
+{{- end }}
+
+{{- range $container := list "engine" "operator" }}
+{{- $values := get $.Values $container }}
+{{- $paths := list }}
+{{- range $index, $mount := $values.extraVolumeMounts }}
+{{- $path := printf "/%s/extraVolumeMounts/%d" $container $index }}
+{{- if not (has $mount.name $volumes) }}
+{{- fail (printf "at '%s/name': there is no volume %q; add it to extraVolumes" $path $mount.name) }}
+{{- end }}
+{{- if has $mount.mountPath $paths }}
+{{- fail (printf "at '%s/mountPath': %q is there twice; choose another path" $path $mount.mountPath) }}
+{{- end }}
+{{- $paths = append $paths $mount.mountPath }}
+{{- end }}
+
+{{- $resources := $values.resources | default dict }}
+{{- range $resource, $request := $resources.requests }}
+{{- with $limit := get ($resources.limits | default dict) $resource }}
+{{- if gt (include "tidemark.quantity" $request | float64) (include "tidemark.quantity" $limit | float64) }}
+{{- fail (printf "at '/%s/resources/requests/%s': %v is above the limit %v; raise the limit too" $container $resource $request $limit) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
