@@ -1,4 +1,4 @@
-//! What the readers of a Kafka cluster cost: `cargo bench --features peers --bench cluster [-- TOPICS]`, by
+//! What the readers of a Kafka cluster cost: `cargo bench --bench cluster [-- TOPICS]`, by
 //! default 1,000 Topics.
 //!
 //! Three real brokers, 12 partitions a topic, a group for every second topic that reads two of them. Requests
@@ -6,8 +6,9 @@
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    dead_code,
-    reason = "what a measurement needs it takes, or fails; the tests use the rest"
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "what a measurement needs it takes, or fails; it prints its figures"
 )]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,8 +30,7 @@ use tidemark::telemetry::exposition::Exposition;
 use tidemark::wire::broker::NewTopic;
 use tidemark::wire::client::{Client, ClientRecord};
 
-#[path = "../tests/support/mod.rs"]
-mod support;
+use tidemark_testkit as support;
 
 use support::kafka::Kafka;
 use support::temp::TempDir;

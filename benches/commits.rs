@@ -3,6 +3,7 @@
 //! run, and prints both rates with their ratio.
 //!
 //! `TIDEMARK_BENCH_DIR` is where the store goes (default: where this is run).
+#![allow(clippy::print_stdout, reason = "it prints its figures")]
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

@@ -3,6 +3,7 @@
 //!
 //! `cargo bench --bench log [append|check|open|pass]…`; `TIDEMARK_BENCH_DIR` is where the files go (default:
 //! a temporary directory).
+#![allow(clippy::print_stdout, reason = "it prints its figures")]
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;

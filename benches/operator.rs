@@ -1,4 +1,4 @@
-//! What Topics cost: `cargo bench --features peers --bench operator [-- [ready | costs] TOPICS…]`, by default
+//! What Topics cost: `cargo bench --bench operator [-- [ready | costs] TOPICS…]`, by default
 //! both parts with 1,000 and 10,000.
 //!
 //! A real API server and etcd, and the operator as a process under its Role. `ready` takes the time from each
@@ -7,8 +7,9 @@
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    dead_code,
-    reason = "what a measurement needs it takes, or fails; the tests use the rest"
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "what a measurement needs it takes, or fails; it prints its figures"
 )]
 
 use std::collections::HashMap;
@@ -23,16 +24,11 @@ use crate::running::{NAMESPACE, Operator};
 use crate::support::kube::KubeApi;
 use crate::support::tidemark::Tidemark;
 
-#[path = "../tests/operator/fleet.rs"]
-mod fleet;
-#[path = "../tests/operator/proxy.rs"]
-mod proxy;
-#[path = "../tests/operator/running.rs"]
-mod running;
-#[path = "../tests/operator/stub.rs"]
-mod stub;
-#[path = "../tests/support/mod.rs"]
-mod support;
+use tidemark_testkit as support;
+use tidemark_testkit::operator::fleet;
+use tidemark_testkit::operator::proxy;
+use tidemark_testkit::operator::running;
+use tidemark_testkit::operator::stub;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

@@ -1,5 +1,6 @@
 //! What planning and checks cost. `cargo bench --bench retention` prints the least, the median and the most
 //! of a number of rounds, and the goal beside it.
+#![allow(clippy::print_stdout, reason = "it prints its figures")]
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 

@@ -1,35 +1,48 @@
-//! Tidemark: Kafka topics whose retention never takes a record that a reader has not read.
+//! Tidemark blocks changes of Kafka topic retention that would delete unread records.
 //!
-//! The modules, from top to bottom; each imports only from those below it:
+//! Most people use the binary. This library is for programs around it:
 //!
-//! | module | what it is |
+//! | to | use |
 //! |---|---|
-//! | [`commands`] | the command line |
-//! | [`console`] | pages about one engine |
-//! | [`operator`] | keeps declared Topics in force on one engine, which it reaches through one narrow trait |
-//! | [`engine`] | owns a data directory; nothing else knows how to delete |
-//! | [`cluster`] | the same guard on an existing Apache Kafka cluster, over the Kafka protocol alone |
-//! | [`groups`] | consumer groups, their positions, and consumers without a group |
-//! | [`wire`] | the Kafka protocol |
-//! | [`store`] | what must be remembered and Kafka's own files do not hold: one transactional file |
-//! | [`log`] | one partition on disk, in Kafka's own format |
-//! | [`retention`] | pure: what a pass deletes, and who would lose by a change |
-//! | [`resource`] | pure: the Topic resource, its settings and units, and the words that engine and operator share |
-//! | [`telemetry`] | clocks, metrics, tracing |
-// A print panics when its reader has gone; `commands::output` does not.
-#![deny(clippy::print_stdout, clippy::print_stderr)]
-#[cfg(test)]
-extern crate self as tidemark;
+//! | watch or write the resources with `kube` | [`Topic`], [`KafkaCluster`], [`Reason`] |
+//! | validate manifests as `tidemark run` does | [`read_manifests`] |
+//! | read values such as `7d` and `2Gi` | [`parse_duration_ms`], [`parse_bytes`] |
+//! | ask an engine what a change would delete | [`ControlClient`], its trait [`Storage`], the types of [`contract`] |
+//!
+//! ```
+//! let manifests = tidemark::read_manifests(
+//!     "
+//! apiVersion: tidemark.dev/v1alpha1
+//! kind: Topic
+//! metadata: {name: orders}
+//! spec:
+//!   config: {retention.ms: 7d}
+//! ",
+//!     "default",
+//! );
+//! assert!(manifests.errors.is_empty());
+//!
+//! let orders: &tidemark::Topic = &manifests.topics[0].topic;
+//! let config = orders.spec.config.as_ref().unwrap();
+//! let retention = config["retention.ms"].to_string();
+//! assert_eq!(tidemark::parse_duration_ms(&retention), Ok(604_800_000));
+//! ```
+//!
+//! The code is in the crates below `src/`, whose own paths may change with any release. Depend on this one.
+mod released;
 
-pub mod cluster;
-pub mod commands;
-pub mod console;
-pub mod engine;
-pub mod groups;
-pub mod log;
-pub mod operator;
-pub mod resource;
-pub mod retention;
-pub mod store;
-pub mod telemetry;
-pub mod wire;
+#[doc(hidden)]
+pub use released::*;
+#[doc(inline)]
+pub use {
+    tidemark_core::contract,
+    tidemark_core::reason::Reason,
+    tidemark_core::units::{InvalidUnit, parse_bytes, parse_duration_ms},
+    tidemark_operator::backend::engine::ControlClient,
+    tidemark_operator::backend::storage::{Storage, StorageError},
+    tidemark_operator::resource::kafka_cluster::{KafkaCluster, KafkaClusterSpec},
+    tidemark_operator::resource::manifest::{
+        LocatedTopic, Manifests, ValidationError, read as read_manifests,
+    },
+    tidemark_operator::resource::topic::{ConfigValue, Topic, TopicSpec, TopicStatus},
+};

@@ -1,9 +1,7 @@
-//! The command line of Tidemark; everything it does is in [`tidemark::commands`].
+//! The binary; everything it does is in [`tidemark_cli`].
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    // Points that a test holds from the first moment on are named by FAILPOINTS.
-    #[cfg(feature = "failpoints")]
-    let _scenario = fail::FailScenario::setup();
-    tidemark::commands::main(std::env::args_os())
+    tidemark_core::telemetry::failpoints::arm_from_environment();
+    tidemark_cli::main(std::env::args_os())
 }

@@ -1,11 +1,8 @@
-//! See `entry_points::unauthenticated::before_authentication`.
+//! See `tidemark_testkit::fuzz::unauthenticated::before_authentication`.
 #![no_main]
 #![allow(missing_docs)]
 
 use libfuzzer_sys::fuzz_target;
+use tidemark_testkit::fuzz;
 
-#[path = "../entry_points.rs"]
-#[allow(dead_code)]
-mod entry_points;
-
-fuzz_target!(|bytes: &[u8]| entry_points::unauthenticated::before_authentication(bytes));
+fuzz_target!(|bytes: &[u8]| fuzz::unauthenticated::before_authentication(bytes));

@@ -1,11 +1,8 @@
-//! See `entry_points::cluster_answers`.
+//! See `tidemark_testkit::fuzz::cluster_answers`.
 #![no_main]
 #![allow(missing_docs)]
 
 use libfuzzer_sys::fuzz_target;
+use tidemark_testkit::fuzz;
 
-#[path = "../entry_points.rs"]
-#[allow(dead_code)]
-mod entry_points;
-
-fuzz_target!(|bytes: &[u8]| entry_points::cluster_answers(bytes));
+fuzz_target!(|bytes: &[u8]| fuzz::cluster_answers(bytes));

@@ -1,11 +1,8 @@
-//! See `entry_points::served::engine_requests`.
+//! See `tidemark_testkit::fuzz::served::engine_requests`.
 #![no_main]
 #![allow(missing_docs)]
 
 use libfuzzer_sys::fuzz_target;
+use tidemark_testkit::fuzz;
 
-#[path = "../entry_points.rs"]
-#[allow(dead_code)]
-mod entry_points;
-
-fuzz_target!(|bytes: &[u8]| entry_points::served::engine_requests(bytes));
+fuzz_target!(|bytes: &[u8]| fuzz::served::engine_requests(bytes));

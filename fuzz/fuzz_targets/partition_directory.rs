@@ -1,11 +1,8 @@
-//! See `entry_points::partition_directory`.
+//! See `tidemark_testkit::fuzz::partition_directory`.
 #![no_main]
 #![allow(missing_docs)]
 
 use libfuzzer_sys::fuzz_target;
+use tidemark_testkit::fuzz;
 
-#[path = "../entry_points.rs"]
-#[allow(dead_code)]
-mod entry_points;
-
-fuzz_target!(|bytes: &[u8]| entry_points::partition_directory(bytes));
+fuzz_target!(|bytes: &[u8]| fuzz::partition_directory(bytes));

@@ -1,11 +1,8 @@
-//! See `entry_points::unauthenticated::sasl_exchange`.
+//! See `tidemark_testkit::fuzz::unauthenticated::sasl_exchange`.
 #![no_main]
 #![allow(missing_docs)]
 
 use libfuzzer_sys::fuzz_target;
+use tidemark_testkit::fuzz;
 
-#[path = "../entry_points.rs"]
-#[allow(dead_code)]
-mod entry_points;
-
-fuzz_target!(|bytes: &[u8]| entry_points::unauthenticated::sasl_exchange(bytes));
+fuzz_target!(|bytes: &[u8]| fuzz::unauthenticated::sasl_exchange(bytes));

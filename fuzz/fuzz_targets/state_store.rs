@@ -1,4 +1,4 @@
-//! See `entry_points::state_store`.
+//! See `tidemark_testkit::fuzz::state_store`.
 #![no_main]
 #![allow(missing_docs)]
 
@@ -6,10 +6,7 @@ use std::panic;
 use std::sync::Once;
 
 use libfuzzer_sys::fuzz_target;
-
-#[path = "../entry_points.rs"]
-#[allow(dead_code)]
-mod entry_points;
+use tidemark_testkit::fuzz;
 
 static HOOK: Once = Once::new();
 
@@ -27,5 +24,5 @@ fn let_redb_panic() {
 
 fuzz_target!(|bytes: &[u8]| {
     HOOK.call_once(let_redb_panic);
-    entry_points::state_store(bytes);
+    fuzz::state_store(bytes);
 });

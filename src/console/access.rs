@@ -12,10 +12,10 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::{Extension, Form};
 use parking_lot::Mutex;
 use serde::Deserialize;
+use tidemark_net::web;
 
 use super::network::Cidr;
 use super::pages::{self, PageFrame, error_pages};
-use crate::wire::web;
 
 const COOKIE_NAME: &str = "tidemark-console";
 /// The most sessions; the oldest one ends first.

@@ -4,9 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use maud::{Markup, Render, html};
-
-use crate::operator::control_client::segment;
-use crate::telemetry::text::name;
+use tidemark_core::telemetry::text::name;
+use tidemark_operator::backend::engine::segment;
 
 /// The most parameters that are read; links repeat them.
 const MOST_PARAMETERS: usize = 16;

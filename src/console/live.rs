@@ -7,13 +7,12 @@ use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
-use futures::StreamExt as _;
-use futures::stream;
+use futures::{StreamExt as _, stream};
+use tidemark_operator::backend::inspect::Storages;
 use tokio::sync::{Semaphore, broadcast};
 use tokio_util::sync::CancellationToken;
 
 use super::address::PageAddress;
-use crate::operator::inspect::Storages;
 
 /// Pages that are notified at one time.
 const MOST_CLIENTS: usize = 100;

@@ -1,18 +1,18 @@
 //! Fetches what a page shows from a storage, and nothing else.
 use axum::http::StatusCode;
 use maud::Markup;
+use tidemark_core::contract::{
+    EventQuery, ObservedPartition, ObservedTopic, PlanQuery, ReaderQuery, SegmentList, SegmentQuery,
+    TopicOrder, TopicQuery,
+};
+use tidemark_operator::backend::inspect::InspectStorage;
+use tidemark_operator::backend::storage::StorageError;
 
 use super::address::PageAddress;
 use super::pages::{self, Page, ROWS, error_pages};
 use super::question::WhatIf;
 use super::timeline::MOST_BARS;
 use super::topic_view::TopicView;
-use crate::operator::inspect::InspectStorage;
-use crate::operator::storage::StorageError;
-use crate::resource::contract::{
-    EventQuery, ObservedPartition, ObservedTopic, PlanQuery, ReaderQuery, SegmentList, SegmentQuery,
-    TopicOrder, TopicQuery,
-};
 
 /// Events on the page of a topic.
 const MOST_EVENTS: usize = 8;

@@ -1,8 +1,9 @@
 //! The what-if question: other limits, at another time.
+use tidemark_core::contract::{DesiredTopic, EffectiveConfig, ObservedTopic, PartitionConfig, ValueSource};
+use tidemark_core::settings::Overrides;
+use tidemark_core::{keys, units};
+
 use super::address::PageAddress;
-use crate::resource::contract::{DesiredTopic, EffectiveConfig, ObservedTopic, PartitionConfig, ValueSource};
-use crate::resource::settings::Overrides;
-use crate::resource::{keys, units};
 
 /// A limit that can be asked about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -11,6 +11,12 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Form, Router, middleware};
 use quick_cache::sync::Cache;
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_net::accept::accept;
+use tidemark_net::http;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::inspect::Storages;
+use tidemark_operator::read_api;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -22,12 +28,6 @@ use super::live::{self, Live};
 use super::load::{PageKind, PageLoader};
 use super::pages::{self, Freshness, Page, PageFrame, error_pages};
 use super::sandbox::{self, Sandbox, SandboxForm};
-use crate::operator::control_client::ControlClient;
-use crate::operator::inspect::Storages;
-use crate::operator::read_api;
-use crate::telemetry::clock::{Clock as _, SystemClock};
-use crate::wire::accept::accept;
-use crate::wire::http;
 
 /// Connections at one time.
 const MAX_CONNECTIONS: usize = 512;

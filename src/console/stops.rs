@@ -1,6 +1,6 @@
 //! Where a slider stops: once for each number of segments that a limit can delete.
-use crate::resource::contract::ObservedSegment;
-use crate::resource::units::{DURATION_UNITS, SIZE_UNITS};
+use tidemark_core::contract::ObservedSegment;
+use tidemark_core::units::{DURATION_UNITS, SIZE_UNITS};
 
 const HOUR_MS: i64 = 3_600_000;
 
@@ -74,19 +74,21 @@ fn between(keeping: &[i64], units: &[(&str, i64)]) -> Vec<SliderStop> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use tidemark_core::contract::SegmentQuery;
+    use tidemark_core::retention::{
+        CheckPeriod, PartitionView, PassView, ProjectedPartition, Proposed, Rules,
+    };
+    use tidemark_engine::observe::segment_list;
 
     use super::*;
-    use crate::console::timeline::tests::profile;
-    use crate::engine::segment_list;
-    use crate::resource::contract::SegmentQuery;
-    use crate::retention::{CheckPeriod, PartitionView, PassView, ProjectedPartition, Proposed, Rules};
+    use crate::timeline::tests::profile;
 
     #[test]
     fn stops_are_round_where_they_can_be() {
         let stops = between(&[50 * HOUR_MS, 26 * HOUR_MS, HOUR_MS / 2], DURATION_UNITS);
         let shown = stops
             .iter()
-            .map(|stop| crate::resource::units::show_duration_ms(stop.value));
+            .map(|stop| tidemark_core::units::show_duration_ms(stop.value));
         assert_eq!(shown.collect::<Vec<_>>(), ["4d", "2d", "1d", "29m"]);
     }
 

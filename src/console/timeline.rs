@@ -1,5 +1,5 @@
 //! The coordinates of a partition's picture: where segments and offsets lie on an axis.
-use crate::resource::contract::ObservedSegment;
+use tidemark_core::contract::ObservedSegment;
 
 /// The most bars of a picture; the storage joins neighbours where there are more segments.
 pub const MOST_BARS: usize = 400;
@@ -101,11 +101,11 @@ fn first_time_ms(segments: &[ObservedSegment], now_ms: i64) -> i64 {
 #[cfg(test)]
 pub(super) mod tests {
     use proptest::prelude::*;
+    use tidemark_core::contract::SegmentQuery;
+    use tidemark_core::retention::{PassView, Rules, SegmentFacts, SegmentProfile};
+    use tidemark_engine::observe::segment_list;
 
     use super::*;
-    use crate::engine::segment_list;
-    use crate::resource::contract::SegmentQuery;
-    use crate::retention::{PassView, Rules, SegmentFacts, SegmentProfile};
 
     /// A log from offset 7 on whose segments have these records, bytes and times; and its end.
     pub fn profile(segments: &[(i64, i64, i64)]) -> (SegmentProfile, i64) {

@@ -1,11 +1,12 @@
 //! What the page of a topic is made from.
-use super::address::PageAddress;
-use super::question::WhatIf;
-use super::timeline::{Axis, MOST_MARKS};
-use crate::resource::contract::{
+use tidemark_core::contract::{
     ObservedPartition, ObservedReader, ObservedTopic, PartitionVerdict, ReaderList, ReaderPosition,
     SegmentList, Verdict,
 };
+
+use super::address::PageAddress;
+use super::question::WhatIf;
+use super::timeline::{Axis, MOST_MARKS};
 
 /// One partition of a topic, and the answer to the what-if question.
 #[derive(Debug)]

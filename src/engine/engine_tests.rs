@@ -2,14 +2,15 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::engine::Engine;
-use crate::engine::config::EngineConfig;
-use crate::engine::offline::AtRest;
-use crate::log::names;
-use crate::resource::contract::{DesiredTopic, PartitionConfig};
-use crate::resource::reason::Reason;
-use crate::store::{Batch, Store, Table};
-use crate::telemetry::manual_clock::ManualClock;
+use tidemark_core::contract::{DesiredTopic, PartitionConfig};
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::manual_clock::ManualClock;
+use tidemark_log::fs::names;
+use tidemark_log::store::{Batch, Store, Table};
+
+use crate::Engine;
+use crate::config::EngineConfig;
+use crate::offline::AtRest;
 
 fn config(data: &Path) -> EngineConfig {
     let mut config = EngineConfig::new(data.to_path_buf());

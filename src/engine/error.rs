@@ -1,11 +1,12 @@
 //! Errors that keep an engine from starting.
 use std::path::Path;
 
-use crate::engine::data_directory::DataDirectoryError;
-use crate::engine::refusal::Refusal;
-use crate::log::error::LogError;
-use crate::resource::reason::Reason;
-use crate::store::StoreError;
+use tidemark_core::reason::Reason;
+use tidemark_log::error::LogError;
+use tidemark_log::store::StoreError;
+
+use crate::refusal::Refusal;
+use crate::state::data_directory::DataDirectoryError;
 
 /// Why an engine does not start. Nothing of the data was changed.
 #[derive(Debug, thiserror::Error)]

@@ -1,6 +1,6 @@
 //! The guard's verdict on a data directory at rest: no engine runs, and nothing in the directory is changed.
 //!
-//! Segments are read with [`crate::log::inspect`], positions come from a copy of the state store, and the
+//! Segments are read with [`tidemark_log::inspect`], positions come from a copy of the state store, and the
 //! verdict is the one that a running engine makes. A directory that an engine holds is refused: it is the one
 //! to ask.
 use std::collections::BTreeMap;
@@ -11,30 +11,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::fs::FlockOperation;
-use uuid::Uuid;
-
-use crate::engine::data_directory::{self, DataDirectoryError};
-use crate::engine::guard::{declare, planned, spec_changes};
-use crate::engine::log_starts::DurableLogStarts;
-use crate::engine::refusal::Refusal;
-use crate::engine::state_check;
-use crate::engine::topics::record::{Layers, TopicRecord};
-use crate::groups::Groups;
-use crate::groups::commit_lock::CommitLock;
-use crate::groups::config::GroupConfig;
-use crate::groups::topics::TopicImage;
-use crate::log::error::LogError;
-use crate::log::files::{DiskFiles, Files};
-use crate::log::inspect::partition::PartitionReport;
-use crate::log::inspect::{Depth, partition, plan};
-use crate::log::names::partition_directory;
-use crate::resource::contract::{DesiredTopic, Outcome, Verdict};
-use crate::resource::names::collide;
-use crate::retention::{
+use tidemark_broker::groups::Groups;
+use tidemark_broker::groups::commit_lock::CommitLock;
+use tidemark_broker::groups::config::GroupConfig;
+use tidemark_broker::groups::topics::TopicImage;
+use tidemark_core::contract::{DesiredTopic, Outcome, Verdict};
+use tidemark_core::names::collide;
+use tidemark_core::retention::{
     CheckPeriod, PartitionView, ProjectedPartition, Proposed, Rules, SegmentProfile, check_readers,
 };
-use crate::store::{Store, StoreError, Table};
-use crate::telemetry::clock::{Clock, millis};
+use tidemark_core::telemetry::clock::{Clock, millis};
+use tidemark_log::error::LogError;
+use tidemark_log::fs::files::{DiskFiles, Files};
+use tidemark_log::fs::names::partition_directory;
+use tidemark_log::inspect::partition::PartitionReport;
+use tidemark_log::inspect::{Depth, partition, plan};
+use tidemark_log::store::{Store, StoreError, Table};
+use uuid::Uuid;
+
+use crate::guard::{declare, planned, spec_changes};
+use crate::refusal::Refusal;
+use crate::state::data_directory::DataDirectoryError;
+use crate::state::log_starts::DurableLogStarts;
+use crate::state::{data_directory, state_check};
+use crate::topics::record::{Layers, TopicRecord};
 
 /// Why a directory at rest cannot be asked.
 #[derive(Debug, thiserror::Error)]

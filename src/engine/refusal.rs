@@ -1,12 +1,12 @@
 //! Why the engine rejects a request, in one list: each becomes a Kafka error code for a client and a problem
 //! document for the control API, in exhaustive matches, so that a new reason cannot go unmapped.
-use crate::log::delete::DeleteRecordsError;
-use crate::log::error::LogError;
-use crate::resource::contract::{Owner, Problem, ProblemCode, Verdict};
-use crate::resource::keys::InvalidValue;
-use crate::resource::reason::Reason;
-use crate::store::StoreError;
-use crate::wire::error_code::ErrorCode;
+use tidemark_core::contract::{Owner, Problem, ProblemCode, Verdict};
+use tidemark_core::keys::InvalidValue;
+use tidemark_core::reason::Reason;
+use tidemark_log::delete::DeleteRecordsError;
+use tidemark_log::error::LogError;
+use tidemark_log::store::StoreError;
+use tidemark_protocol::error_code::ErrorCode;
 
 /// Why a request is rejected.
 #[derive(Debug, Clone, thiserror::Error)]

@@ -5,12 +5,12 @@
 use std::path::{Path, PathBuf};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tidemark_broker::groups::config::GroupConfig;
+use tidemark_broker::limits::Limits;
+use tidemark_log::producer::producer_count;
 
-use crate::engine::config::EngineConfig;
-use crate::engine::listener_config::SecurityProtocol;
-use crate::groups::config::GroupConfig;
-use crate::log::producer_count;
-use crate::wire::limits::Limits;
+use crate::config::EngineConfig;
+use crate::config::listener_config::SecurityProtocol;
 
 /// Descriptors wanted at the most; beyond that a kernel's table grows for nothing.
 const MOST_FILES: u64 = 1 << 20;

@@ -5,20 +5,20 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
+use tidemark_broker::groups::ports::LogEnds;
+use tidemark_broker::listener;
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::metrics::Metrics;
 use tokio_util::sync::CancellationToken;
 
-use crate::engine::bound_listeners::BoundListeners;
-use crate::engine::config::EngineConfig;
-use crate::engine::control::Control;
-use crate::engine::credential_store::CredentialStore;
-use crate::engine::data_directory::{Claim, DataDirectory};
-use crate::engine::kafka_broker::KafkaBroker;
-use crate::engine::wiring::{Platform, load};
-use crate::engine::{Engine, EngineError};
-use crate::groups::ports::LogEnds;
-use crate::resource::reason::Reason;
-use crate::telemetry::metrics::Metrics;
-use crate::wire::listener;
+use crate::clients::bound_listeners::BoundListeners;
+use crate::clients::credential_store::CredentialStore;
+use crate::clients::kafka_broker::KafkaBroker;
+use crate::config::EngineConfig;
+use crate::control::Control;
+use crate::state::data_directory::{Claim, DataDirectory};
+use crate::wiring::{Platform, load};
+use crate::{Engine, EngineError};
 
 /// An engine that has its data directory and answers on its control API, and has not read its logs yet.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl Starting {
     }
 
     /// How far [`Self::finish`] is with the logs.
-    pub fn recovery(&self) -> Arc<crate::log::recovery_progress::RecoveryProgress> {
+    pub fn recovery(&self) -> Arc<tidemark_log::recovery::recovery_progress::RecoveryProgress> {
         self.control.recovery()
     }
 

@@ -5,12 +5,11 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 
 use parking_lot::Mutex;
+use tidemark_log::fs::{checkpoints, names};
+use tidemark_log::partition::PartitionLog;
 use tokio_util::sync::CancellationToken;
 
-use crate::engine::{Engine, EngineError, threads};
-use crate::log::checkpoints;
-use crate::log::names;
-use crate::log::partition::PartitionLog;
+use crate::{Engine, EngineError, threads};
 
 /// What runs, and has to end at a stop.
 #[derive(Debug)]

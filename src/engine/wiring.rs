@@ -3,50 +3,50 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use tidemark_broker::authorization::Authorizer;
+use tidemark_broker::groups::commit_lock::CommitLock;
+use tidemark_broker::groups::topics::TopicImage;
+use tidemark_broker::groups::{GroupConfig, Groups};
+use tidemark_core::access::Operation;
+use tidemark_core::contract::Outcome;
+use tidemark_core::retention::DeletionReason;
+use tidemark_core::telemetry::clock::millis;
+use tidemark_core::telemetry::metrics::Metrics;
+use tidemark_log::fs::below::FilesBelow;
+use tidemark_log::fs::files::{FileKind, Files};
+use tidemark_log::fs::handles::HandleCache;
+use tidemark_log::store::{Store, Table};
 use tokio_util::sync::CancellationToken;
 
-use crate::engine::clock_guard::{ClockGuard, Earlier};
-use crate::engine::config::EngineConfig;
-use crate::engine::control::{Control, ControlBackend};
-use crate::engine::data_directory::DataDirectory;
-use crate::engine::events::Events;
-use crate::engine::guard::checker::Checker;
-use crate::engine::guard::pending_runner::PendingRunner;
-use crate::engine::guard::{Guard, LossLedger};
-use crate::engine::health::{AskFileSystem, StorageHealth};
-use crate::engine::housekeeping::{Housekeeping, StopSignal};
-use crate::engine::log_starts::DurableLogStarts;
-use crate::engine::observer::Observer;
-use crate::engine::producer_ids::ProducerIds;
-use crate::engine::reader_summaries::{Listeners, ReaderReports};
-use crate::engine::readers::TopicReaders;
-use crate::engine::readers::watch::ReaderWatch;
-use crate::engine::removals::Removals;
-use crate::engine::resources::Resources;
-use crate::engine::retention_passes::{PassState, RetentionPasses};
-use crate::engine::scrape::{Scrape, ScrapeCollector};
-use crate::engine::state_check::{StateCheck, generation_of};
-use crate::engine::stop::Running;
-use crate::engine::topics::alter;
-use crate::engine::topics::catalog::Catalog;
-use crate::engine::topics::checkpoints::Checkpoints;
-use crate::engine::topics::load::TopicScan;
-use crate::engine::topics::partitions::PartitionOpener;
-use crate::engine::topics::registry::TopicRegistry;
-use crate::engine::{Engine, EngineError};
-use crate::groups::commit_lock::CommitLock;
-use crate::groups::topics::TopicImage;
-use crate::groups::{GroupConfig, Groups};
-use crate::log::below::FilesBelow;
-use crate::log::files::{FileKind, Files};
-use crate::log::handles::HandleCache;
-use crate::resource::access::Operation;
-use crate::resource::contract::Outcome;
-use crate::retention::DeletionReason;
-use crate::store::{Store, Table};
-use crate::telemetry::clock::millis;
-use crate::telemetry::metrics::Metrics;
-use crate::wire::authorization::Authorizer;
+use crate::config::EngineConfig;
+use crate::control::{Control, ControlBackend};
+use crate::events::Events;
+use crate::guard::checker::Checker;
+use crate::guard::pending_runner::PendingRunner;
+use crate::guard::{Guard, LossLedger};
+use crate::observe::observer::Observer;
+use crate::observe::reader_summaries::{Listeners, ReaderReports};
+use crate::observe::scrape::{Scrape, ScrapeCollector};
+use crate::readers::TopicReaders;
+use crate::readers::watch::ReaderWatch;
+use crate::resources::Resources;
+use crate::state::data_directory::DataDirectory;
+use crate::state::log_starts::DurableLogStarts;
+use crate::state::producer_ids::ProducerIds;
+use crate::state::state_check::{StateCheck, generation_of};
+use crate::stop::Running;
+use crate::topics::alter;
+use crate::topics::catalog::Catalog;
+use crate::topics::checkpoints::Checkpoints;
+use crate::topics::load::TopicScan;
+use crate::topics::partitions::PartitionOpener;
+use crate::topics::registry::TopicRegistry;
+use crate::upkeep::clock_guard::{ClockGuard, Earlier};
+use crate::upkeep::health::{AskFileSystem, StorageHealth};
+use crate::upkeep::housekeeping::{Housekeeping, StopSignal};
+use crate::upkeep::removals::Removals;
+use crate::upkeep::retention_passes::{PassState, RetentionPasses};
+use crate::{Engine, EngineError};
 
 /// The file system that an engine works on.
 #[derive(Debug, Clone)]
@@ -399,7 +399,7 @@ fn producer_ids(
     files: &dyn Files,
     logs: &Path,
 ) -> Result<ProducerIds, EngineError> {
-    let is_directory = |entry: &crate::log::files::DirectoryEntry| entry.kind == FileKind::Directory;
+    let is_directory = |entry: &tidemark_log::fs::files::DirectoryEntry| entry.kind == FileKind::Directory;
     let is_empty = files
         .list(logs)
         .is_ok_and(|entries| !entries.iter().any(is_directory));

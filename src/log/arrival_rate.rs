@@ -1,5 +1,5 @@
 //! How fast a partition grows: the bytes of the last ten minutes, for the guard's check of a size limit.
-use crate::resource::newtypes::Millis;
+use tidemark_core::newtypes::Millis;
 
 const MINUTE_MS: i64 = 60_000;
 const MINUTES: usize = 10;

@@ -1,5 +1,5 @@
 //! Why DeleteRecords was refused.
-use crate::log::error::LogError;
+use crate::error::LogError;
 
 /// Each variant has one Kafka error code.
 #[derive(Debug, thiserror::Error)]

@@ -5,7 +5,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::resource::reason::Reason;
+use tidemark_core::reason::Reason;
 
 /// A failure of the log's storage.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +32,7 @@ pub enum LogError {
         path: PathBuf,
         /// Byte position of the first bad batch.
         position: u64,
-        source: crate::log::batch::BatchError,
+        source: crate::record::batch::BatchError,
     },
     /// After a failed fsync it is unknown what is on disk; the partition takes no more writes.
     #[error("{}: storage failed earlier and takes no more writes until it is opened again: {what}", path.display())]

@@ -1,6 +1,6 @@
 //! What of a log is durable, and what a flush has to fsync.
-use crate::log::log_segments::LogSegments;
-use crate::log::names::SegmentFile;
+use crate::fs::names::SegmentFile;
+use crate::segment::log_segments::LogSegments;
 
 /// How far the log has been fsynced.
 #[derive(Debug)]

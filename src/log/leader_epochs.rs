@@ -7,9 +7,10 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use crate::log::checkpoints::{self, CHECKPOINT_LIMIT};
-use crate::log::error::LogError;
-use crate::log::files::{self, Files};
+use crate::error::LogError;
+use crate::fs::checkpoints::CHECKPOINT_LIMIT;
+use crate::fs::files::Files;
+use crate::fs::{checkpoints, files};
 
 /// An epoch and the offset of its first record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -154,5 +155,4 @@ impl LeaderEpochs {
 }
 
 #[cfg(test)]
-#[path = "leader_epochs_tests.rs"]
 mod tests;

@@ -7,28 +7,28 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
+use tidemark_core::newtypes::{Millis, Offset};
+use tidemark_core::retention::{Plan, Promises, Rules};
+use tidemark_core::settings::TopicSettings;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::telemetry::failpoints::fail_point;
 
-use crate::log::active_segment::{ActiveSegment, FirstTimestamp, SegmentLimits};
-use crate::log::batch_file;
-use crate::log::damage::DamagedRange;
-use crate::log::deleted_files::DeletedFiles;
-use crate::log::error::{LogError, PathContext};
-use crate::log::flush_state::FlushScope;
-use crate::log::index_file;
-use crate::log::log_state::LogState;
-use crate::log::names::SegmentFile;
-use crate::log::partition_directory::PartitionDirectory;
-use crate::log::phase::Phase;
-use crate::log::scan;
-use crate::log::segment_view::SegmentView;
-use crate::log::stamped_batch::StampedBatch;
-use crate::resource::newtypes::{Millis, Offset};
-use crate::resource::settings::TopicSettings;
-use crate::retention::{Plan, Promises, Rules};
-use crate::telemetry::clock::Clock;
-use crate::telemetry::failpoints::fail_point;
+use crate::error::{LogError, PathContext};
+use crate::flush_state::FlushScope;
+use crate::fs::names::SegmentFile;
+use crate::fs::partition_directory::PartitionDirectory;
+use crate::index::index_file;
+use crate::log_state::LogState;
+use crate::phase::Phase;
+use crate::record::stamped_batch::StampedBatch;
+use crate::recovery::scan;
+use crate::segment::active_segment::{ActiveSegment, FirstTimestamp, SegmentLimits};
+use crate::segment::batch_file;
+use crate::segment::damage::DamagedRange;
+use crate::segment::deleted_files::DeletedFiles;
+use crate::segment::segment_view::SegmentView;
 
-/// The files of a partition and their state. The order of the locks is that of [`crate::log::partition`].
+/// The files of a partition and their state. The order of the locks is that of [`crate::partition`].
 #[derive(Debug)]
 pub(crate) struct LocalLog {
     pub directory: PartitionDirectory,

@@ -2,14 +2,15 @@
 //!
 //! All of it is under one lock, which is held for a few instructions, and for a page of index entries now and
 //! then.
-use crate::log::arrival_rate::ArrivalRate;
-use crate::log::batch::BatchHeader;
-use crate::log::flush_state::FlushState;
-use crate::log::log_segments::LogSegments;
-use crate::log::open_log::Durability;
-use crate::log::phase::Phase;
-use crate::resource::newtypes::{Millis, Offset};
-use crate::retention::PassView;
+use tidemark_core::newtypes::{Millis, Offset};
+use tidemark_core::retention::PassView;
+
+use crate::arrival_rate::ArrivalRate;
+use crate::flush_state::FlushState;
+use crate::open_log::Durability;
+use crate::phase::Phase;
+use crate::record::batch::BatchHeader;
+use crate::segment::log_segments::LogSegments;
 
 /// The four offsets of a partition, in rising order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +33,7 @@ pub(crate) type LogExtent = (OffsetBounds, usize, i64);
 pub(crate) struct LogState {
     pub segments: LogSegments,
     pub log_start: i64,
-    /// Up to where [`LogStarts`](crate::log::open_log::LogStarts) has the log start. Retention moves it by
+    /// Up to where [`LogStarts`](crate::open_log::LogStarts) has the log start. Retention moves it by
     /// renaming files, which a power loss may undo.
     pub persisted_log_start: i64,
     pub high_watermark: i64,

@@ -1,19 +1,20 @@
 //! What an append needs beside the segments: the producers' states and the leader epochs. Its holder is
 //! the only writer.
-use crate::log::active_segment::Incoming;
-use crate::log::append::Appended;
-use crate::log::batch::BatchHeader;
-use crate::log::error::{AppendError, LogError};
-use crate::log::flush_state::FlushScope;
-use crate::log::leader_epochs::LeaderEpochs;
-use crate::log::local_log::LocalLog;
-use crate::log::log_state::{LogExtent, LogState};
-use crate::log::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile};
-use crate::log::partition_directory::PartitionDirectory;
-use crate::log::producer_state::{ProducerStates, SequenceCheck};
-use crate::log::snapshot;
-use crate::log::stamped_batch::StampedBatch;
-use crate::telemetry::clock::Clock;
+use tidemark_core::telemetry::clock::Clock;
+
+use crate::append::Appended;
+use crate::error::{AppendError, LogError};
+use crate::flush_state::FlushScope;
+use crate::fs::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile};
+use crate::fs::partition_directory::PartitionDirectory;
+use crate::leader_epochs::LeaderEpochs;
+use crate::local_log::LocalLog;
+use crate::log_state::{LogExtent, LogState};
+use crate::producer::producer_state::{ProducerStates, SequenceCheck};
+use crate::producer::snapshot;
+use crate::record::batch::BatchHeader;
+use crate::record::stamped_batch::StampedBatch;
+use crate::segment::active_segment::Incoming;
 
 #[derive(Debug)]
 pub(crate) struct LogWriter {

@@ -4,11 +4,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::error::LogError;
-use crate::log::files::Files;
-use crate::log::handles::HandleCache;
-use crate::resource::settings::TopicSettings;
-use crate::telemetry::clock::Clock;
+use tidemark_core::settings::TopicSettings;
+use tidemark_core::telemetry::clock::Clock;
+
+use crate::error::LogError;
+use crate::fs::files::Files;
+use crate::fs::handles::HandleCache;
 
 /// When an append counts as done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -25,35 +25,36 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
-
-use crate::log::append::Appended;
-use crate::log::damage::DamagedRange;
-use crate::log::data_search::DataSearch;
-use crate::log::delete::{DeleteRecordsError, HIGH_WATERMARK};
-use crate::log::error::{AppendError, LogError};
-use crate::log::flush_state::FlushScope;
-use crate::log::load_report::LoadReport;
-use crate::log::local_log::LocalLog;
-use crate::log::log_loader::LogLoader;
-use crate::log::log_reader::LogReader;
-use crate::log::log_state::{LogExtent, OffsetBounds};
-use crate::log::log_writer::LogWriter;
-use crate::log::open_log::{Durability, LogStarts, OpenLog};
-use crate::log::phase::Phase;
-use crate::log::producer_state::ProducerStates;
-use crate::log::read::{ByteLimit, FetchedSlice, Isolation, ReadError};
-use crate::log::recovery_progress::RecoveryProgress;
-use crate::log::retain::RetentionOutcome;
-use crate::log::retention_pass::RetentionPass;
-use crate::log::timestamp_lookup::{FoundOffset, TimestampLookup};
-use crate::log::validate::{self, AppendRules};
-use crate::log::waiters::{Registration, Waiters};
-use crate::resource::settings::TopicSettings;
-use crate::retention::{
+use tidemark_core::retention::{
     PartitionView, PassView, Plan, Promises, Proposed, Rules, SegmentFacts, SegmentProfile,
 };
-use crate::telemetry::clock::Clock;
+use tidemark_core::settings::TopicSettings;
+use tidemark_core::telemetry::clock::Clock;
+use tokio::sync::Notify;
+
+use crate::append::Appended;
+use crate::delete::{DeleteRecordsError, HIGH_WATERMARK};
+use crate::error::{AppendError, LogError};
+use crate::flush_state::FlushScope;
+use crate::local_log::LocalLog;
+use crate::log_state::{LogExtent, OffsetBounds};
+use crate::log_writer::LogWriter;
+use crate::open_log::{Durability, LogStarts, OpenLog};
+use crate::phase::Phase;
+use crate::producer::producer_state::ProducerStates;
+use crate::read::data_search::DataSearch;
+use crate::read::log_reader::LogReader;
+use crate::read::request::{ByteLimit, FetchedSlice, Isolation, ReadError};
+use crate::read::timestamp_lookup::{FoundOffset, TimestampLookup};
+use crate::record::validate;
+use crate::record::validate::AppendRules;
+use crate::recovery::load_report::LoadReport;
+use crate::recovery::log_loader::LogLoader;
+use crate::recovery::recovery_progress::RecoveryProgress;
+use crate::retain::RetentionOutcome;
+use crate::retention_pass::RetentionPass;
+use crate::segment::damage::DamagedRange;
+use crate::waiters::{Registration, Waiters};
 
 /// A partition's log. Shared as `Arc<PartitionLog>`; all methods may be called from any thread and may block
 /// on the disk.

@@ -1,7 +1,7 @@
 //! Whether a log takes reads and writes.
 use std::path::Path;
 
-use crate::log::error::LogError;
+use crate::error::LogError;
 
 /// State of a partition's log as a whole.
 #[derive(Debug, Clone, PartialEq, Eq)]

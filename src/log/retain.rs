@@ -1,5 +1,5 @@
 //! What a retention pass over one partition did.
-use crate::retention::{Blocked, Deletion};
+use tidemark_core::retention::{Blocked, Deletion};
 
 /// The outcome of one pass over one partition.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -1,5 +1,5 @@
 //! One retention pass over one partition. What is deleted is decided by
-//! [`PassView::plan`](crate::retention::PassView::plan); here it happens.
+//! [`PassView::plan`](tidemark_core::retention::PassView::plan); here it happens.
 //!
 //! The new log start is published before the files are renamed, so a reader finds either the old start and
 //! intact files, or the new start. A crash in between leaves old segments, which the next pass deletes, or
@@ -10,13 +10,13 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidemark_core::retention::{Deletion, Promises};
+use tidemark_core::telemetry::clock::Clock;
 
-use crate::log::error::LogError;
-use crate::log::local_log::LocalLog;
-use crate::log::log_writer::LogWriter;
-use crate::log::retain::RetentionOutcome;
-use crate::retention::{Deletion, Promises};
-use crate::telemetry::clock::Clock;
+use crate::error::LogError;
+use crate::local_log::LocalLog;
+use crate::log_writer::LogWriter;
+use crate::retain::RetentionOutcome;
 
 /// A pass at one time.
 #[derive(Debug, Clone, Copy)]

@@ -1,11 +1,12 @@
 //! Kubernetes events about a Topic. They report changes of a verdict; states are conditions.
+use tidemark_core::contract::{EngineEvent, EventKind, Outcome, Verdict};
+use tidemark_core::reason::{Reason, Severity};
+use tidemark_core::telemetry::text::truncated;
+
 use super::plan::ReconcilePlan;
-use super::storage::StorageError;
+use crate::backend::storage::StorageError;
 use crate::resource::conditions::{CAPACITY_OK, READY, RETENTION_APPLIED};
-use crate::resource::contract::{EngineEvent, EventKind, Outcome, Verdict};
-use crate::resource::reason::{Reason, Severity};
 use crate::resource::status::{Condition, TopicStatus};
-use crate::telemetry::text::truncated;
 
 /// An event about a Topic.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! Which changes of a status are written at once.
-use crate::resource::reason::Reason;
+use tidemark_core::reason::Reason;
+
 use crate::resource::status::{StatusReaderAtRisk, TopicStatus};
 
 /// How two statuses differ.

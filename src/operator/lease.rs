@@ -12,12 +12,12 @@ use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Api;
 use kube::api::{ObjectMeta, PostParams};
+use tidemark_core::telemetry::clock::Clock;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::metrics::OperatorMetrics;
-use crate::telemetry::clock::Clock;
 
 /// Durations of a lease.
 #[derive(Debug, Clone, Copy)]

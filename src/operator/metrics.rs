@@ -10,11 +10,12 @@ use prometheus_client::metrics::family::{Family, MetricConstructor as _};
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
+use tidemark_core::metrics;
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::metrics::{Fixed, Seconds};
 
 use crate::resource::conditions::{CAPACITY_OK, READY};
-use crate::resource::reason::Reason;
 use crate::resource::topic::Topic;
-use crate::telemetry::metrics::{Fixed, Seconds, metrics};
 
 /// Label `result`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]

@@ -1,6 +1,7 @@
 //! Notes on valid settings that may not do what their author expects, at the end of the message of
 //! `RetentionApplied`.
-use crate::resource::contract::DesiredTopic;
+use tidemark_core::contract::DesiredTopic;
+
 use crate::resource::topic::Topic;
 
 const BEGIN: &str = ". Note: ";

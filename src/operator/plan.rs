@@ -3,14 +3,15 @@
 //! The order of the checks is the order in which reasons are reported. What is unknown leads to no change: an
 //! unreachable engine, an owner that cannot be read or an empty list. Data is deleted only for a deletion
 //! mark on the resource that owns the topic.
-use super::storage::StorageError;
-use crate::resource::contract::{
+use tidemark_core::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, NotApplied, ObservedTopic, Owner,
     PartitionConfig, Problem, ProblemCode, SettingChange, ValueSource,
 };
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+
+use crate::backend::storage::StorageError;
 use crate::resource::desired::{self, Violations};
-use crate::resource::reason::Reason;
-use crate::resource::settings::Overrides;
 use crate::resource::topic::{FINALIZER, Topic};
 
 /// Prefix of the ids of requests that reset drift. The engine returns the id of a pending change, so the

@@ -1,8 +1,9 @@
 //! What a change of a Topic would come to, before it is applied: the one question behind `tidemark plan` and
 //! the admission webhook.
-use super::storage::{Storage, StorageError};
-use crate::resource::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, Owner, Verdict};
-use crate::resource::reason::Reason;
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, Owner, Verdict};
+use tidemark_core::reason::Reason;
+
+use crate::backend::storage::{Storage, StorageError};
 use crate::resource::topic::Topic;
 
 /// A change of a Topic.

@@ -9,12 +9,12 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::IntoResponse;
 use axum::routing::get;
+use tidemark_core::telemetry::exposition::Exposition;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use super::control_client::ControlClient;
 use super::metrics::OperatorMetrics;
-use crate::telemetry::exposition::Exposition;
+use crate::backend::engine::ControlClient;
 
 #[derive(Debug, Clone, Default)]
 pub struct Readiness {
@@ -76,7 +76,7 @@ pub async fn serve(
 
 #[cfg(feature = "failpoints")]
 async fn arm(axum::extract::Path((point, hits)): axum::extract::Path<(String, u32)>) -> StatusCode {
-    if crate::telemetry::failpoints::arm(point, hits) {
+    if tidemark_core::telemetry::failpoints::arm(point, hits) {
         StatusCode::NO_CONTENT
     } else {
         StatusCode::BAD_REQUEST

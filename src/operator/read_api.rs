@@ -15,14 +15,13 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use http_body_util::BodyExt as _;
+use tidemark_net::accept::accept;
+use tidemark_net::{http, web};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use super::control_client::{ControlClient, segment};
-use crate::wire::accept::accept;
-use crate::wire::http;
-use crate::wire::web;
+use crate::backend::engine::{ControlClient, segment};
 
 /// Connections at one time.
 const MAX_CONNECTIONS: usize = 64;
@@ -142,10 +141,11 @@ async fn admit(State(token_file): State<Option<PathBuf>>, request: Request, next
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::operator::storage::StorageError;
-    use crate::resource::contract::{DeleteTopic, DeletionPolicy, TopicList};
     use parking_lot::Mutex;
+    use tidemark_core::contract::{DeleteTopic, DeletionPolicy, TopicList};
+
+    use super::*;
+    use crate::backend::storage::StorageError;
 
     /// An engine that notes every request, behind the read-only API; answers the address of that.
     async fn scene(token_file: Option<PathBuf>) -> (String, Arc<Mutex<Vec<String>>>) {
@@ -167,7 +167,7 @@ mod tests {
 
     #[tokio::test]
     async fn questions_are_passed_on_and_changes_are_not() {
-        use crate::operator::storage::Storage as _;
+        use crate::backend::storage::Storage as _;
         let (address, asked) = scene(None).await;
         let client = ControlClient::new(&address, None).unwrap();
         let _: TopicList = client.get("/v1/topics").await.unwrap();

@@ -6,20 +6,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemark_core::contract::{DeletionPolicy, Outcome, Owner, ProblemCode, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::telemetry::failpoints::fail_point;
 use tracing::{debug, info, warn};
 
 use super::events::{self, TopicEvent};
 use super::figures::{self, StatusDifference};
 use super::plan::{self, Observation, Ownership, PlannedAction};
 use super::status::{self, Facts};
-use super::storage::{Storage, StorageError};
+use crate::backend::storage::{Storage, StorageError};
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
-use crate::resource::contract::{DeletionPolicy, Outcome, Owner, ProblemCode, Verdict};
-use crate::resource::reason::Reason;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::Topic;
-use crate::telemetry::clock::Clock;
-use crate::telemetry::failpoints::fail_point;
 
 /// Whether a resource still exists.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -391,5 +391,4 @@ fn before_rename(topic: &Topic) -> Option<Topic> {
 }
 
 #[cfg(test)]
-#[path = "reconcile_tests.rs"]
 mod tests;

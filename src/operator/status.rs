@@ -5,28 +5,28 @@
 //! transition times, the reason of a change that was applied earlier, and the last known facts while the
 //! engine does not answer.
 use jiff::Timestamp;
+use tidemark_core::contract::{
+    DesiredTopic, InForce, NotApplied, ObservedTopic, Outcome, PendingChange, ProblemCode, ValueSource,
+    Verdict,
+};
+use tidemark_core::reason::{Progress, Reason};
+use tidemark_core::telemetry::text;
+use tidemark_core::units;
 
 use super::notes;
 use super::plan::{
     DRIFT_REQUEST, Observation, PAUSED_MESSAGE, ReconcilePlan, blocked_by_error, differences, is_in_force,
 };
-use super::storage::StorageError;
+use crate::backend::storage::StorageError;
 use crate::resource::conditions::{
     self, CAPACITY_OK, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RECONCILING, RETENTION_APPLIED,
     STALLED, STORAGE_HEALTHY,
 };
-use crate::resource::contract::{
-    DesiredTopic, InForce, NotApplied, ObservedTopic, Outcome, PendingChange, ProblemCode, ValueSource,
-    Verdict,
-};
-use crate::resource::reason::{Progress, Reason};
 use crate::resource::status::{
     MOST_LISTED, StatusCapacity, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition,
     StatusReaderAtRisk, StatusReaders, TopicStatus,
 };
 use crate::resource::topic::Topic;
-use crate::resource::units;
-use crate::telemetry::text;
 
 /// What a status is computed from.
 #[derive(Debug)]

@@ -14,7 +14,7 @@ use crate::support::ports::free_port;
 use crate::support::process::Start;
 use crate::support::secured::{PASSWORD, Secured, mount};
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{BINARY, request};
+use crate::support::tidemark::{binary, request};
 use crate::support::wait::{TIMEOUT, until};
 
 const FAILURES: &str = "tidemark_authentication_failures_total";
@@ -197,9 +197,10 @@ fn the_commands_of_the_page_work() {
             .directory(home.path())
     };
     shell(documentation::script("openssl rand -hex 24 > users/alice")).run();
+    let binary = binary();
     let serve = documentation::script("--tls-key tls.key --users users").replacen(
         "tidemark",
-        &format!("exec {BINARY}"),
+        &format!("exec {binary}"),
         1,
     );
     let _engine = shell(serve).env("TIDEMARK_CONTROL", &control).spawn(home.path());

@@ -7,11 +7,10 @@
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "what a test needs it takes, or fails"
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "what a test needs it takes, or fails; it prints what it found"
 )]
-
-#[path = "../support/mod.rs"]
-mod support;
 
 mod adapter;
 mod authentication;
@@ -25,5 +24,4 @@ mod sasl;
 mod tools;
 mod transactions;
 
-#[path = "../support/selftest.rs"]
-mod selftest;
+use tidemark_testkit as support;

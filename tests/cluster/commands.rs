@@ -6,7 +6,7 @@ use tidemark::cluster::managed::ManagedTopics;
 use crate::support::ports::free_port;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{BINARY, request, tidemark};
+use crate::support::tidemark::{binary, request, tidemark};
 use crate::support::wait::{TIMEOUT, eventually, until};
 
 const TOPIC: &str = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic";
@@ -116,7 +116,8 @@ fn an_address_that_does_not_answer_is_named() {
             until_printed(&wrong, 1, &format!("cannot reach the broker at {address}"));
         }
         let home = TempDir::new("terminal");
-        let line = format!("exec {BINARY} {command} --kafka {silent}");
+        let binary = binary();
+        let line = format!("exec {binary} {command} --kafka {silent}");
         let on_a_terminal = Start::new("script", "script")
             .args(["-qfc", &line, "/dev/null"])
             .spawn(home.path());

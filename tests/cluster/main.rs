@@ -2,15 +2,13 @@
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "what a test needs it takes, or fails"
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "what a test needs it takes, or fails; it prints what it found"
 )]
-
-#[path = "../support/mod.rs"]
-mod support;
 
 mod bounds;
 mod calls;
-mod certificates;
 mod clamp;
 mod commands;
 mod documented;
@@ -24,3 +22,6 @@ mod readers;
 mod rights;
 mod security;
 mod three_brokers;
+
+use tidemark_testkit as support;
+use tidemark_testkit::certificates;

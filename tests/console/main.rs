@@ -2,7 +2,9 @@
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "what a test needs it takes, or fails"
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "what a test needs it takes, or fails; it prints what it found"
 )]
 
 mod access;
@@ -14,5 +16,5 @@ mod pages;
 mod sandbox;
 mod scale;
 mod scene;
-#[path = "../support/mod.rs"]
-mod support;
+
+use tidemark_testkit as support;

@@ -16,7 +16,7 @@ use crate::leader_epochs::announced;
 use crate::scene::{DAY, Desired, MINUTE, Scene, T, code, http_get};
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{BINARY, Tidemark, refused, request, tidemark};
+use crate::support::tidemark::{Tidemark, binary, refused, request, tidemark};
 use crate::support::volume::Volume;
 use crate::support::wait::{TIMEOUT, eventually};
 
@@ -341,7 +341,7 @@ fn a_fresh_volume_with_lost_and_found_is_taken() {
     let root = std::fs::metadata(home.path()).unwrap().uid() == 0;
     let program = if root {
         let powers = "--bounding-set=-dac_override,-dac_read_search";
-        Start::new("tidemark", "setpriv").args([powers, BINARY, "engine"])
+        Start::new("tidemark", "setpriv").args([powers, binary(), "engine"])
     } else {
         tidemark(["engine"])
     };

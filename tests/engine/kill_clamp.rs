@@ -14,7 +14,7 @@ use crate::kill_load::{Random, committed, now_ms};
 use crate::scene::eventually;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{BINARY, Tidemark};
+use crate::support::tidemark::{Tidemark, binary};
 
 /// Engines that are killed side by side in the long run.
 const LANES: u32 = 4;
@@ -49,7 +49,7 @@ fn kill_over_and_over(kills: u32, seed: u64) {
     println!("seed {seed}");
     let mut random = Random(seed);
     let home = TempDir::new("kill-clamp");
-    let binary = std::env::var_os("TIDEMARK_TEST_ENGINE").unwrap_or_else(|| BINARY.into());
+    let binary = std::env::var_os("TIDEMARK_TEST_ENGINE").unwrap_or_else(|| binary().into());
     let program = Start::new("tidemark", binary).arg("engine");
     let mut engine = Tidemark::engine_by(program, home.path(), &["--check-interval", "2ms"]);
     engine.http("PUT", "/v1/topics/t", Some(&body(-1))).json(200);

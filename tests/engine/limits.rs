@@ -29,7 +29,7 @@ use tidemark::wire::creator::Creator;
 use crate::scene::{Desired, Scene};
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{BINARY, Tidemark};
+use crate::support::tidemark::{Tidemark, binary};
 use crate::support::wait::eventually;
 
 /// Only a hang takes so long.
@@ -277,7 +277,7 @@ async fn one_byte_after_a_large_request_does_not_keep_its_buffer() {
 async fn partitions_take_records_however_few_files_a_process_may_have() {
     const PARTITIONS: i32 = 60;
     let home = TempDir::new("few-files");
-    let program = Start::new("tidemark", "prlimit").args(["--nofile=256:1024", BINARY, "engine"]);
+    let program = Start::new("tidemark", "prlimit").args(["--nofile=256:1024", binary(), "engine"]);
     let mut engine = Tidemark::engine_by(program, home.path(), &["--check-interval", "1s"]);
     let mut client = Client::connect(engine.bootstrap(), "writer").await.unwrap();
     create(&mut client, vec![topic("t", PARTITIONS, &[("segment.ms", "1")])]).await;

@@ -3,17 +3,10 @@
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "what a test needs it takes, or fails"
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "what a test needs it takes, or fails; it prints what it found"
 )]
-
-#[path = "../../fuzz/entry_points.rs"]
-#[allow(dead_code, reason = "shared with the fuzz targets, which use the rest")]
-mod entry_points;
-#[path = "../support/faulty_files.rs"]
-#[allow(dead_code, reason = "shared with other tests, which use the rest")]
-mod faulty_files;
-#[path = "../support/mod.rs"]
-mod support;
 
 mod access;
 mod agreement;
@@ -23,7 +16,6 @@ mod away;
 mod changes;
 mod clock;
 mod control;
-#[cfg(feature = "failpoints")]
 mod crash;
 mod disk;
 mod doors;
@@ -33,7 +25,6 @@ mod future;
 mod fuzz;
 mod groups;
 mod guard;
-#[cfg(feature = "failpoints")]
 mod hammer;
 mod hostile;
 mod kill;
@@ -48,12 +39,14 @@ mod open_transaction;
 mod paused;
 mod promises;
 mod readers;
-#[cfg(feature = "failpoints")]
 mod recovery;
 mod remembered;
 mod scene;
 mod segments;
-#[cfg(feature = "failpoints")]
 mod slow_disk;
 mod state_missing;
 mod unsupported;
+
+use tidemark_testkit as support;
+use tidemark_testkit::faulty_files;
+use tidemark_testkit::fuzz as entry_points;

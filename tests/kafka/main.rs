@@ -3,11 +3,10 @@
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "what a test needs it takes, or fails"
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "what a test needs it takes, or fails; it prints what it found"
 )]
-
-#[path = "../support/mod.rs"]
-mod support;
 
 mod asked;
 mod authorization;
@@ -27,3 +26,5 @@ mod script_side;
 mod scripts;
 mod to_kafka;
 mod versions;
+
+use tidemark_testkit as support;

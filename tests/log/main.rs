@@ -5,15 +5,13 @@
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "what a test needs it takes, or fails"
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "what a test needs it takes, or fails; it prints what it found"
 )]
 
-mod bench;
-#[path = "../support/faulty_files.rs"]
-#[allow(dead_code, reason = "shared with other tests, which use the rest")]
-mod faulty_files;
-
 mod appending;
+mod bench;
 mod cases;
 mod faults;
 mod file_handling;
@@ -21,9 +19,6 @@ mod gaps;
 mod inspect_command;
 mod kill;
 mod log_start;
-#[path = "../support/manual_clock.rs"]
-#[allow(dead_code, reason = "shared with other tests, which use the rest")]
-mod manual_clock;
 mod model;
 mod power_loss;
 mod random_damage;
@@ -37,3 +32,6 @@ mod time_retention;
 mod transactions;
 mod volatile;
 mod worked_examples;
+
+use tidemark_testkit::faulty_files;
+use tidemark_testkit::manual_clock;

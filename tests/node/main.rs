@@ -3,11 +3,12 @@
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "what a test needs it takes, or fails"
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "what a test needs it takes, or fails; it prints what it found"
 )]
 
-#[path = "../support/mod.rs"]
-mod support;
+use tidemark_testkit as support;
 
 mod client;
 mod console;
@@ -25,7 +26,7 @@ mod upgrade;
 use client::Client;
 use slow_reader::HeldEdit;
 use support::node::Node;
-use support::tidemark::BINARY;
+use support::tidemark::binary;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
@@ -138,7 +139,8 @@ fn metrics_come_through_their_service(node: &Node) {
 /// As a person uses the plugin: kubectl finds it, and it forwards a port to the pod.
 fn kubectl_asks_the_engine(node: &Node) {
     let bin = "mkdir -p $HOME/bin; PATH=$HOME/bin:$PATH";
-    node.shell(&format!("{bin}; ln -s {BINARY} $HOME/bin/kubectl-tidemark"));
+    let binary = binary();
+    node.shell(&format!("{bin}; ln -s {binary} $HOME/bin/kubectl-tidemark"));
     let ask = |args: &str| node.shell(&format!("{bin}; kubectl tidemark {args}"));
     let events = ask("events payments -n tidemark");
     assert!(

@@ -5,14 +5,14 @@ use crate::support::documentation::script;
 use crate::support::node::{NODE_TIMEOUT, Node};
 use crate::support::shell::ends_with;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::BINARY;
+use crate::support::tidemark::binary;
 use crate::support::wait::eventually;
 
 pub fn plans_and_cannot_control(node: &Node) {
     let folder = TempDir::new("plugin");
     let (own, binaries) = (
         folder.path().display(),
-        Path::new(BINARY).parent().unwrap().display(),
+        Path::new(binary()).parent().unwrap().display(),
     );
     node.shell(&script("--clusterrole=tidemark-plugin"));
     node.shell(&format!(

@@ -15,7 +15,7 @@ use crate::support::peers;
 use crate::support::ports::free_port;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{BINARY, Tidemark};
+use crate::support::tidemark::{Tidemark, binary};
 use crate::support::wait::{eventually, until};
 use crate::with_engine::{fill, read, spec};
 
@@ -246,7 +246,7 @@ fn kubectl_has_a_plugin(kube: &KubeApi) {
     let run = |name: &str, args: &str| {
         let link = kube.home().join(name);
         if !link.exists() {
-            std::os::unix::fs::symlink(BINARY, &link).expect("our own folder");
+            std::os::unix::fs::symlink(binary(), &link).expect("our own folder");
         }
         let plugin = Start::new(name, link).env("KUBECONFIG", kube.kubeconfig());
         plugin.args(args.split(' ')).run()

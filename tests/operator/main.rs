@@ -2,24 +2,20 @@
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "what a test needs it takes, or fails"
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "what a test needs it takes, or fails; it prints what it found"
 )]
-
-#[path = "../support/mod.rs"]
-mod support;
 
 mod access;
 mod admission;
 mod alerts;
 mod api_server;
 mod cases;
-#[path = "../cluster/certificates.rs"]
-mod certificates;
 mod chart;
 mod clock;
 mod documented;
 mod faults;
-mod fleet;
 mod gitops;
 mod kafka_clusters;
 mod kills;
@@ -27,13 +23,17 @@ mod monitoring;
 mod outages;
 mod overlays;
 mod permissions;
-mod proxy;
-mod running;
 mod scale;
 mod scenes;
 mod schema;
 mod scraped;
-mod stub;
 mod uninstall;
 mod volume;
 mod with_engine;
+
+use tidemark_testkit as support;
+use tidemark_testkit::certificates;
+use tidemark_testkit::operator::fleet;
+use tidemark_testkit::operator::proxy;
+use tidemark_testkit::operator::running;
+use tidemark_testkit::operator::stub;

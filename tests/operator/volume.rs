@@ -9,7 +9,7 @@ use crate::support::kube::KubeApi;
 use crate::support::peers;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{BINARY, Tidemark, request, tidemark};
+use crate::support::tidemark::{Tidemark, binary, request, tidemark};
 use crate::support::volume::Volume;
 use crate::support::wait::{eventually, until};
 
@@ -291,7 +291,7 @@ fn the_file_system_cannot_lock(scene: &mut Scene) {
             .run();
         scene.engine.kill();
         let files = files_of(&scene.engine.data().join("logs"));
-        let program = Start::new("tidemark", &wrapper).arg(BINARY).arg("engine");
+        let program = Start::new("tidemark", &wrapper).arg(binary()).arg("engine");
         scene.engine.change(program, &["--identity", "cluster-b"]);
         scene.engine.start_unready();
         eventually("the words of the engine that could not lock", TIMEOUT, || {

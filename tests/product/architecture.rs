@@ -1,225 +1,17 @@
-//! A module imports only from modules below it, and stays small enough to find one's way in.
+//! The rules of the source tree that Cargo does not hold.
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use tidemark::resource::reason::Reason;
 
-/// The modules of the crate, from top to bottom.
-const MODULES: [&str; 12] = [
-    "commands",
-    "console",
-    "operator",
-    "engine",
-    "cluster",
-    "groups",
-    "wire",
-    "store",
-    "log",
-    "retention",
-    "resource",
-    "telemetry",
-];
-
-/// Files and directories of a module, from top to bottom. Its `mod.rs` is above them.
-const FILES: [(&str, &[&str]); 5] = [
-    (
-        "engine/guard",
-        &[
-            "pending_runner",
-            "declare",
-            "checker",
-            "decide",
-            "spec_changes",
-            "planned",
-            "pending",
-            "movers",
-            "evaluation",
-            "layers",
-            "accepted_losses",
-        ],
-    ),
-    (
-        "engine",
-        &[
-            "start",
-            "wiring",
-            "stop",
-            "control",
-            "bound_listeners",
-            "kafka_broker",
-            "offline",
-            "housekeeping",
-            "scrape",
-            "observer",
-            "overviews",
-            "segment_list",
-            "reader_summaries",
-            "retention_passes",
-            "guard",
-            "readers",
-            "topics",
-            "state_check",
-            "resources",
-            "credential_store",
-            "error",
-            "threads",
-            "findings",
-            "removals",
-            "log_starts",
-            "events",
-            "event_file",
-            "clock_guard",
-            "config",
-            "authentication_config",
-            "listener_config",
-            "refusal",
-            "health",
-            "producer_ids",
-            "data_directory",
-        ],
-    ),
-    (
-        "log",
-        &[
-            "partition",
-            "inspect",
-            "log_loader",
-            "retention_pass",
-            "data_search",
-            "timestamp_lookup",
-            "log_writer",
-            "log_reader",
-            "local_log",
-            "read",
-            "log_state",
-            "flush_state",
-            "producer_loader",
-            "log_segments",
-            "segment_loader",
-            "load_report",
-            "snapshot",
-            "segment_view",
-            "leftovers",
-            "producer_state",
-            "validate",
-            "deleted_files",
-            "active_segment",
-            "scan",
-            "records",
-            "partition_directory",
-            "damage",
-            "leader_epochs",
-            "time_index",
-            "index",
-            "open_log",
-            "txn_index",
-            "below",
-            "checkpoints",
-            "index_file",
-            "handles",
-            "batch_file",
-            "stamped_batch",
-            "delete",
-            "phase",
-            "files",
-            "record_stream",
-            "error",
-            "legacy",
-            "batch",
-            "record",
-            "waiters",
-            "recovery_progress",
-            "arrival_rate",
-            "append",
-            "retain",
-            "names",
-            "compression",
-            "producer_count",
-        ],
-    ),
-    (
-        "groups",
-        &[
-            "standalone",
-            "fetchers",
-            "fetcher_memory",
-            "runtime",
-            "position_writer",
-            "pending_responses",
-            "codec",
-            "coordinator",
-            "group",
-            "classic",
-            "consumer",
-            "deadlines",
-            "memory_budget",
-            "member_protocol",
-            "offsets",
-            "step",
-            "record",
-            "topics",
-            "config",
-            "commit_lock",
-            "ports",
-        ],
-    ),
-    (
-        "wire",
-        &[
-            "client",
-            "listener",
-            "accept",
-            "http",
-            "connection",
-            "apis",
-            "fetch",
-            "produce",
-            "produce_budget",
-            "server",
-            "sasl",
-            "http_client",
-            "tls",
-            "reload_status",
-            "secret",
-            "authentication_log",
-            "request_buffer",
-            "response_writer",
-            "transport",
-            "tls_session",
-            "close_reason",
-            "authentication_error",
-            "fetch_session",
-            "fetch_request",
-            "registry",
-            "frame",
-            "codec",
-            "schema",
-            "encode",
-            "byte_reader",
-            "broker",
-            "group_coordinator",
-            "authorization",
-            "partition",
-            "api_error",
-            "creator",
-            "principal",
-            "connection_limit",
-            "limits",
-            "web",
-            "not_served",
-            "error_code",
-        ],
-    ),
-];
-
 /// The same words with another meaning: outcomes of verdicts, a condition type, a phrase of HTTP and a reason
 /// of the Kubernetes API.
 const NOT_A_REASON: [(&str, &str); 5] = [
-    ("resource/contract/verdict.rs", "Applied"),
-    ("resource/contract/verdict.rs", "Clamped"),
-    ("resource/conditions.rs", "Paused"),
-    ("resource/contract/problem.rs", "Conflict"),
+    ("core/contract/verdict.rs", "Applied"),
+    ("core/contract/verdict.rs", "Clamped"),
+    ("operator/resource/conditions.rs", "Paused"),
+    ("core/contract/problem.rs", "Conflict"),
     ("operator/source/writes.rs", "Conflict"),
 ];
 
@@ -245,125 +37,6 @@ fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The modules that `source` names in paths such as `crate::log::…` or `crate::{log::…, wire::…}`.
-fn modules_named(source: &str) -> Vec<&'static str> {
-    let code = source
-        .lines()
-        .filter(|line| !line.trim_start().starts_with("//"))
-        .collect::<Vec<_>>()
-        .join("\n");
-    MODULES
-        .into_iter()
-        .filter(|module| code.contains(&format!("crate::{module}::")))
-        .collect()
-}
-
-#[test]
-fn a_module_imports_only_from_modules_below_it() {
-    let mut faults = Vec::new();
-    let mut files_read = 0;
-    for (position, module) in MODULES.iter().enumerate() {
-        for file in rust_files(&root().join("src").join(module)) {
-            files_read += 1;
-            let source = fs::read_to_string(&file).unwrap();
-            assert!(
-                !source.contains("use crate::{"),
-                "{}: one `use` a module, please",
-                file.display()
-            );
-            for named in modules_named(&source) {
-                if MODULES.iter().position(|other| *other == named).unwrap() < position {
-                    faults.push(format!(
-                        "{} imports from `{named}`, which lies above `{module}`",
-                        file.display()
-                    ));
-                }
-            }
-        }
-    }
-    assert!(files_read > MODULES.len(), "the modules were not found");
-    assert!(faults.is_empty(), "{}", faults.join("\n"));
-}
-
-/// Whether the code names `path`, and not only a longer name that starts with it.
-fn names(source: &str, path: &str) -> bool {
-    let code = source.lines().filter(|line| !line.trim_start().starts_with("//"));
-    let mut rests = code.flat_map(|line| line.split(path).skip(1));
-    rests.any(|rest| !rest.starts_with(|next: char| next.is_alphanumeric() || next == '_'))
-}
-
-/// The source with `a::{b, c}` written as `a::b, a::c`.
-fn ungrouped(source: &str) -> String {
-    let group = regex::Regex::new(r"([\w:]+)\{([^{}]*)\}").unwrap();
-    let expand = |found: &regex::Captures<'_>| {
-        let paths = found[2]
-            .split(',')
-            .map(|name| format!("{}{}", &found[1], name.trim()));
-        paths.collect::<Vec<_>>().join(", ")
-    };
-    group.replace_all(source, expand).into_owned()
-}
-
-#[test]
-fn a_file_imports_only_from_files_of_its_module_below_it() {
-    let is_test = |name: &str| name.contains("test") || name == "harness";
-    let mut faults = Vec::new();
-    for (module, order) in FILES {
-        let directory = root().join("src").join(module);
-        for file in rust_files(&directory) {
-            let inner = file.strip_prefix(&directory).unwrap().with_extension("");
-            let name = inner.iter().next().unwrap().to_str().unwrap();
-            if name == "mod" || is_test(inner.file_name().unwrap().to_str().unwrap()) {
-                continue;
-            }
-            let Some(position) = order.iter().position(|known| *known == name) else {
-                faults.push(format!("{} has no place in the order", file.display()));
-                continue;
-            };
-            let source = ungrouped(&fs::read_to_string(&file).unwrap());
-            let module = module.replace('/', "::");
-            // In a file of the module itself `super` is the module.
-            let is_top_level = inner.iter().count() == 1;
-            for above in &order[..position] {
-                if names(&source, &format!("crate::{module}::{above}"))
-                    || (is_top_level && names(&source, &format!("super::{above}")))
-                {
-                    faults.push(format!(
-                        "{} imports from `{above}`, which lies above it",
-                        file.display()
-                    ));
-                }
-            }
-        }
-    }
-    assert!(faults.is_empty(), "{}", faults.join("\n"));
-}
-
-#[test]
-fn the_operator_knows_no_engine() {
-    let files = rust_files(&root().join("src/operator")).into_iter();
-    // Those that give a Kafka cluster the form of a storage, and connect to it.
-    let of_clusters = |file: &PathBuf| {
-        let path = file.to_string_lossy();
-        path.contains("cluster_storage") || path.contains("kafka_clusters")
-    };
-    for file in files.filter(|file| !of_clusters(file)) {
-        let source = fs::read_to_string(&file).unwrap();
-        // These serve any listener, whatever its protocol.
-        let source = ["accept", "http", "web"].iter().fold(source, |source, shared| {
-            source.replace(&format!("crate::wire::{shared}"), shared)
-        });
-        for module in modules_named(&source) {
-            let allowed = ["operator", "resource", "telemetry"].contains(&module);
-            assert!(
-                allowed,
-                "{} reaches past the storage trait into `{module}`",
-                file.display()
-            );
-        }
-    }
-}
-
 /// Source files below `src` with their text, without tests.
 fn shipped() -> Vec<(String, String)> {
     let root = root().join("src");
@@ -373,12 +46,30 @@ fn shipped() -> Vec<(String, String)> {
         let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
         (name(&file), code.to_owned())
     });
-    sources.filter(|(name, _)| !name.ends_with("_tests.rs")).collect()
+    let is_test = |name: &str| {
+        ["tests.rs", "/tests/", "testkit/"]
+            .iter()
+            .any(|part| name.contains(part))
+    };
+    sources.filter(|(name, _)| !is_test(name)).collect()
+}
+
+#[test]
+fn the_operator_reaches_kafka_only_in_its_backend() {
+    let allowed = ["operator/backend/kafka/", "operator/source/kafka_clusters/"];
+    let below_the_trait = regex::Regex::new(r"(?m)^[^/\n]*\btidemark_(kafka|log|protocol)::").unwrap();
+    let mut files = shipped();
+    files.retain(|(file, code)| file.starts_with("operator/") && below_the_trait.is_match(code));
+    assert!(!files.is_empty(), "the backend was not found");
+    for (file, _) in files {
+        let is_allowed = allowed.iter().any(|folder| file.starts_with(folder));
+        assert!(is_allowed, "{file} reaches past the storage trait");
+    }
 }
 
 #[test]
 fn no_component_uses_the_whole_engine() {
-    let wiring = ["mod.rs", "start.rs", "wiring.rs", "stop.rs"];
+    let wiring = ["lib.rs", "start.rs", "wiring.rs", "stop.rs"];
     let unrelated = regex::Regex::new(r"(?m)^\s*//.*|\b(?:Table|base64)::Engine\b").unwrap();
     let engine = regex::Regex::new(r"\bEngine\b").unwrap();
     let mut found = Vec::new();
@@ -437,7 +128,8 @@ fn no_file_outgrows_its_reader() {
     for directory in ["src", "tests"] {
         for file in rust_files(&root().join(directory)) {
             let lines = fs::read_to_string(&file).unwrap().lines().count();
-            if lines > LONGEST_FILE {
+            // A release's paths are recorded by a program.
+            if lines > LONGEST_FILE && !file.ends_with("rust_paths.rs") {
                 long.push(format!("{lines} lines: {}", file.display()));
             }
         }

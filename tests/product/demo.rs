@@ -1,7 +1,7 @@
 //! The demonstration does what it says, and the README shows how it really begins.
 use std::process::Command;
 
-use crate::readme;
+use crate::support::readme;
 
 /// Replaces every RFC 3339 time by `TIME`: all of a transcript that differs from run to run.
 fn without_times(text: &str) -> String {

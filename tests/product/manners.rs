@@ -10,7 +10,8 @@ use rustix::process::Signal;
 use crate::support::ports::free_port;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{BINARY, Tidemark, tidemark};
+use crate::support::terminal::on_a_terminal;
+use crate::support::tidemark::{Tidemark, binary, tidemark};
 use crate::support::wait::{TIMEOUT, eventually, until};
 
 /// The commands that users do not type, and so are not listed.
@@ -26,22 +27,9 @@ fn stderr(output: &Output) -> String {
 
 /// Runs a shell command in `home`; `tidemark` is the binary under test.
 fn shell(home: &Path, command: &str) -> Start {
-    let script = format!("set -o pipefail; tidemark() {{ timeout 300 '{BINARY}' \"$@\"; }}; {command}");
+    let binary = binary();
+    let script = format!("set -o pipefail; tidemark() {{ timeout 300 '{binary}' \"$@\"; }}; {command}");
     Start::new("shell", "bash").args(["-c", &script]).directory(home)
-}
-
-/// Runs `tidemark ARGS` on a terminal of so many columns and answers what appears on it.
-pub fn on_a_terminal(home: &Path, columns: u32, environment: &[(&str, &str)], args: &str) -> String {
-    let command = format!("unset CI; stty cols {columns}; exec '{BINARY}' {args}");
-    let mut start = Start::new("script", "script")
-        .args(["-qec", &command, "/dev/null"])
-        .directory(home)
-        .env("TERM", "xterm")
-        .env("SHELL", "/bin/sh");
-    for (key, value) in environment {
-        start = start.env(*key, *value);
-    }
-    stdout(&start.output()).replace('\r', "")
 }
 
 fn listed_commands() -> Vec<String> {
@@ -130,7 +118,7 @@ fn manual_pages_and_completions_know_every_command() {
     }
     // As bash does it when a user types `tidemark ` and the key.
     std::fs::write(home.join("script"), &scripts[0]).unwrap();
-    let bin = Path::new(BINARY).parent().unwrap().display();
+    let bin = Path::new(binary()).parent().unwrap().display();
     let typed =
         "COMP_WORDS=(tidemark ''); COMP_CWORD=1; COMP_TYPE=9; _clap_complete_tidemark tidemark '' tidemark";
     let completed = format!(
@@ -506,7 +494,8 @@ fn run_shows_a_terminal_what_it_does() {
     manifest("orders", "{topicName: Orders.v1, config: {retention.ms: 7d}}");
     let address = || format!("127.0.0.1:{}", free_port());
     let (kafka, control) = (address(), address());
-    let command = format!("stty cols 60; exec '{BINARY}' run --listen {kafka} --control {control}");
+    let binary = binary();
+    let command = format!("stty cols 60; exec '{binary}' run --listen {kafka} --control {control}");
     let mut script = Start::new("script", "script")
         .args(["-fqec", &command, "shown"])
         .directory(home.path())

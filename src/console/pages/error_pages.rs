@@ -1,11 +1,11 @@
 //! Pages instead of the one that was asked for.
 use axum::http::StatusCode;
 use maud::{Markup, html};
+use tidemark_core::contract::{ObservedTopic, TopicOverviews};
+use tidemark_operator::backend::storage::StorageError;
 
 use super::{Page, figures};
-use crate::console::address::PageAddress;
-use crate::operator::storage::StorageError;
-use crate::resource::contract::{ObservedTopic, TopicOverviews};
+use crate::address::PageAddress;
 
 fn instead(status: StatusCode, title: &str, text: &Markup) -> Page {
     Page::new(

@@ -1,11 +1,11 @@
 //! What happened to topics.
 use axum::http::StatusCode;
 use maud::{Markup, html};
+use tidemark_core::contract::EngineEvent;
 
 use super::figures::{self, Tone};
 use super::{Page, ROWS};
-use crate::console::address::PageAddress;
-use crate::resource::contract::EngineEvent;
+use crate::address::PageAddress;
 
 /// The newest of these events, which are sorted oldest first.
 pub fn page(events: &[EngineEvent], address: &PageAddress) -> Page {

@@ -2,15 +2,15 @@
 use std::fmt::Display;
 
 use maud::{Markup, html};
+use tidemark_core::contract::ObservedTopic;
+use tidemark_core::reason::{Progress, Reason};
+pub use tidemark_core::telemetry::text::name;
+use tidemark_core::telemetry::text::{escaped, truncated};
+use tidemark_core::{keys, units};
+use tidemark_operator::backend::storage_view;
+use tidemark_operator::resource::conditions::READY;
 
-use crate::console::address::PageAddress;
-use crate::operator::storage_view;
-use crate::resource::conditions::READY;
-use crate::resource::contract::ObservedTopic;
-use crate::resource::reason::{Progress, Reason};
-use crate::resource::{keys, units};
-pub use crate::telemetry::text::name;
-use crate::telemetry::text::{escaped, truncated};
+use crate::address::PageAddress;
 
 /// The most characters of a message.
 const LONGEST_SENTENCE: usize = 2_000;

@@ -13,10 +13,10 @@ mod what_if;
 
 use axum::http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
+use tidemark_core::units;
 
 use super::address::PageAddress;
 use super::assets;
-use crate::resource::units;
 
 /// The rows of a list on one page.
 pub const ROWS: usize = 100;

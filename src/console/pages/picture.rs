@@ -1,12 +1,12 @@
 //! A partition as a picture: its segments on an axis, its readers, and what a change would delete.
 use maud::{Markup, html};
+use tidemark_core::contract::ObservedSegment;
+use tidemark_core::telemetry::text::truncated;
+use tidemark_core::units;
 
 use super::figures::{self, MOMENT, choice, plural};
-use crate::console::timeline::{Axis, MOST_MARKS, Timeline};
-use crate::console::topic_view::TopicView;
-use crate::resource::contract::ObservedSegment;
-use crate::resource::units;
-use crate::telemetry::text::truncated;
+use crate::timeline::{Axis, MOST_MARKS, Timeline};
+use crate::topic_view::TopicView;
 
 /// With more partitions than this, one is chosen by its number instead of a link.
 const MOST_LINKS: i32 = 8;

@@ -1,13 +1,13 @@
 //! Readers: those of all topics by headroom, and those of one partition.
 use axum::http::StatusCode;
 use maud::{Markup, html};
+use tidemark_core::contract::{ObservedReader, ReaderOverviews, ReaderPosition};
+use tidemark_core::units;
 
 use super::figures::{self, MOMENT, Tone, column};
 use super::{Page, ROWS, first_row, pager};
-use crate::console::address::PageAddress;
-use crate::console::topic_view::TopicView;
-use crate::resource::contract::{ObservedReader, ReaderOverviews, ReaderPosition};
-use crate::resource::units;
+use crate::address::PageAddress;
+use crate::topic_view::TopicView;
 
 /// The readers of all topics.
 pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Page {

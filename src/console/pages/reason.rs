@@ -1,9 +1,9 @@
 //! The page of `tidemark explain REASON`. The texts are our own and use a small part of Markdown.
 use axum::http::StatusCode;
 use maud::{Markup, html};
+use tidemark_core::reason::Reason;
 
 use super::Page;
-use crate::resource::reason::Reason;
 
 /// The page of the reason with this name.
 pub fn page(name: &str) -> Option<Page> {

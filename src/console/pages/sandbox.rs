@@ -2,12 +2,12 @@
 use maud::{Markup, html};
 
 use super::figures;
-use crate::console::address::PageAddress;
-use crate::console::sandbox::SandboxState;
-use crate::console::sandbox::stories::{BUTTONS, STORIES, Story};
+use crate::address::PageAddress;
+use crate::sandbox::SandboxState;
+use crate::sandbox::stories::{BUTTONS, STORIES, Story};
 
 /// Buttons, stories, the log and the manifest.
-pub(in crate::console) fn controls(state: &SandboxState, address: &PageAddress) -> Markup {
+pub(crate) fn controls(state: &SandboxState, address: &PageAddress) -> Markup {
     let action = address.page("/sandbox").keeping(address, &["axis"]);
     let chosen = state.story.map(|(index, _)| index);
     html! {

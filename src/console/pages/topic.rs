@@ -1,11 +1,11 @@
 //! One topic: the segments of a partition, what a change would do, readers, settings and events.
 use axum::http::StatusCode;
 use maud::{Markup, html};
+use tidemark_core::contract::{EngineEvent, ObservedTopic, ValueSource};
 
 use super::figures::{self, MOMENT, Tone};
 use super::{Page, events, picture, readers, topics, what_if};
-use crate::console::topic_view::TopicView;
-use crate::resource::contract::{EngineEvent, ObservedTopic, ValueSource};
+use crate::topic_view::TopicView;
 
 /// Settings that are shown also where they have their default.
 const ALWAYS_SHOWN: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];

@@ -1,12 +1,12 @@
 //! All topics, by default those whose readers have least headroom first.
 use axum::http::StatusCode;
 use maud::{Markup, html};
+use tidemark_core::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOverviews};
+use tidemark_core::units;
 
 use super::figures::{self, column, plural};
 use super::{Page, pager};
-use crate::console::address::PageAddress;
-use crate::resource::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOverviews};
-use crate::resource::units;
+use crate::address::PageAddress;
 
 const ORDERS: [(TopicOrder, &str); 4] = [
     (TopicOrder::Headroom, "headroom"),

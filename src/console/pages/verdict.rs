@@ -2,12 +2,12 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
+use tidemark_core::contract::{Outcome, SafeLimit, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::{keys, units};
 
 use super::figures::{self, MOMENT, Tone, plural};
-use crate::console::topic_view::TopicView;
-use crate::resource::contract::{Outcome, SafeLimit, Verdict};
-use crate::resource::reason::Reason;
-use crate::resource::{keys, units};
+use crate::topic_view::TopicView;
 
 const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;

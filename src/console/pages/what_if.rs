@@ -1,12 +1,12 @@
 //! "Who loses what if I set X?": the form with its sliders. Without JavaScript the boxes do the same.
 use maud::{Markup, html};
+use tidemark_core::contract::DesiredTopic;
+use tidemark_core::{keys, units};
 
 use super::verdict;
-use crate::console::question::{LimitField, WhatIf};
-use crate::console::stops;
-use crate::console::topic_view::TopicView;
-use crate::resource::contract::DesiredTopic;
-use crate::resource::{keys, units};
+use crate::question::{LimitField, WhatIf};
+use crate::stops;
+use crate::topic_view::TopicView;
 
 /// The stops of "seen at", hours from now.
 const LATER_HOURS: [i64; 11] = [0, 1, 6, 12, 24, 48, 72, 96, 120, 144, 168];

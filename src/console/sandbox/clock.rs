@@ -2,7 +2,7 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use crate::telemetry::clock::{Clock, SystemClock, Uptime};
+use tidemark_core::telemetry::clock::{Clock, SystemClock, Uptime};
 
 /// Does not advance between two clicks. Wall and monotonic time move together, so the engine sees no clock
 /// jump.

@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use serde::Deserialize;
+use tidemark_core::telemetry::clock::Clock as _;
+use tidemark_operator::backend::inspect::Storages;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 
@@ -15,8 +17,6 @@ use self::clock::SandboxClock;
 use self::sandbox_engine::SandboxEngine;
 pub use self::sandbox_engine::TOPIC;
 use self::stories::{BUTTONS, OPENING, STORIES, SandboxAction};
-use crate::operator::inspect::Storages;
-use crate::telemetry::clock::Clock as _;
 
 /// Lines of the log that are kept.
 const MOST_LINES: usize = 8;

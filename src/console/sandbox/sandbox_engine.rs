@@ -7,18 +7,19 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use futures::StreamExt as _;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{ListOffsetsRequest, TopicName};
+use tidemark_core::contract::{DesiredTopic, Outcome, Owner, PassReport};
+use tidemark_core::telemetry::clock::Clock as _;
+use tidemark_core::units;
+use tidemark_engine::Engine;
+use tidemark_engine::config::EngineConfig;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::storage::Storage as _;
+use tidemark_operator::resource::{desired, manifest};
+use tidemark_protocol::client::{Client, ClientError, ClientRecord};
+use tidemark_protocol::error_code;
 
 use super::clock::SandboxClock;
 use super::stories::{DAY_MS, SandboxAction};
-use crate::engine::Engine;
-use crate::engine::config::EngineConfig;
-use crate::operator::control_client::ControlClient;
-use crate::operator::storage::Storage as _;
-use crate::resource::contract::{DesiredTopic, Outcome, Owner, PassReport};
-use crate::resource::{desired, manifest, units};
-use crate::telemetry::clock::Clock as _;
-use crate::wire::client::{Client, ClientError, ClientRecord};
-use crate::wire::error_code;
 
 /// The one topic of the sandbox.
 pub const TOPIC: &str = "orders";

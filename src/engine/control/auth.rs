@@ -2,10 +2,10 @@
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
+use tidemark_net::web;
 
 use super::Control;
 use super::problem::Failure;
-use crate::wire::web;
 
 /// Lets a request through that carries the token, if one is configured. On loopback no page of a web site may
 /// ask.

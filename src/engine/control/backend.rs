@@ -1,19 +1,20 @@
 //! The components that answer requests of the control API.
 use std::sync::Arc;
 
-use crate::engine::clock_guard::ClockGuard;
-use crate::engine::data_directory::DataDirectory;
-use crate::engine::events::Events;
-use crate::engine::guard::Guard;
-use crate::engine::guard::pending_runner::PendingRunner;
-use crate::engine::health::StorageHealth;
-use crate::engine::observer::Observer;
-use crate::engine::refusal::Refusal;
-use crate::engine::retention_passes::RetentionPasses;
-use crate::engine::state_check::StateCheck;
-use crate::engine::topics::registry::TopicRegistry;
-use crate::resource::contract::{EventKind, PassReport};
-use crate::telemetry::clock::Clock;
+use tidemark_core::contract::{EventKind, PassReport};
+use tidemark_core::telemetry::clock::Clock;
+
+use crate::events::Events;
+use crate::guard::Guard;
+use crate::guard::pending_runner::PendingRunner;
+use crate::observe::observer::Observer;
+use crate::refusal::Refusal;
+use crate::state::data_directory::DataDirectory;
+use crate::state::state_check::StateCheck;
+use crate::topics::registry::TopicRegistry;
+use crate::upkeep::clock_guard::ClockGuard;
+use crate::upkeep::health::StorageHealth;
+use crate::upkeep::retention_passes::RetentionPasses;
 
 /// What the control API needs of an engine that has started.
 #[derive(Debug)]

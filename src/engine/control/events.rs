@@ -8,12 +8,12 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::sse::{Event, Sse};
 use futures::stream::{self, Stream};
+use tidemark_core::contract::{EngineEvent, EventList, EventQuery};
 use tokio::sync::broadcast;
 
 use super::Control;
 use super::problem::Failure;
 use super::topics::Asked;
-use crate::resource::contract::{EngineEvent, EventList, EventQuery};
 
 /// How often a stream without events shows that the engine answers.
 const ALIVE_EVERY: Duration = Duration::from_secs(2);

@@ -2,8 +2,7 @@
 //! answer.
 use axum::extract::Path;
 use axum::http::StatusCode;
-
-use crate::telemetry::failpoints;
+use tidemark_core::telemetry::failpoints;
 
 /// `POST /v1/failpoints/{point}/{hits}`: the process aborts when it comes to `point` for the `hits`-th time
 /// from now.

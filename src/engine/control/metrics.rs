@@ -10,11 +10,11 @@ use axum::response::{IntoResponse, Response};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
+use tidemark_core::telemetry::exposition::Exposition;
+use tidemark_core::telemetry::old_names::with_old_names;
 
 use super::problem::Failure;
 use super::{Control, ControlState};
-use crate::telemetry::exposition::Exposition;
-use crate::telemetry::old_names::with_old_names;
 
 pub(super) async fn scrape(State(control): State<Control>, headers: HeaderMap) -> Result<Response, Failure> {
     let format = Exposition::accepted(&headers);

@@ -21,20 +21,19 @@ use std::sync::{Arc, OnceLock, Weak};
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
+pub(crate) use backend::ControlBackend;
 use parking_lot::Mutex;
+use tidemark_core::contract::Health;
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::metrics::Metrics;
+use tidemark_log::recovery::recovery_progress::RecoveryProgress;
+use tidemark_net::secret::Secret;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use backend::ControlBackend;
-
-use crate::engine::EngineError;
-use crate::engine::config::EngineConfig;
-use crate::engine::credential_store::CredentialStore;
-use crate::log::recovery_progress::RecoveryProgress;
-use crate::resource::contract::Health;
-use crate::resource::reason::Reason;
-use crate::telemetry::metrics::Metrics;
-use crate::wire::secret::Secret;
+use crate::EngineError;
+use crate::clients::credential_store::CredentialStore;
+use crate::config::EngineConfig;
 
 /// The largest request body.
 const MOST_BODY_BYTES: usize = 4 << 20;

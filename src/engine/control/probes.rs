@@ -4,10 +4,10 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
+use tidemark_core::contract::Health;
+use tidemark_core::reason::Reason;
 
 use super::Control;
-use crate::resource::contract::Health;
-use crate::resource::reason::Reason;
 
 /// How long the log directory may be gone before a restart of the process is worth trying, ms.
 const LIVENESS_LIMIT_MS: i64 = 5 * 60 * 1000;

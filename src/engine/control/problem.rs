@@ -4,10 +4,10 @@ use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
+use tidemark_core::contract::{Health, Problem, ProblemCode};
+use tidemark_core::reason::Reason;
 
-use crate::engine::refusal::Refusal;
-use crate::resource::contract::{Health, Problem, ProblemCode};
-use crate::resource::reason::Reason;
+use crate::refusal::Refusal;
 
 /// An answer that is a problem.
 #[derive(Debug)]

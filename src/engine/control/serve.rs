@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use tidemark_net::accept::accept;
+use tidemark_net::http;
+use tidemark_net::tls::server_tls::ServerTls;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 use super::problem::Failure;
-use crate::wire::accept::accept;
-use crate::wire::http;
-use crate::wire::tls::server_tls::ServerTls;
 
 const MAX_CONNECTIONS: usize = 128;
 

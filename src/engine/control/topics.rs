@@ -2,14 +2,14 @@
 use axum::Json;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
-
-use super::problem::Failure;
-use super::{Control, ControlBackend};
-use crate::engine::refusal::Refusal;
-use crate::resource::contract::{
+use tidemark_core::contract::{
     DeleteTopic, DesiredTopic, ObservedTopic, OwnedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
     ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, Verdict,
 };
+
+use super::problem::Failure;
+use super::{Control, ControlBackend};
+use crate::refusal::Refusal;
 
 type JsonResult<T> = Result<Json<T>, Failure>;
 type Name = Result<Path<String>, PathRejection>;

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-
-use crate::resource::contract::ReaderKind;
-use crate::retention::Losses;
-use crate::store::{Batch, Store, StoreError, Table};
-use crate::telemetry::metrics::{MOST_SERIES, TopicReader};
+use tidemark_core::contract::ReaderKind;
+use tidemark_core::retention::Losses;
+use tidemark_core::telemetry::metrics::{MOST_SERIES, TopicReader};
+use tidemark_log::store::{Batch, Store, StoreError, Table};
 
 /// What readers lose by one change.
 #[derive(Debug, Default)]

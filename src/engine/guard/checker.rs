@@ -3,19 +3,20 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::engine::clock_guard::ClockGuard;
-use crate::engine::guard::evaluation::Evaluation;
-use crate::engine::guard::layers;
-use crate::engine::readers::TopicReaders;
-use crate::engine::state_check::StateCheck;
-use crate::engine::topics::catalog::TopicState;
-use crate::engine::topics::record::Layers;
-use crate::resource::contract::ReadersPolicy;
-use crate::retention::{
-    self, CheckPeriod, Clamped, Decision, GuardVerdict, ProjectedPartition, Proposed, Rules, Watch,
-    check_readers,
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::retention;
+use tidemark_core::retention::{
+    CheckPeriod, Clamped, Decision, GuardVerdict, ProjectedPartition, Proposed, Rules, Watch, check_readers,
 };
-use crate::telemetry::clock::millis;
+use tidemark_core::telemetry::clock::millis;
+
+use crate::guard::evaluation::Evaluation;
+use crate::guard::layers;
+use crate::readers::TopicReaders;
+use crate::state::state_check::StateCheck;
+use crate::topics::catalog::TopicState;
+use crate::topics::record::Layers;
+use crate::upkeep::clock_guard::ClockGuard;
 
 /// What is to be checked.
 #[derive(Debug, Clone, Copy)]

@@ -1,18 +1,20 @@
 //! What becomes of a change. Pure: facts in, a [`Transition`] out; [`Guard`](super::Guard) reads the facts
 //! and commits the transition.
-use crate::engine::guard::accepted_losses::AcceptedLosses;
-use crate::engine::guard::evaluation::Evaluation;
-use crate::engine::guard::layers;
-use crate::engine::guard::movers::Movers;
-use crate::engine::guard::pending::{PendingRecord, Target};
-use crate::engine::topics::promises::PromiseRecord;
-use crate::engine::topics::record::{Layers, TopicRecord};
-use crate::resource::access::{self, AccessRule};
-use crate::resource::contract::{
+use tidemark_core::access;
+use tidemark_core::access::AccessRule;
+use tidemark_core::contract::{
     DeletionPolicy, EventKind, NotApplied, Outcome, Owner, ReadersPolicy, Verdict,
 };
-use crate::resource::reason::Reason;
-use crate::retention::Decision;
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::Decision;
+
+use crate::guard::accepted_losses::AcceptedLosses;
+use crate::guard::evaluation::Evaluation;
+use crate::guard::layers;
+use crate::guard::movers::Movers;
+use crate::guard::pending::{PendingRecord, Target};
+use crate::topics::promises::PromiseRecord;
+use crate::topics::record::{Layers, TopicRecord};
 
 /// A change of a topic that exists.
 #[derive(Debug)]
@@ -554,5 +556,4 @@ fn delete_records(partition: i32, offset: i64, facts: &ChangeFacts<'_>) -> Trans
 }
 
 #[cfg(test)]
-#[path = "decide_tests.rs"]
 mod tests;

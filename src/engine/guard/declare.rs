@@ -1,16 +1,18 @@
 //! Reads a desired state: what it asks for, and who asks.
 use std::collections::BTreeMap;
 
-use crate::engine::guard::decide::DeclaredTopic;
-use crate::engine::guard::pending::Target;
-use crate::engine::refusal::Refusal;
-use crate::engine::topics::alter;
-use crate::engine::topics::record::TopicRecord;
-use crate::engine::topics::registry::partitions_of;
-use crate::resource::access::{self, AccessRule};
-use crate::resource::contract::{DesiredTopic, NotApplied, Outcome, Owner, PartitionConfig, Verdict};
-use crate::resource::reason::Reason;
-use crate::resource::settings::Overrides;
+use tidemark_core::access;
+use tidemark_core::access::AccessRule;
+use tidemark_core::contract::{DesiredTopic, NotApplied, Outcome, Owner, PartitionConfig, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+
+use crate::guard::decide::DeclaredTopic;
+use crate::guard::pending::Target;
+use crate::refusal::Refusal;
+use crate::topics::alter;
+use crate::topics::record::TopicRecord;
+use crate::topics::registry::partitions_of;
 
 /// The settings of a desired state.
 ///

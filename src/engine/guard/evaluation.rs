@@ -1,11 +1,12 @@
 //! The check of one change: the guard's verdict, and what only the engine knows about it.
 use std::collections::BTreeMap;
 
-use crate::engine::guard::accepted_losses::AcceptedLosses;
-use crate::engine::topics::record::TopicRecord;
-use crate::resource::contract::{Outcome, Verdict};
-use crate::resource::reason::Reason;
-use crate::retention::{Clamped, Decision, GuardVerdict, Rules, Watch};
+use tidemark_core::contract::{Outcome, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::{Clamped, Decision, GuardVerdict, Rules, Watch};
+
+use crate::guard::accepted_losses::AcceptedLosses;
+use crate::topics::record::TopicRecord;
 
 /// What the guard found about a change.
 #[derive(Debug)]

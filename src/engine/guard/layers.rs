@@ -2,9 +2,10 @@
 //! Pure.
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::engine::topics::record::Layers;
-use crate::resource::settings::Overrides;
-use crate::retention::Rules;
+use tidemark_core::retention::Rules;
+use tidemark_core::settings::Overrides;
+
+use crate::topics::record::Layers;
 
 /// The keys that decide what a pass deletes. Changes of them are applied together or not at all, changes of
 /// other keys at once.
@@ -152,7 +153,7 @@ mod tests {
         let numbers = ["1", "2000000"];
         // One of the keys has an effect on compacted topics only.
         for base in [&[][..], &[("cleanup.policy", "compact")]] {
-            for key in crate::resource::keys::TOPIC_KEYS {
+            for key in tidemark_core::keys::TOPIC_KEYS {
                 let mut values = key.allowed.iter().chain(&["true", "false"]).chain(&numbers);
                 let changes_rules = values.any(|value| {
                     let changed = rules(&[base, &[(key.name, *value)]].concat());

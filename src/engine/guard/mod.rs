@@ -31,25 +31,25 @@ use checker::{Checker, Proposal};
 use decide::{Change, ChangeFacts, DeletedBy, PendingFacts, PendingUpdate, TopicChange, Transition, decide};
 use evaluation::Evaluation;
 use pending::{BeforeCheck, Pending, PendingChanges};
-
-use crate::engine::config::EngineConfig;
-use crate::engine::events::Events;
-use crate::engine::refusal::Refusal;
-use crate::engine::topics::alter;
-use crate::engine::topics::catalog::TopicState;
-use crate::engine::topics::registry::{TopicLock, TopicRegistry, partitions_of};
-use crate::groups::Groups;
-use crate::groups::commit_lock::CommitLock;
-use crate::log::delete::HIGH_WATERMARK;
-use crate::resource::contract::{
+use tidemark_broker::broker::ConfigChange;
+use tidemark_broker::groups::Groups;
+use tidemark_broker::groups::commit_lock::CommitLock;
+use tidemark_core::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, EventKind, NotApplied, OnLoss, Outcome, PlanQuery,
     ReadersPolicy, Verdict,
 };
-use crate::resource::reason::Reason;
-use crate::store::{Batch, Table};
-use crate::telemetry::failpoints::fail_point;
-use crate::telemetry::metrics::Metrics;
-use crate::wire::broker::ConfigChange;
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_core::telemetry::metrics::Metrics;
+use tidemark_log::delete::HIGH_WATERMARK;
+use tidemark_log::store::{Batch, Table};
+
+use crate::config::EngineConfig;
+use crate::events::Events;
+use crate::refusal::Refusal;
+use crate::topics::alter;
+use crate::topics::catalog::TopicState;
+use crate::topics::registry::{TopicLock, TopicRegistry, partitions_of};
 
 /// Checks changes and commits them.
 #[derive(Debug)]

@@ -1,9 +1,9 @@
 //! Who moved the readers that block a change.
 use std::collections::VecDeque;
 
-use crate::resource::contract::EventKind;
-use crate::telemetry::text;
-use crate::wire::principal::Principal;
+use tidemark_core::contract::EventKind;
+use tidemark_core::telemetry::text;
+use tidemark_net::principal::Principal;
 
 /// The most that an event names.
 const MOST_MOVERS: usize = 10;

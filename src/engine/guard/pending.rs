@@ -8,19 +8,19 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
+use tidemark_broker::groups::ports::ReaderListener;
+use tidemark_core::contract::{ReaderKind, Verdict};
+use tidemark_core::newtypes::{Offset, TopicRef};
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::Watch;
+use tidemark_core::settings::Overrides;
+use tidemark_net::principal::Principal;
 
-use crate::engine::clock_guard::Times;
-use crate::engine::guard::evaluation::Evaluation;
-use crate::engine::guard::movers::Movers;
-use crate::engine::topics::catalog::TopicState;
-use crate::engine::topics::record::Layers;
-use crate::groups::ports::ReaderListener;
-use crate::resource::contract::{ReaderKind, Verdict};
-use crate::resource::newtypes::{Offset, TopicRef};
-use crate::resource::reason::Reason;
-use crate::resource::settings::Overrides;
-use crate::retention::Watch;
-use crate::wire::principal::Principal;
+use crate::guard::evaluation::Evaluation;
+use crate::guard::movers::Movers;
+use crate::topics::catalog::TopicState;
+use crate::topics::record::Layers;
+use crate::upkeep::clock_guard::Times;
 
 /// How long a topic whose deletion was blocked outlives the commit that releases it. A consumer leaves its
 /// group only after its last commit, and librdkafka for one may wait for ever for a partition that is deleted

@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::engine::guard::Guard;
-use crate::engine::guard::checker::Proposal;
-use crate::engine::guard::decide::{self, Change, DeletedBy, PendingUpdate, Transition};
-use crate::engine::guard::pending::{BeforeCheck, PartitionState, Pending, PendingRecord, Target};
-use crate::engine::refusal::Refusal;
-use crate::engine::topics::catalog::TopicState;
-use crate::engine::topics::registry::TopicLock;
-use crate::resource::contract::{EventKind, Verdict};
-use crate::store::Table;
+use tidemark_core::contract::{EventKind, Verdict};
+use tidemark_log::store::Table;
+
+use crate::guard::checker::Proposal;
+use crate::guard::decide::{Change, DeletedBy, PendingUpdate, Transition};
+use crate::guard::pending::{BeforeCheck, PartitionState, Pending, PendingRecord, Target};
+use crate::guard::{Guard, decide};
+use crate::refusal::Refusal;
+use crate::topics::catalog::TopicState;
+use crate::topics::registry::TopicLock;
 
 /// Checks pending changes again.
 #[derive(Debug)]

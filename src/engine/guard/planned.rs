@@ -3,12 +3,13 @@
 //! A manifest that is only planned has no uid yet, so its owner is known by namespace and name.
 use std::collections::BTreeMap;
 
-use crate::engine::guard::evaluation::Evaluation;
-use crate::engine::refusal::Refusal;
-use crate::engine::topics::record::{Layers, TopicRecord};
-use crate::resource::contract::{DesiredTopic, Outcome, Owner, SafeLimit, Verdict};
-use crate::resource::reason::Reason;
-use crate::retention::Decision;
+use tidemark_core::contract::{DesiredTopic, Outcome, Owner, SafeLimit, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::Decision;
+
+use crate::guard::evaluation::Evaluation;
+use crate::refusal::Refusal;
+use crate::topics::record::{Layers, TopicRecord};
 
 /// The desired state as the resource itself would request it. Without an owner the question is what the
 /// settings would do, regardless of who owns the topic.

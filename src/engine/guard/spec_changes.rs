@@ -2,10 +2,11 @@
 //! cannot be taken back, and the rest decides who is protected.
 use std::collections::BTreeSet;
 
-use crate::engine::topics::record::TopicRecord;
-use crate::resource::contract::{DesiredTopic, ReadersPolicy, SettingChange};
-use crate::resource::units;
-use crate::telemetry::text;
+use tidemark_core::contract::{DesiredTopic, ReadersPolicy, SettingChange};
+use tidemark_core::telemetry::text;
+use tidemark_core::units;
+
+use crate::topics::record::TopicRecord;
 
 /// The changes by their path below `spec`. `record` is `None` for a new topic.
 pub(crate) fn of(record: Option<&TopicRecord>, desired: &DesiredTopic) -> Vec<SettingChange> {

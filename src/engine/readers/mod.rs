@@ -4,9 +4,10 @@ pub(crate) mod watch;
 
 use std::sync::Arc;
 
-use crate::engine::topics::catalog::TopicState;
-use crate::groups::Groups;
-use crate::retention::{CountedPosition, CountedReader, Headroom, Reader, Rules, counted_readers};
+use tidemark_broker::groups::Groups;
+use tidemark_core::retention::{CountedPosition, CountedReader, Headroom, Reader, Rules, counted_readers};
+
+use crate::topics::catalog::TopicState;
 
 /// Who reads a topic. The guard, passes, statuses, metrics and alerts all ask here.
 #[derive(Debug, Clone)]

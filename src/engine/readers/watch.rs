@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidemark_core::contract::EventKind;
+use tidemark_core::retention::{CountedReader, Rules};
+use tidemark_core::telemetry::clock::millis;
+use tidemark_core::telemetry::metrics::{Metrics, TopicReader};
+use tidemark_core::telemetry::text;
 
-use crate::engine::clock_guard::ClockGuard;
-use crate::engine::events::Events;
-use crate::engine::readers::{TopicReaders, headroom_of};
-use crate::engine::topics::catalog::{Catalog, TopicState};
-use crate::resource::contract::EventKind;
-use crate::retention::{CountedReader, Rules};
-use crate::telemetry::clock::millis;
-use crate::telemetry::metrics::{Metrics, TopicReader};
-use crate::telemetry::text;
+use crate::events::Events;
+use crate::readers::{TopicReaders, headroom_of};
+use crate::topics::catalog::{Catalog, TopicState};
+use crate::upkeep::clock_guard::ClockGuard;
 
 /// Topic, reader and partition.
 type ReaderOnPartition = (String, Arc<str>, i32);

@@ -1,9 +1,12 @@
 //! What a change asked for over the wire makes of a topic's overrides. Pure; the result passes the guard like
 //! any other.
-use crate::engine::refusal::Refusal;
-use crate::resource::keys::{self, ConfigType};
-use crate::resource::settings::{self, Overrides};
-use crate::wire::broker::{ConfigChange, ConfigOperation};
+use tidemark_broker::broker::ConfigChange;
+use tidemark_core::keys::ConfigType;
+use tidemark_core::settings::Overrides;
+use tidemark_core::{keys, settings};
+use tidemark_protocol::admin::ConfigOperation;
+
+use crate::refusal::Refusal;
 
 /// The whole resulting set of overrides, in canonical form. As in Kafka the whole set is checked, so that an
 /// older override which has become invalid has to be corrected first.
@@ -107,5 +110,4 @@ fn edit_list(
 }
 
 #[cfg(test)]
-#[path = "alter_tests.rs"]
 mod tests;

@@ -4,16 +4,16 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use parking_lot::{RwLock, RwLockUpgradableReadGuard};
+use tidemark_broker::broker::ServedTopic;
+use tidemark_broker::groups::ports::LogEnds;
+use tidemark_broker::partition::OpenedLog;
+use tidemark_core::names;
+use tidemark_core::reason::Reason;
+use tidemark_log::partition::PartitionLog;
 use uuid::Uuid;
 
-use crate::engine::refusal::Refusal;
-use crate::engine::topics::record::TopicRecord;
-use crate::groups::ports::LogEnds;
-use crate::log::partition::PartitionLog;
-use crate::resource::names;
-use crate::resource::reason::Reason;
-use crate::wire::broker::ServedTopic;
-use crate::wire::partition::OpenedLog;
+use crate::refusal::Refusal;
+use crate::topics::record::TopicRecord;
 
 /// One topic as the engine holds it; replaced as a whole when anything of it changes.
 #[derive(Debug)]
@@ -192,9 +192,10 @@ impl LogEnds for TopicState {
 
 #[cfg(test)]
 mod tests {
+    use tidemark_broker::partition::OfflineLog;
+
     use super::*;
-    use crate::engine::topics::record::Layers;
-    use crate::wire::partition::OfflineLog;
+    use crate::topics::record::Layers;
 
     fn topic(name: &str, partitions: usize) -> Arc<TopicState> {
         let id = Uuid::new_v4();

@@ -3,13 +3,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemark_log::error::LogError;
+use tidemark_log::fs::checkpoints;
+use tidemark_log::fs::checkpoints::Offsets;
+use tidemark_log::fs::files::Files;
+use tidemark_log::fs::names::{HIGH_WATERMARK_CHECKPOINT, RECOVERY_POINT_CHECKPOINT};
 
-use crate::engine::log_starts::DurableLogStarts;
-use crate::engine::topics::catalog::Catalog;
-use crate::log::checkpoints::{self, Offsets};
-use crate::log::error::LogError;
-use crate::log::files::Files;
-use crate::log::names::{HIGH_WATERMARK_CHECKPOINT, RECOVERY_POINT_CHECKPOINT};
+use crate::state::log_starts::DurableLogStarts;
+use crate::topics::catalog::Catalog;
 
 /// The checkpoint files of one log directory.
 #[derive(Debug)]

@@ -1,10 +1,12 @@
 //! What `DescribeConfigs` returns for a topic and for this broker: value, source and synonyms as a real
 //! broker gives them.
-use crate::engine::config::EngineConfig;
-use crate::engine::listener_config::ListenerConfig;
-use crate::engine::topics::record::Layers;
-use crate::resource::keys::{ConfigType, TOPIC_KEYS, TopicKey};
-use crate::wire::broker::{ConfigEntry, ConfigSource, ConfigSynonym};
+use tidemark_broker::broker::{ConfigEntry, ConfigSynonym};
+use tidemark_core::keys::{ConfigType, TOPIC_KEYS, TopicKey};
+use tidemark_protocol::admin::ConfigSource;
+
+use crate::config::EngineConfig;
+use crate::config::listener_config::ListenerConfig;
+use crate::topics::record::Layers;
 
 /// Every key of a topic. Keys without a default are shown only where they are set.
 pub fn topic(layers: &Layers) -> Vec<ConfigEntry> {

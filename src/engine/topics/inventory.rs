@@ -7,11 +7,11 @@
 //! ever been in it.
 use std::collections::BTreeMap;
 
+use tidemark_core::names;
+use tidemark_log::fs::names::{DirectoryState, PartitionDirectoryName};
 use uuid::Uuid;
 
-use crate::engine::topics::record::{DeletionRecord, Layers, TopicRecord};
-use crate::log::names::{DirectoryState, PartitionDirectoryName};
-use crate::resource::names;
+use crate::topics::record::{DeletionRecord, Layers, TopicRecord};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundDirectory {
@@ -245,5 +245,4 @@ fn open(mut record: TopicRecord, adopted: bool, directories: &[LiveDirectory<'_>
 }
 
 #[cfg(test)]
-#[path = "inventory_tests.rs"]
 mod tests;

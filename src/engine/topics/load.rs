@@ -6,19 +6,21 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::engine::topics::catalog::TopicState;
-use crate::engine::topics::inventory::{self, FoundDirectory, Inventory, PartitionStart, TopicStart};
-use crate::engine::topics::partitions::{LastStop, PartitionOpener, Term, offline_log};
-use crate::engine::topics::record::{DeletionRecord, TopicRecord};
-use crate::engine::topics::registry::TopicRegistry;
-use crate::engine::{EngineError, config, threads};
-use crate::log::checkpoints::{self, Offsets};
-use crate::log::error::PathContext;
-use crate::log::files::{FileKind, Files};
-use crate::log::names;
-use crate::log::partition::PartitionLog;
-use crate::store::{Batch, Store, Table};
-use crate::wire::partition::{OfflineLog, OpenRetry, OpenedLog};
+use tidemark_broker::partition::{OfflineLog, OpenRetry, OpenedLog};
+use tidemark_log::error::PathContext;
+use tidemark_log::fs::checkpoints::Offsets;
+use tidemark_log::fs::files::{FileKind, Files};
+use tidemark_log::fs::{checkpoints, names};
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::store::{Batch, Store, Table};
+
+use crate::topics::catalog::TopicState;
+use crate::topics::inventory;
+use crate::topics::inventory::{FoundDirectory, Inventory, PartitionStart, TopicStart};
+use crate::topics::partitions::{LastStop, PartitionOpener, Term, offline_log};
+use crate::topics::record::{DeletionRecord, TopicRecord};
+use crate::topics::registry::TopicRegistry;
+use crate::{EngineError, config, threads};
 
 /// Why a partition stays offline whose directory is something else.
 const NO_DIRECTORY: &str =
@@ -109,7 +111,7 @@ fn found_directories(
     let entries = files.list(logs).at("list", logs)?;
     let mut found = Vec::new();
     for entry in entries {
-        if crate::engine::data_directory::is_known_file(&entry.name) {
+        if crate::state::data_directory::is_known_file(&entry.name) {
             continue;
         }
         if entry.kind != FileKind::Directory {

@@ -4,6 +4,7 @@ pub mod catalog;
 pub(crate) mod checkpoints;
 pub mod describe;
 pub mod inventory;
+mod layers;
 pub(crate) mod load;
 pub(crate) mod partitions;
 pub mod promises;

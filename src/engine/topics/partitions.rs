@@ -2,23 +2,23 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::engine::log_starts::DurableLogStarts;
-use crate::engine::topics::catalog::TopicState;
-use crate::engine::topics::record::TopicRecord;
-use crate::log::checkpoints;
-use crate::log::error::LogError;
-use crate::log::files::Files;
-use crate::log::handles::HandleCache;
-use crate::log::leader_epochs::LeaderEpochs;
-use crate::log::names;
-use crate::log::open_log::{Durability, LogStarts, OpenLog};
-use crate::log::partition::PartitionLog;
-use crate::log::recovery_progress::RecoveryProgress;
-use crate::resource::names as topic_names;
-use crate::resource::newtypes::PartitionIndex;
-use crate::telemetry::clock::Clock;
-use crate::wire::broker::ServedTopic;
-use crate::wire::partition::{OfflineLog, OpenRetry, OpenedLog, Partition};
+use tidemark_broker::broker::ServedTopic;
+use tidemark_broker::partition::{OfflineLog, OpenRetry, OpenedLog, Partition};
+use tidemark_core::names as topic_names;
+use tidemark_core::newtypes::PartitionIndex;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_log::error::LogError;
+use tidemark_log::fs::files::Files;
+use tidemark_log::fs::handles::HandleCache;
+use tidemark_log::fs::{checkpoints, names};
+use tidemark_log::leader_epochs::LeaderEpochs;
+use tidemark_log::open_log::{Durability, LogStarts, OpenLog};
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::recovery::recovery_progress::RecoveryProgress;
+
+use crate::state::log_starts::DurableLogStarts;
+use crate::topics::catalog::TopicState;
+use crate::topics::record::TopicRecord;
 
 /// How a log was left.
 #[derive(Debug, Clone, Copy)]
@@ -163,7 +163,7 @@ impl PartitionOpener {
             .filter_map(|log| {
                 let path = log.directory().join(names::LEADER_EPOCH_CHECKPOINT);
                 let epochs = LeaderEpochs::load(self.files.as_ref(), &path);
-                let unread = |error: &crate::log::error::LogError| tracing::warn!(%error, "cannot read leader epochs; using the stored epoch of the topic");
+                let unread = |error: &tidemark_log::error::LogError| tracing::warn!(%error, "cannot read leader epochs; using the stored epoch of the topic");
                 epochs.inspect_err(unread).ok()?.latest()
             })
             .map(|start| start.epoch)

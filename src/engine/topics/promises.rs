@@ -2,12 +2,12 @@
 //! headroom.
 //!
 //! A verdict predicts what passes delete, and cannot predict how fast records arrive. So the promise is
-//! stored beside the settings, survives restarts, and binds every pass (see [`crate::retention::PassView`]).
+//! stored beside the settings, survives restarts, and binds every pass (see [`tidemark_core::retention::PassView`]).
 use serde::{Deserialize, Serialize};
+use tidemark_core::retention::{Promise, Rules};
+use tidemark_core::settings::Overrides;
 
-use crate::engine::topics::record::Layers;
-use crate::resource::settings::Overrides;
-use crate::retention::{Promise, Rules};
+use crate::topics::layers::Layers;
 
 /// The most promises of a topic; beyond them the oldest two are merged into one that keeps at least as much.
 const MOST_PROMISES: usize = 8;
@@ -74,7 +74,7 @@ pub(crate) fn rules(layers: &Layers, partition: i32) -> Rules {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::topics::record::TopicRecord;
+    use crate::topics::record::TopicRecord;
 
     fn layers(retention_ms: i64) -> Layers {
         Layers {

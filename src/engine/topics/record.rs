@@ -1,134 +1,20 @@
-//! What is remembered of a topic, and how its layers of settings become the settings of a partition.
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+//! What is remembered of a topic.
+use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
+use tidemark_core::access::AccessRule;
+use tidemark_core::contract::{DeletionPolicy, Owner, ReadersPolicy, Verdict};
+use tidemark_core::retention::Promise;
+use tidemark_log::fs::checkpoints::format_id;
+use tidemark_protocol::creator::Creator;
 use uuid::Uuid;
 
-use crate::engine::topics::promises::{self, PromiseRecord};
-use crate::log::checkpoints::format_id;
-use crate::resource::access::AccessRule;
-use crate::resource::contract::{
-    DeletionPolicy, InForce, Owner, PartitionConfig, PartitionInForce, ReadersPolicy, SettingChange,
-    ValueSource, Verdict,
-};
-use crate::resource::keys::InvalidValue;
-use crate::resource::settings::{self, EffectiveValue, Overrides, TopicSettings};
-use crate::retention::Promise;
-use crate::wire::creator::Creator;
+pub use crate::topics::layers::Layers;
+use crate::topics::promises;
+use crate::topics::promises::PromiseRecord;
 
 /// How many answered requests are remembered of a topic.
 const REQUESTS_KEPT: usize = 16;
-
-/// The keys that a status always shows, overridden or not.
-const ALWAYS_SHOWN: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
-
-/// The layers above Kafka's defaults, from the lowest to the highest.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Layers {
-    /// The engine's defaults as they are in force on this topic. They differ from the configured ones while a
-    /// changed default waits for a reader.
-    pub engine_defaults: Overrides,
-    pub config: Overrides,
-    pub partition_config: BTreeMap<i32, Overrides>,
-}
-
-impl Layers {
-    /// The settings of one partition.
-    ///
-    /// # Errors
-    /// An unknown key or a value that does not parse, which a checked layer does not hold.
-    pub fn settings(&self, partition: i32) -> Result<TopicSettings, InvalidValue> {
-        match self.partition_config.get(&partition) {
-            Some(own) => TopicSettings::resolve(&[&self.engine_defaults, &self.config, own]),
-            None => TopicSettings::resolve(&[&self.engine_defaults, &self.config]),
-        }
-    }
-
-    /// What is in force, with the source of each value: every key that a layer sets, and those a status
-    /// always shows.
-    pub fn in_force(&self) -> InForce {
-        let values = settings::in_force(&[
-            (ValueSource::EngineDefault, &self.engine_defaults),
-            (ValueSource::Topic, &self.config),
-        ]);
-        let config = values
-            .into_iter()
-            .filter(|(key, value)| {
-                value.source != ValueSource::Default || ALWAYS_SHOWN.contains(&key.as_str())
-            })
-            .collect();
-        let partition_config = self
-            .partition_config
-            .iter()
-            .filter(|(_, own)| !own.is_empty())
-            .map(|(partition, own)| PartitionInForce {
-                partition: *partition,
-                config: settings::in_force(&[(ValueSource::Partition, own)])
-                    .into_iter()
-                    .filter(|(_, value)| value.source == ValueSource::Partition)
-                    .collect(),
-            })
-            .collect();
-        InForce {
-            config,
-            partition_config,
-        }
-    }
-
-    /// The effective settings that differ in `other`: those of the topic, then those of partitions with
-    /// overrides.
-    pub fn changes_to(&self, other: &Self) -> Vec<SettingChange> {
-        let own = self.partition_config.keys().chain(other.partition_config.keys());
-        let partitions: BTreeSet<i32> = own.copied().collect();
-        let none = Overrides::new();
-        let values = |layers: &Self, partition: Option<i32>| {
-            let overrides = partition.and_then(|partition| layers.partition_config.get(&partition));
-            settings::in_force(&[
-                (ValueSource::EngineDefault, &layers.engine_defaults),
-                (ValueSource::Topic, &layers.config),
-                (ValueSource::Partition, overrides.unwrap_or(&none)),
-            ])
-        };
-        let of_topic = [None].into_iter().chain(partitions.into_iter().map(Some));
-        let mut changes: Vec<SettingChange> = Vec::new();
-        for partition in of_topic {
-            let (before, after) = (values(self, partition), values(other, partition));
-            let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-            for key in keys {
-                let value = |values: &BTreeMap<String, EffectiveValue>| {
-                    values
-                        .get(key)
-                        .map_or_else(|| "unset".to_owned(), |value| value.value.clone())
-                };
-                let (from, to) = (value(&before), value(&after));
-                // What changes for the whole topic is reported once.
-                let is_known =
-                    |known: &SettingChange| known.key == *key && known.from == from && known.to == to;
-                if from != to && !changes.iter().any(is_known) {
-                    changes.push(SettingChange {
-                        key: key.clone(),
-                        partition,
-                        from,
-                        to,
-                    });
-                }
-            }
-        }
-        changes
-    }
-
-    /// The partition overrides in the shape of the contract.
-    pub fn partition_overrides(&self) -> Vec<PartitionConfig> {
-        self.partition_config
-            .iter()
-            .map(|(partition, config)| PartitionConfig {
-                partition: *partition,
-                config: config.clone(),
-            })
-            .collect()
-    }
-}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -311,5 +197,4 @@ pub struct DeletionRecord {
 }
 
 #[cfg(test)]
-#[path = "record_tests.rs"]
 mod tests;

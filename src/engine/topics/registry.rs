@@ -11,31 +11,32 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
+use tidemark_broker::authorization::Authorizer;
+use tidemark_broker::groups::Groups;
+use tidemark_broker::partition::{OpenRetry, OpenedLog};
+use tidemark_core::access::AccessRule;
+use tidemark_core::contract::EventKind;
+use tidemark_core::names as topic_names;
+use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_log::error::LogError;
+use tidemark_log::fs::files::FileKind;
+use tidemark_log::fs::names;
+use tidemark_log::phase::Phase;
+use tidemark_log::store::{Batch, Store, Table};
+use tidemark_net::connection_limit;
+use tidemark_protocol::creator::Creator;
 use uuid::Uuid;
 
-use crate::engine::config::EngineConfig;
-use crate::engine::events::Events;
-use crate::engine::refusal::Refusal;
-use crate::engine::removals::{self, Removals};
-use crate::engine::threads;
-use crate::engine::topics::catalog::{Catalog, TopicState};
-use crate::engine::topics::checkpoints::Checkpoints;
-use crate::engine::topics::partitions::{PartitionOpener, Term, offline_log};
-use crate::engine::topics::record::{DeletionRecord, Layers, TopicRecord};
-use crate::groups::Groups;
-use crate::log::error::LogError;
-use crate::log::files::FileKind;
-use crate::log::names;
-use crate::log::phase::Phase;
-use crate::resource::access::AccessRule;
-use crate::resource::contract::EventKind;
-use crate::resource::names as topic_names;
-use crate::store::{Batch, Store, Table};
-use crate::telemetry::failpoints::fail_point;
-use crate::wire::authorization::Authorizer;
-use crate::wire::connection_limit;
-use crate::wire::creator::Creator;
-use crate::wire::partition::{OpenRetry, OpenedLog};
+use crate::config::EngineConfig;
+use crate::events::Events;
+use crate::refusal::Refusal;
+use crate::threads;
+use crate::topics::catalog::{Catalog, TopicState};
+use crate::topics::checkpoints::Checkpoints;
+use crate::topics::partitions::{PartitionOpener, Term, offline_log};
+use crate::topics::record::{DeletionRecord, Layers, TopicRecord};
+use crate::upkeep::removals;
+use crate::upkeep::removals::Removals;
 
 /// The lock on changes of topics, held.
 pub(crate) type TopicLock<'a> = MutexGuard<'a, ()>;
@@ -402,7 +403,7 @@ impl TopicRegistry {
         for partition in 0..record.partitions {
             let live = logs.join(names::partition_directory(&record.name, partition));
             let marked = logs.join(names::deleted_directory(&record.name, partition, &unique));
-            let is_foreign = |found: crate::log::files::FileInfo| found.kind != FileKind::Directory;
+            let is_foreign = |found: tidemark_log::fs::files::FileInfo| found.kind != FileKind::Directory;
             if files.metadata(&live).is_ok_and(is_foreign) {
                 tracing::warn!(path = %live.display(), "a link or a file has replaced a partition directory; it is not removed");
                 continue;

@@ -6,12 +6,14 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use crate::log::batch_file::BatchInFile;
-use crate::log::error::LogError;
-use crate::log::files::{self, Files};
-use crate::log::index::OffsetPosition;
-use crate::log::index_file::IndexEntry;
-use crate::log::time_index::{self, TimestampOffset};
+use crate::error::LogError;
+use crate::fs::files;
+use crate::fs::files::Files;
+use crate::index::index_file::IndexEntry;
+use crate::index::offset_index::OffsetPosition;
+use crate::index::time_index;
+use crate::index::time_index::TimestampOffset;
+use crate::segment::batch_file::BatchInFile;
 
 /// Longest index that is read, bytes; `segment.index.bytes` is 10 MiB unless set.
 const LIMIT: u64 = 512 * 1024 * 1024;

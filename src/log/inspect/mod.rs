@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
-use crate::log::error::{LogError, PathContext};
-use crate::log::files::{FileKind, Files};
-use crate::log::names::{DirectoryState, PartitionDirectoryName, SegmentFile, SegmentFileName};
+use crate::error::{LogError, PathContext};
+use crate::fs::files::{FileKind, Files};
+use crate::fs::names::{DirectoryState, PartitionDirectoryName, SegmentFile, SegmentFileName};
 
 pub mod indexes;
 pub mod partition;
@@ -128,5 +128,4 @@ fn find_partitions(files: &dyn Files, directory: &Path) -> Result<(Vec<PathBuf>,
 }
 
 #[cfg(test)]
-#[path = "inspect_tests.rs"]
 mod tests;

@@ -2,17 +2,17 @@
 use std::path::Path;
 
 use serde::Serialize;
+use tidemark_core::settings::TopicSettings;
 
-use crate::log::checkpoints;
-use crate::log::damage;
-use crate::log::error::{LogError, PathContext};
-use crate::log::files::{FileKind, Files};
-use crate::log::inspect::Depth;
-use crate::log::inspect::plan::{PlanReport, plan_report};
-use crate::log::inspect::segment::{self, SegmentReport};
-use crate::log::leader_epochs::{EpochStart, LeaderEpochs};
-use crate::log::names::{self, FileState, PartitionDirectoryName, SegmentFile, SegmentFileName};
-use crate::resource::settings::TopicSettings;
+use crate::error::{LogError, PathContext};
+use crate::fs::files::{FileKind, Files};
+use crate::fs::names::{FileState, PartitionDirectoryName, SegmentFile, SegmentFileName};
+use crate::fs::{checkpoints, names};
+use crate::inspect::plan::{PlanReport, plan_report};
+use crate::inspect::segment::SegmentReport;
+use crate::inspect::{Depth, segment};
+use crate::leader_epochs::{EpochStart, LeaderEpochs};
+use crate::segment::damage;
 
 /// What lies in a partition directory. Offsets, bytes, and ms since the epoch.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -204,7 +204,7 @@ impl Entries {
                     damage::DAMAGED_RANGES,
                 ]
                 .contains(&entry.name.as_str()) => {}
-                None if entry.name.ends_with(crate::log::files::TEMPORARY) => leftovers.push(entry.name),
+                None if entry.name.ends_with(crate::fs::files::TEMPORARY) => leftovers.push(entry.name),
                 None => foreign.push(entry.name),
             }
         }

@@ -5,11 +5,11 @@
 use std::ops::Range;
 
 use serde::Serialize;
+use tidemark_core::retention::{DeletionReason, PassView, Plan, Rules, SegmentFacts, SegmentProfile};
+use tidemark_core::settings::TopicSettings;
+use tidemark_core::units;
 
-use crate::log::inspect::segment::SegmentReport;
-use crate::resource::settings::TopicSettings;
-use crate::resource::units;
-use crate::retention::{DeletionReason, PassView, Plan, Rules, SegmentFacts, SegmentProfile};
+use crate::inspect::segment::SegmentReport;
 
 /// What a pass would do to one partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

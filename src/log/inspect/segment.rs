@@ -2,18 +2,18 @@
 use std::path::Path;
 
 use serde::Serialize;
+use tidemark_core::retention::WithoutFuture;
 
-use crate::log::batch::BatchHeader;
-use crate::log::batch_file::{BatchInFile, FileBatches, WalkError};
-use crate::log::error::{LogError, PathContext};
-use crate::log::files::{FileHandle, Files, OpenMode};
-use crate::log::index::OffsetPosition;
-use crate::log::inspect::Depth;
-use crate::log::inspect::indexes::{self, IndexReport, IndexState};
-use crate::log::names::{SegmentFile, segment_path};
-use crate::log::time_index::{self, TimestampOffset};
-use crate::log::txn_index;
-use crate::retention::WithoutFuture;
+use crate::error::{LogError, PathContext};
+use crate::fs::files::{FileHandle, Files, OpenMode};
+use crate::fs::names::{SegmentFile, segment_path};
+use crate::index::offset_index::OffsetPosition;
+use crate::index::time_index::TimestampOffset;
+use crate::index::{time_index, txn_index};
+use crate::inspect::indexes::{IndexReport, IndexState};
+use crate::inspect::{Depth, indexes};
+use crate::record::batch::BatchHeader;
+use crate::segment::batch_file::{BatchInFile, FileBatches, WalkError};
 
 /// What lies in a segment. Offsets, bytes, and ms since the epoch.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -259,7 +259,7 @@ impl Walk {
     }
 
     fn step_over(&mut self, file: &dyn FileHandle, position: u64) -> std::io::Result<Option<u64>> {
-        let mut bytes = [0; crate::log::batch::HEADER_LEN];
+        let mut bytes = [0; crate::record::batch::HEADER_LEN];
         let read = file.read_full_at(&mut bytes, position)?;
         let header = BatchHeader::parse(bytes.get(..read).unwrap_or(&[]));
         Ok(header

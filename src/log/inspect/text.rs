@@ -1,11 +1,12 @@
 //! The report for people.
 use std::fmt::Write as _;
 
-use crate::log::inspect::indexes::{IndexReport, IndexState};
-use crate::log::inspect::plan::{PlanReport, about_duration};
-use crate::log::inspect::segment::BatchReport;
-use crate::log::inspect::{PartitionReport, Report, SegmentReport};
-use crate::resource::units::about_bytes;
+use tidemark_core::units::about_bytes;
+
+use crate::inspect::indexes::{IndexReport, IndexState};
+use crate::inspect::plan::{PlanReport, about_duration};
+use crate::inspect::segment::BatchReport;
+use crate::inspect::{PartitionReport, Report, SegmentReport};
 
 /// Adds a line to a text.
 macro_rules! line {
@@ -242,7 +243,7 @@ fn timestamp(ms: i64) -> String {
 
 /// Columns padded to their widest cell.
 fn table<const N: usize>(text: &mut String, rows: &[[String; N]]) {
-    for row in crate::telemetry::text::aligned(rows, 2) {
+    for row in tidemark_core::telemetry::text::aligned(rows, 2) {
         line!(text, "    {row}");
     }
 }

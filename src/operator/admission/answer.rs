@@ -2,12 +2,13 @@
 //!
 //! Kubernetes asks for at most 120 characters a warning; the API server cuts one at 256, and drops what is
 //! above 4,096 in all.
-use crate::operator::storage::StorageError;
-use crate::resource::contract::{Outcome, ProblemCode, ReaderAtRisk, Verdict};
+use tidemark_core::contract::{Outcome, ProblemCode, ReaderAtRisk, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text;
+use tidemark_core::units::about_duration_ms;
+
+use crate::backend::storage::StorageError;
 use crate::resource::desired::Violation;
-use crate::resource::reason::Reason;
-use crate::resource::units::about_duration_ms;
-use crate::telemetry::text;
 
 /// The most characters of the first warning.
 const FIRST: usize = 120;
@@ -197,8 +198,9 @@ fn fit(text: &str, most: usize) -> String {
 
 #[cfg(test)]
 mod tests {
+    use tidemark_core::contract::{PartitionVerdict, Problem, ReaderKind};
+
     use super::*;
-    use crate::resource::contract::{PartitionVerdict, Problem, ReaderKind};
 
     fn reader(name: &str, partition: i32, records_at_risk: i64) -> ReaderAtRisk {
         ReaderAtRisk {

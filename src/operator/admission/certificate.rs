@@ -8,19 +8,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use jiff::{Span, Timestamp, tz::TimeZone};
+use jiff::tz::TimeZone;
+use jiff::{Span, Timestamp};
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair,
     KeyUsagePurpose,
 };
+use tidemark_core::telemetry::clock::Clock;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
 use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::rustls::{Error as TlsError, ServerConfig};
-
-use crate::telemetry::clock::Clock;
 
 /// The certificate and the key that a `kubernetes.io/tls` Secret holds.
 const FILES: [&str; 2] = ["tls.crt", "tls.key"];
@@ -66,7 +66,10 @@ impl Issued {
             };
             let now_ms = clock.wall_ms();
             params.not_before = day(now_ms, -1);
-            params.not_after = day(now_ms.saturating_add(crate::telemetry::clock::millis(lasts)), 2);
+            params.not_after = day(
+                now_ms.saturating_add(tidemark_core::telemetry::clock::millis(lasts)),
+                2,
+            );
             params
         };
         let mut authority = limited(CertificateParams::default());
@@ -170,12 +173,13 @@ impl ResolvesServerCert for ShownCertificate {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::telemetry::clock::SystemClock;
+    use tidemark_core::telemetry::clock::SystemClock;
     use tokio_rustls::rustls::client::WebPkiServerVerifier;
     use tokio_rustls::rustls::client::danger::ServerCertVerifier as _;
     use tokio_rustls::rustls::pki_types::{ServerName, UnixTime};
     use tokio_rustls::rustls::{CertificateError as Rejected, RootCertStore};
+
+    use super::*;
 
     /// What a client makes of the certificate in so many days.
     fn checked(issued: &Issued, authorities: &str, host: &str, days: u64) -> Result<(), TlsError> {

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use futures::future::{self, Either};
 use kube::api::Api;
+use tidemark_core::telemetry::clock::Clock;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -25,8 +26,7 @@ use self::registration::{Rotation, Scope, WebhookRegistration};
 use self::webhook::Webhook;
 use super::metrics::OperatorMetrics;
 use super::source::kafka_clusters::ClusterLookup;
-use super::storage::Storage;
-use crate::telemetry::clock::Clock;
+use crate::backend::storage::Storage;
 
 /// How often a certificate in files is read again.
 const LOADED_EVERY: Duration = Duration::from_secs(60);

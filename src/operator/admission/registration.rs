@@ -17,8 +17,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::certificate::{CertificateError, Issued, ShownCertificate};
-use crate::operator::metrics::OperatorMetrics;
-use crate::operator::source::writes::MANAGER;
+use crate::metrics::OperatorMetrics;
+use crate::source::writes::MANAGER;
 
 /// Name of the webhook within its configuration.
 const WEBHOOK: &str = "topics.tidemark.dev";

@@ -9,6 +9,10 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
 use kube::core::admission::{AdmissionRequest, AdmissionResponse, AdmissionReview, Operation};
+use tidemark_core::contract::Outcome;
+use tidemark_core::reason::Reason;
+use tidemark_net::accept::accept;
+use tidemark_net::http;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_rustls::TlsAcceptor;
@@ -16,18 +20,14 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
 
 use super::answer::{Answer, Check};
-use crate::operator::metrics::OperatorMetrics;
-use crate::operator::notes;
-use crate::operator::plan::has_finalizer;
-use crate::operator::preview::{self, ManifestChange};
-use crate::operator::source::kafka_clusters::{ClusterLookup, Place};
-use crate::operator::storage::Storage;
-use crate::resource::contract::Outcome;
+use crate::backend::storage::Storage;
+use crate::metrics::OperatorMetrics;
+use crate::plan::has_finalizer;
+use crate::preview::ManifestChange;
 use crate::resource::desired;
-use crate::resource::reason::Reason;
 use crate::resource::topic::Topic;
-use crate::wire::accept::accept;
-use crate::wire::http;
+use crate::source::kafka_clusters::{ClusterLookup, Place};
+use crate::{notes, preview};
 
 /// Connections at one time. An API server keeps some open and asks again over them.
 const MAX_CONNECTIONS: usize = 128;

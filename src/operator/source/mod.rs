@@ -1,17 +1,12 @@
 //! Where Topics come from: a cluster, or a directory of manifests.
 //!
 //! A source watches resources, reconciles them, and writes the results.
-pub mod cluster;
-mod declared;
 pub mod directory;
-mod directory_settings;
 pub(crate) mod kafka_clusters;
-mod presence;
+pub mod kubernetes;
 mod publisher;
-pub mod scan;
-pub mod status_files;
 mod watch_backoff;
-pub(in crate::operator) mod writes;
+pub(crate) mod writes;
 
 use std::time::Duration;
 
@@ -54,7 +49,7 @@ pub enum SourceReport {
     },
     /// Storage became reachable or unreachable.
     Storage {
-        /// What it is: [`Storage::NAME`](super::storage::Storage::NAME).
+        /// What it is: [`Storage::NAME`](crate::backend::storage::Storage::NAME).
         name: &'static str,
         /// Whether it answers.
         reachable: bool,

@@ -6,8 +6,8 @@ use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::{Client, Resource as _, ResourceExt as _};
 use parking_lot::Mutex;
 
-use crate::operator::events::TopicEvent;
-use crate::operator::metrics::OperatorMetrics;
+use crate::events::TopicEvent;
+use crate::metrics::OperatorMetrics;
 use crate::resource::topic::Topic;
 
 /// How long an event that is repeated is counted on the first one, as `kubectl` and the API server's own

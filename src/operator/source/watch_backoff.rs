@@ -4,7 +4,7 @@ use std::time::Duration;
 use kube::runtime::utils::{Backoff, ResetTimerBackoff};
 use kube::runtime::watcher::ExponentialBackoff;
 
-use crate::operator::backoff::doubling;
+use crate::backoff::doubling;
 
 /// Doubles up to [`WatchBackoff::LONGEST`], and starts over after 30 s without a failure. Success alone does
 /// not reset it, because a watch that begins and ends at once would then spin.

@@ -9,8 +9,8 @@ use kube::{Resource, ResourceExt as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::operator::metrics::OperatorMetrics;
-use crate::operator::reconcile::Finalizer;
+use crate::metrics::OperatorMetrics;
+use crate::reconcile::Finalizer;
 use crate::resource::topic::{FINALIZER, Topic};
 
 /// Name of the operator as field manager and as source of events.

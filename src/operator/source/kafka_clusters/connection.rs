@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Secret as SecretObject;
 use kube::{Api, Client, ResourceExt as _};
-
-use crate::cluster::client::{
+use tidemark_core::contract::NotApplied;
+use tidemark_core::reason::Reason;
+use tidemark_kafka::client::{
     ClientCertificate, ConnectOptions, Credentials, PasswordMechanism, Secret, tls_connector,
 };
-use crate::operator::metrics::OperatorMetrics;
-use crate::resource::contract::NotApplied;
+
+use crate::metrics::OperatorMetrics;
 use crate::resource::kafka_cluster::{
     ClusterSasl, KafkaCluster, KafkaClusterSpec, SaslMechanism, SecretKeyRef,
 };
-use crate::resource::reason::Reason;
 
 /// How long a call may take. Shorter than on the command line: everything is tried again with the next poll.
 const DEADLINE: Duration = Duration::from_secs(15);

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use kube::{Client, ResourceExt as _};
+use tidemark_core::names;
+use tidemark_kafka::client::{ClusterClient, ClusterError};
+use tidemark_log::fs::checkpoints::format_id;
 
-use crate::cluster::client::{ClusterClient, ClusterError};
-use crate::log::checkpoints::format_id;
-use crate::resource::names;
 use crate::resource::strimzi::{STRIMZI_GROUP, STRIMZI_KIND, is_managed};
 
 /// Versions of Strimzi's API, newest first.

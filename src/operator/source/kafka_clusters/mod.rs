@@ -15,21 +15,21 @@ use futures::channel::mpsc::UnboundedSender;
 use kube::runtime::reflector::Store;
 use kube::{Client, ResourceExt as _};
 use parking_lot::Mutex;
+use tidemark_core::contract::{EngineEvent, NotApplied, Owner};
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_kafka::exporter::metrics::ClustersCollector;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use self::served_cluster::ServedCluster;
 use self::worker::Worker;
-use super::scan::Key;
-use crate::cluster::metrics::ClustersCollector;
-use crate::operator::inspect::Storages;
-use crate::operator::metrics::OperatorMetrics;
-use crate::resource::contract::{EngineEvent, NotApplied, Owner};
+use super::directory::scan::Key;
+use crate::backend::inspect::Storages;
+use crate::metrics::OperatorMetrics;
 use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::reason::Reason;
 use crate::resource::topic::Topic;
-use crate::telemetry::clock::Clock;
 
 /// How long a worker may take to end.
 const ENDS_WITHIN: Duration = Duration::from_secs(3);

@@ -8,13 +8,13 @@ use kube::api::{Api, Patch, PatchParams};
 use kube::{Client, Resource};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use tidemark_core::contract::Owner;
+use tidemark_kafka::apply::managed::{DurableTopics, ManagedTopic, NotDurable};
 
-use crate::cluster::managed::{DurableTopics, ManagedTopic, NotDurable};
-use crate::operator::metrics::OperatorMetrics;
-use crate::operator::source::writes::MANAGER;
-use crate::resource::contract::Owner;
+use crate::metrics::OperatorMetrics;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
+use crate::source::writes::MANAGER;
 
 /// The statuses of one KafkaCluster and its Topics.
 pub struct StatusRecords {

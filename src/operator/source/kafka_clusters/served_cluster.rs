@@ -5,18 +5,18 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use kube::ResourceExt as _;
 use parking_lot::Mutex;
+use tidemark_core::contract::{DesiredTopic, Outcome, Owner, PendingChange, ReadersPolicy, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_kafka::apply::managed::{ClampedLimits, ManagedTopic};
+use tidemark_kafka::client::KafkaClient;
 use tokio::sync::Semaphore;
 
-use crate::cluster::client::KafkaClient;
-use crate::cluster::managed::{ClampedLimits, ManagedTopic};
-use crate::operator::cluster_storage::ClusterStorage;
-use crate::operator::reconcile::Reconciler;
+use crate::backend::kafka::ClusterStorage;
+use crate::reconcile::Reconciler;
 use crate::resource::conditions::RETENTION_APPLIED;
-use crate::resource::contract::{DesiredTopic, Outcome, Owner, PendingChange, ReadersPolicy, Verdict};
 use crate::resource::desired;
-use crate::resource::reason::Reason;
 use crate::resource::topic::Topic;
-use crate::telemetry::clock::Clock;
 
 /// Topics of one cluster that are reconciled at a time.
 const AT_ONCE: usize = 4;

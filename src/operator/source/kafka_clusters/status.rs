@@ -1,11 +1,12 @@
 //! The status of a KafkaCluster: a pure function of the resource and of the last poll.
-use crate::cluster::ClusterState;
-use crate::operator::status::time;
+use tidemark_core::contract::NotApplied;
+use tidemark_core::reason::{Progress, Reason};
+use tidemark_core::units;
+use tidemark_kafka::ClusterState;
+
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
-use crate::resource::contract::NotApplied;
 use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterStatus};
-use crate::resource::reason::{Progress, Reason};
-use crate::resource::units;
+use crate::status::time;
 
 /// The longest check interval of the brokers, ms, or why it is not known.
 pub type CheckInterval = Result<i64, String>;

@@ -1,0 +1,7 @@
+//! The APIs that create, describe and delete topics and their records.
+pub(super) mod create_partitions;
+pub(super) mod create_topics;
+pub(super) mod delete_records;
+pub(super) mod delete_topics;
+pub(super) mod describe_topic_partitions;
+pub(super) mod metadata;

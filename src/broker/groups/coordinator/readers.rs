@@ -1,0 +1,237 @@
+//! The groups that read a topic, for the guard.
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tidemark_core::contract::ReaderKind;
+use tidemark_core::newtypes::TopicRef;
+use tidemark_core::retention::{Position, PositionState, Reader};
+use tidemark_net::principal::Principal;
+use uuid::Uuid;
+
+use super::Coordinator;
+use super::patterns::interest_name;
+use crate::group_coordinator::ClientIdentity;
+use crate::groups::classic::ClassicGroupState;
+use crate::groups::group::Group;
+use crate::groups::record::{CommittedOffset, CoordinatorRecord, FormerPosition, Interest, RemovalReason};
+
+/// The most patterns and names of absent topics that a group keeps after it has unsubscribed from them. A
+/// client can invent others with every heartbeat.
+const MAX_FUTURE_INTERESTS: usize = 100;
+
+/// A group that has, had or will have a position on a topic.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct GroupReader {
+    pub group: Arc<str>,
+    /// State as Kafka prints it; `Empty` for a group that only ever committed.
+    pub state: &'static str,
+    pub members: usize,
+    /// A member is known to subscribe to the topic.
+    pub subscribed: bool,
+    /// A member did, and its interest has not expired.
+    pub subscribed_last: bool,
+    /// Number of partitions the topic had when the group first committed on it.
+    pub partitions_at_first: Option<i32>,
+    /// Partitions that are assigned to a member, or not revoked yet.
+    pub owned: BTreeSet<i32>,
+    /// Durable commits, on this topic or an earlier one of the name: compare the topic id.
+    pub committed: BTreeMap<i32, CommittedOffset>,
+    /// Positions that are no longer committed.
+    pub former: BTreeMap<i32, FormerPosition>,
+}
+
+impl GroupReader {
+    pub fn reader(&self, id: Uuid, partitions: i32) -> Reader {
+        Reader {
+            kind: ReaderKind::Group,
+            name: Arc::clone(&self.group),
+            positions: (0..partitions)
+                .map(|partition| self.position(id, partition))
+                .collect(),
+        }
+    }
+
+    fn position(&self, id: Uuid, partition: i32) -> Position {
+        // A group that subscribes reads every partition, also one that is not assigned yet because the group
+        // rebalances or the partition is new. That holds for as long after it left as its commits last,
+        // whether it made any or not.
+        let is_assigned = self.subscribed || self.subscribed_last || self.owned.contains(&partition);
+        // A group that commits without members reads the partitions it chose; new partitions it could not
+        // choose yet.
+        let is_new = self.partitions_at_first.is_some_and(|known| partition >= known);
+        let (state, updated_ms) = match (self.committed.get(&partition), self.former.get(&partition)) {
+            (Some(committed), _) => {
+                let state = match committed.offset {
+                    offset if !committed.is_on(id) => PositionState::EarlierTopic(offset),
+                    offset if committed.beyond_end => PositionState::BeyondEnd(offset),
+                    offset => PositionState::At(offset),
+                };
+                (state, committed.commit_ms)
+            }
+            (None, Some(former)) => {
+                let state = match former.reason {
+                    RemovalReason::TopicDeleted => PositionState::EarlierTopic(former.last.offset),
+                    RemovalReason::Expired if is_assigned => PositionState::Assigned,
+                    RemovalReason::Expired => PositionState::Expired(Some(former.last.offset)),
+                };
+                (state, former.last.commit_ms)
+            }
+            (None, None) if is_assigned || is_new => return PositionState::Assigned.into(),
+            (None, None) => return Position::default(),
+        };
+        Position { state, updated_ms }
+    }
+
+    /// Whether it counts as a reader. An interest alone does not: it is recorded before the first commit is
+    /// durable.
+    fn is_reader(&self) -> bool {
+        self.subscribed
+            || self.subscribed_last
+            || !(self.owned.is_empty() && self.committed.is_empty() && self.former.is_empty())
+    }
+}
+
+/// A group with its state and number of members.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupCensus {
+    pub id: Arc<str>,
+    /// `classic` or `consumer`.
+    pub kind: &'static str,
+    /// State, as Kafka prints it.
+    pub state: &'static str,
+    pub members: usize,
+}
+
+impl Coordinator {
+    /// Every group, by name; one that only ever committed is a classic one without members.
+    pub fn census(&self) -> Vec<GroupCensus> {
+        let census = self.group_ids().into_iter().map(|id| {
+            let group = self.groups.get(id);
+            GroupCensus {
+                id: Arc::clone(id),
+                kind: group.map_or("classic", Group::kind),
+                state: group.map_or(ClassicGroupState::Empty.name(), Group::state),
+                members: group.map_or(0, |group| group.members().len()),
+            }
+        });
+        census.collect()
+    }
+
+    /// Every group that reads the topic, by name.
+    pub fn readers_of(&self, topic: &str) -> Vec<GroupReader> {
+        let committed = self.offsets.groups_on(topic);
+        let former = self.offsets.former_on(topic).map(|(group, _)| group);
+        let groups = self.groups.iter().filter(|(_, group)| group.reads(topic));
+        let ids: BTreeSet<_> = committed.chain(former).chain(groups.map(|(id, _)| id)).collect();
+        let readers = ids.into_iter().map(|id| self.reader(id, topic));
+        readers.filter(GroupReader::is_reader).collect()
+    }
+
+    pub fn reader(&self, id: &Arc<str>, topic: &str) -> GroupReader {
+        let group = self.groups.get(id);
+        let interest = self.offsets.interest(id, TopicRef(topic));
+        let committed = self
+            .offsets
+            .group(id)
+            .and_then(|offsets| offsets.topics().get(topic));
+        let image = self.topics.by_name(topic);
+        GroupReader {
+            group: Arc::clone(id),
+            state: group.map_or(ClassicGroupState::Empty.name(), Group::state),
+            members: group.map_or(0, |group| group.members().len()),
+            subscribed: group.is_some_and(|group| group.reads(topic)),
+            subscribed_last: interest.is_some_and(|interest| interest.left_ms.is_some()),
+            partitions_at_first: interest.and_then(|interest| interest.partitions),
+            owned: group.map(|group| group.owned(topic, image)).unwrap_or_default(),
+            committed: committed.cloned().unwrap_or_default(),
+            former: self
+                .offsets
+                .former_of(id, TopicRef(topic))
+                .cloned()
+                .unwrap_or_default(),
+        }
+    }
+
+    /// Topics that members of the group are known to subscribe to, and [`interest_name`] of the patterns by
+    /// which they do.
+    pub(super) fn subscribed(&self, id: &str) -> BTreeSet<String> {
+        let group = self.groups.get(id);
+        let mut subscribed = group.map(Group::subscribed).unwrap_or_default();
+        if let Some(Group::Consumer(group)) = group {
+            subscribed.extend(group.patterns().map(|pattern| interest_name(pattern)));
+        }
+        subscribed
+    }
+
+    /// Records the interest in the topics subscribed to `before` that no member of the group subscribes to
+    /// any more.
+    pub(super) fn unsubscribed(
+        &self,
+        id: &Arc<str>,
+        before: &BTreeSet<String>,
+        wall_ms: i64,
+    ) -> Vec<CoordinatorRecord> {
+        if before.is_empty() {
+            return Vec::new();
+        }
+        let record = |topic: &String| {
+            let known = self.offsets.interest(id, TopicRef(topic)).cloned();
+            let interest = Interest {
+                left_ms: Some(wall_ms),
+                ..known.unwrap_or_default()
+            };
+            CoordinatorRecord::interest(id, TopicRef(&Arc::from(topic.as_str())), Some(interest))
+        };
+        let subscribed = self.subscribed(id);
+        let exists = |topic: &str| self.topics.by_name(topic).is_some();
+        let (mut left, absent): (Vec<_>, Vec<_>) = before
+            .difference(&subscribed)
+            .partition(|topic| exists(topic) || self.offsets.interest(id, TopicRef(topic)).is_some());
+        if !absent.is_empty() && self.free_bytes() > 0 {
+            let known = self
+                .offsets
+                .group(id)
+                .into_iter()
+                .flat_map(|offsets| offsets.interests().keys());
+            let count = known.filter(|topic| !exists(topic)).count();
+            left.extend(
+                absent
+                    .into_iter()
+                    .take(MAX_FUTURE_INTERESTS.saturating_sub(count)),
+            );
+        }
+        left.into_iter().map(record).collect()
+    }
+
+    /// Members whose client has this id, address and principal, of groups that read the topic, as group and
+    /// member id.
+    pub fn members_at(
+        &self,
+        topic: &str,
+        client_id: &str,
+        host: &str,
+        principal: &Principal,
+    ) -> BTreeSet<(Arc<str>, Arc<str>)> {
+        let groups = self.groups.iter().filter(|(_, group)| group.reads(topic));
+        let members = groups.flat_map(|(id, group)| {
+            let members = group.members().into_iter();
+            let members = members.filter(|(_, client)| {
+                &*client.id == client_id && &*client.host == host && client.principal == *principal
+            });
+            members.map(|(member, _)| (Arc::clone(id), Arc::clone(member)))
+        });
+        members.collect()
+    }
+
+    /// Those of the ids that are members, with their clients.
+    pub fn clients(&self, group: &str, member_ids: &BTreeSet<&str>) -> Vec<(Arc<str>, Arc<ClientIdentity>)> {
+        let members = self.groups.get(group).into_iter().flat_map(Group::members);
+        let members = members.filter(|(id, _)| member_ids.contains(&***id));
+        members
+            .map(|(id, client)| (Arc::clone(id), Arc::clone(client)))
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,30 @@
+//! The Kafka protocol: frames, the table of APIs, and one file per API.
+//!
+//! Nothing here knows how topics and groups are stored: the engine implements [`broker::Broker`], the
+//! consumer groups implement [`group_coordinator::GroupCoordinator`]. Every length that comes from the
+//! network is checked before memory is allocated for it. [`accept`], [`http`] and [`web`] serve the listeners
+//! of other protocols too.
+pub mod api_error;
+pub mod apis;
+pub mod authentication;
+pub mod authorization;
+pub mod broker;
+pub mod connection;
+mod fetch;
+pub mod group_coordinator;
+pub mod groups;
+#[cfg(test)]
+mod hostile_tests;
+pub mod limits;
+pub mod listener;
+pub mod not_served;
+pub mod partition;
+#[cfg(test)]
+mod pipelining_tests;
+mod produce;
+pub mod registry;
+mod server;
+#[cfg(test)]
+mod test_broker;
+#[cfg(test)]
+mod test_requests;

@@ -1,0 +1,105 @@
+//! A partition: its log, or the reason why it is offline.
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use tidemark_core::newtypes::PartitionIndex;
+use tidemark_log::partition::PartitionLog;
+use tidemark_protocol::error_code::ErrorCode;
+
+use crate::api_error::ApiError;
+
+/// The log of a partition, or why it is offline.
+pub type OpenedLog = Result<Arc<PartitionLog>, OfflineLog>;
+
+/// A log that could not be opened.
+#[derive(Debug, Clone)]
+pub struct OfflineLog {
+    pub reason: Arc<str>,
+    /// `None` unless the cause is transient.
+    pub retry: Option<OpenRetry>,
+}
+
+/// How to bring an offline log online.
+#[derive(Debug, Clone)]
+pub enum OpenRetry {
+    /// It never held a record.
+    Create,
+    /// As after an unclean stop, because a failed attempt may have changed files.
+    Recover { directory: PathBuf, recovery_point: i64 },
+}
+
+/// Makes those of the logs durable for which `is_wanted` holds, up to the log end given with each. Each waits
+/// for the disk on a thread of its own.
+///
+/// # Errors
+/// One of them cannot be flushed.
+pub async fn commit(
+    appended: &[(Arc<Partition>, i64)],
+    is_wanted: impl Fn(&PartitionLog) -> bool,
+) -> Result<(), ApiError> {
+    let logs = appended
+        .iter()
+        .filter_map(|(partition, log_end)| Some((partition.log()?, *log_end)));
+    let commits: Vec<_> = logs
+        .filter(|(log, _)| is_wanted(log))
+        .map(|(log, log_end)| (Arc::clone(log), log_end))
+        .map(|(log, log_end)| tokio::task::spawn_blocking(move || log.commit(log_end)))
+        .collect();
+    for commit in commits {
+        match commit.await {
+            Ok(committed) => committed.map_err(|error| ApiError::from(&error))?,
+            Err(error) => return Err(ApiError::new(ErrorCode::KafkaStorageError, error.to_string())),
+        }
+    }
+    Ok(())
+}
+
+/// A partition of a topic.
+#[derive(Debug)]
+pub struct Partition {
+    index: i32,
+    leader_epoch: i32,
+    log: OpenedLog,
+}
+
+impl Partition {
+    /// A partition that is led under `leader_epoch`.
+    pub fn new(PartitionIndex(index): PartitionIndex, leader_epoch: i32, log: OpenedLog) -> Arc<Self> {
+        Arc::new(Self {
+            index,
+            leader_epoch,
+            log,
+        })
+    }
+
+    /// Its number within the topic.
+    pub fn index(&self) -> i32 {
+        self.index
+    }
+
+    /// The epoch under which it is led; never goes back, because clients ignore older metadata.
+    pub fn leader_epoch(&self) -> i32 {
+        self.leader_epoch
+    }
+
+    /// Its log, unless it is offline.
+    pub fn log(&self) -> Option<&Arc<PartitionLog>> {
+        self.log.as_ref().ok()
+    }
+
+    pub fn offline_reason(&self) -> Option<&str> {
+        self.log.as_ref().err().map(|offline| &*offline.reason)
+    }
+
+    /// Compares a client's leader epoch with the current one; a negative one is not compared (KIP-320).
+    pub fn check_leader_epoch(&self, current: i32) -> Result<(), ErrorCode> {
+        let ours = self.leader_epoch();
+        if current < 0 || current == ours {
+            Ok(())
+        } else if current < ours {
+            Err(ErrorCode::FencedLeaderEpoch)
+        } else {
+            Err(ErrorCode::UnknownLeaderEpoch)
+        }
+    }
+}

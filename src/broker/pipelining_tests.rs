@@ -1,0 +1,131 @@
+//! Produce requests that are sent without waiting for the responses to earlier ones.
+use std::io::Cursor;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use kafka_protocol::messages::{ApiVersionsRequest, ProduceResponse};
+use kafka_protocol::protocol::Decodable;
+use tidemark_protocol::client::Client;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::broker::ServedTopic;
+use crate::limits::{ELEMENT_BYTES, Limits};
+use crate::test_broker::TestBroker;
+use crate::test_requests::{batch, codes, produce_request, until};
+
+const VERSION: i16 = 7;
+/// Only a hang takes so long.
+const DEADLINE: Duration = Duration::from_secs(240);
+
+/// A request with one record of `bytes`.
+async fn request(topic: &ServedTopic, acks: i16, bytes: usize) -> Vec<u8> {
+    let mut frame = Vec::new();
+    let request = produce_request(topic, VERSION, acks, vec![(0, batch(1, bytes))]);
+    let mut client = Client::new(Cursor::new(&mut frame), "tests");
+    client.send(VERSION, &request).await.unwrap();
+    frame
+}
+
+fn appended(topic: &ServedTopic) -> i64 {
+    topic.partition(0).unwrap().log().unwrap().log_end()
+}
+
+/// Sends `requests` at once, and expects acknowledgements of the offsets below `count`, in order.
+async fn assert_acknowledged(broker: &Arc<TestBroker>, limits: Limits, requests: &[u8], count: i64) {
+    let (address, _stop) = broker
+        .serve(Limits {
+            frame_deadline: DEADLINE * 2,
+            ..limits
+        })
+        .await;
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    stream.write_all(requests).await.unwrap();
+    for offset in 0..count {
+        let length = tokio::time::timeout(DEADLINE, stream.read_u32()).await;
+        let mut frame = vec![0; length.expect("no response").unwrap() as usize];
+        stream.read_exact(&mut frame).await.unwrap();
+        let mut frame = Bytes::from(frame);
+        let _correlation_id = frame.get_i32();
+        let response = ProduceResponse::decode(&mut frame, VERSION).unwrap();
+        assert_eq!(codes(&response), [(0, 0, offset)]);
+    }
+}
+
+#[tokio::test]
+async fn requests_of_any_size_are_acknowledged_in_order_with_and_without_a_reused_buffer() {
+    let mut random = fastrand::Rng::with_seed(1);
+    for producer_buffer_bytes in [0, 32 << 20] {
+        let broker = TestBroker::new();
+        let topic = broker.add("events", 1);
+        let mut requests = Vec::new();
+        for number in 0..400 {
+            let most = 2 << random.u32(..=number / 22);
+            requests.extend(request(&topic, 1, random.usize(..most)).await);
+        }
+        let limits = Limits {
+            producer_buffer_bytes,
+            ..Limits::default()
+        };
+        assert_acknowledged(&broker, limits, &requests, 400).await;
+    }
+}
+
+#[tokio::test]
+async fn an_acknowledgement_does_not_depend_on_the_request_after_it() {
+    for after in ["not durable", "acks=0", "incomplete", "malformed"] {
+        let broker = TestBroker::new();
+        broker.durable_up_to.store(2, Ordering::Relaxed);
+        let topic = broker.add("events", 1);
+        let valid = request(&topic, 1, 10).await;
+        let last = match after {
+            "not durable" => valid.clone(),
+            "acks=0" => request(&topic, 0, 10).await,
+            "incomplete" => valid[..30].to_vec(),
+            _ => [&30_u32.to_be_bytes(), &valid[4..34]].concat(),
+        };
+        let requests = [valid.repeat(2), last].concat();
+        assert_acknowledged(&broker, Limits::default(), &requests, 2).await;
+    }
+}
+
+#[tokio::test]
+async fn a_connection_whose_requests_never_wait_lets_other_tasks_run() {
+    const COUNT: i64 = 500;
+    let broker = TestBroker::new();
+    let topic = broker.add("events", 1);
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    let requests = request(&topic, 0, 1).await.repeat(COUNT as usize);
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    stream.write_all(&requests).await.unwrap();
+    until(|| appended(&topic) > 0).await;
+    assert!(appended(&topic) < COUNT);
+    until(|| appended(&topic) == COUNT).await;
+}
+
+#[tokio::test]
+async fn the_partitions_of_a_request_are_charged_while_it_waits() {
+    const COUNT: usize = 200;
+    let broker = TestBroker::new();
+    broker.durable_up_to.store(0, Ordering::Relaxed);
+    let topic = broker.add("events", 1);
+    // Enough for the frames of two requests, and for the partitions of one.
+    let limits = Limits {
+        frame_budget_bytes: COUNT * ELEMENT_BYTES * 3 / 2,
+        ..Limits::default()
+    };
+    let (address, _stop) = broker.serve(limits).await;
+    let request = produce_request(&topic, VERSION, 1, vec![(0, batch(1, 1)); COUNT]);
+    let mut clients = Vec::new();
+    for _ in 0..2 {
+        let mut client = Client::connect(address, "many").await.unwrap();
+        client.send(VERSION, &request).await.unwrap();
+        clients.push(client);
+    }
+    until(|| appended(&topic) >= COUNT as i64).await;
+    let mut later = Client::connect(address, "later").await.unwrap();
+    later.call(0, &ApiVersionsRequest::default()).await.unwrap();
+    assert_eq!(appended(&topic), COUNT as i64);
+}

@@ -1,0 +1,457 @@
+//! Produce (0): records from the socket to the log, without decoding them.
+//!
+//! The envelope is walked by hand; each partition's records are a slice of the frame as it came in, and go to
+//! the log from there. The whole envelope is read before the first append, so that a malformed request
+//! changes nothing. Versions 0 to 2 are advertised and not served: librdkafka compresses only where it sees
+//! version 0 (KAFKA-18659).
+pub(crate) mod produce_budget;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use kafka_protocol::messages::ProduceRequest;
+use kafka_protocol::protocol::HeaderVersion;
+use tidemark_core::access::Operation;
+use tidemark_log::append::Appended;
+use tidemark_log::error::{AppendError, RecordError};
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::record::compression::Codec;
+use tidemark_log::record::{batch, validate};
+use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
+use tidemark_protocol::codec::CallError;
+use tidemark_protocol::error_code::ErrorCode;
+use tidemark_protocol::{encode, error_code, frame};
+use uuid::Uuid;
+
+use crate::api_error::ApiError;
+use crate::broker::{Broker, ServedTopic};
+use crate::connection::close_reason::CloseReason;
+use crate::connection::response_writer::EncodedResponse;
+use crate::limits::{AnswerBudget, Budget, Charge, FREE_ELEMENTS};
+use crate::partition;
+use crate::partition::Partition;
+use crate::produce::produce_budget::ProduceBudget;
+use crate::registry::{ApiEntry, ApiHandler, Call};
+use crate::server::Server;
+
+/// The oldest version served.
+const MIN: i16 = 3;
+/// The newest version served.
+const MAX: i16 = 13;
+const WITH_LOG_START: i16 = 5;
+/// The first version whose clients may send zstd.
+const WITH_ZSTD: i16 = 7;
+const WITH_RECORD_ERRORS: i16 = 8;
+const FLEXIBLE_FROM: i16 = 9;
+const WITH_TOPIC_IDS: i16 = 13;
+
+/// The error message for a transactional producer.
+const NO_TRANSACTIONS: &str =
+    "Transactions are not supported by this server; produce without a transactional.id.";
+
+const TOO_COSTLY: &str = "The batches of this request decompress to too many bytes; send this one again.";
+
+pub fn entry<S>() -> ApiEntry<S> {
+    ApiEntry {
+        key: 0,
+        name: "Produce",
+        min: MIN,
+        max: MAX,
+        shown_from: 0,
+        request_header: ProduceRequest::header_version,
+        schema: &[],
+        decodes: |version, body| Ok(read(version, body).map(|_| 0)?),
+        handler: ApiHandler::Produce,
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum NameOrId<'a> {
+    Name(&'a str),
+    Id(Uuid),
+}
+
+/// A request, with its records still in the body.
+#[derive(Debug)]
+struct Envelope<'a> {
+    transactional: bool,
+    acks: i16,
+    topics: Vec<EnvelopeTopic<'a>>,
+    partitions: Vec<EnvelopePartition>,
+}
+
+#[derive(Debug)]
+struct EnvelopeTopic<'a> {
+    key: NameOrId<'a>,
+    /// Its partitions within [`Envelope::partitions`].
+    partitions: Range<usize>,
+}
+
+#[derive(Debug)]
+struct EnvelopePartition {
+    index: i32,
+    records: Option<Range<usize>>,
+}
+
+fn read(version: i16, body: &[u8]) -> Result<Envelope<'_>, MalformedRequest> {
+    let mut reader = ByteReader::new(body, version >= FLEXIBLE_FROM);
+    let transactional = reader.nullable_string()?.is_some();
+    let acks = reader.int16()?;
+    let _timeout_ms = reader.int32()?;
+    let topic_count = reader.array_length()?;
+    let mut envelope = Envelope {
+        transactional,
+        acks,
+        topics: Vec::with_capacity(topic_count.min(16)),
+        partitions: Vec::with_capacity(topic_count.min(16)),
+    };
+    for _ in 0..topic_count {
+        let key = if version >= WITH_TOPIC_IDS {
+            NameOrId::Id(reader.uuid()?)
+        } else {
+            NameOrId::Name(reader.string()?)
+        };
+        let first = envelope.partitions.len();
+        for _ in 0..reader.array_length()? {
+            let index = reader.int32()?;
+            let records = reader.nullable_bytes_range()?;
+            reader.end_structure()?;
+            envelope.partitions.push(EnvelopePartition { index, records });
+        }
+        reader.end_structure()?;
+        envelope.topics.push(EnvelopeTopic {
+            key,
+            partitions: first..envelope.partitions.len(),
+        });
+    }
+    reader.end_structure()?;
+    reader.names().check()?;
+    Ok(envelope)
+}
+
+/// The envelope, with the charge for it and for the outcomes of its partitions.
+async fn read_charged<'a>(
+    budget: &Budget,
+    version: i16,
+    body: &'a [u8],
+) -> Result<(Envelope<'a>, Charge), MalformedRequest> {
+    let envelope = read(version, body)?;
+    let elements = envelope.topics.len() + envelope.partitions.len();
+    if elements <= FREE_ELEMENTS {
+        return Ok((envelope, Charge::none()));
+    }
+    // It is not held while it waits for its charge.
+    drop(envelope);
+    let charge = budget.charge_elements(elements).await;
+    Ok((read(version, body)?, charge))
+}
+
+/// Why one partition's records were rejected.
+#[derive(Debug)]
+struct Rejected {
+    error: ApiError,
+    records: Vec<RecordError>,
+    /// Log start offset; -1 where Kafka does not return it.
+    log_start: i64,
+}
+
+impl Rejected {
+    /// Without its messages, once the response has used up its budget.
+    fn within(mut self, answer: &AnswerBudget) -> Self {
+        let records = self
+            .records
+            .iter()
+            .map(|record| size_of_val(record) + record.message.len());
+        if !answer.take(self.error.message.len() + records.sum::<usize>()) {
+            (self.error.message, self.records) = (String::new(), Vec::new());
+        }
+        self
+    }
+}
+
+impl From<ApiError> for Rejected {
+    fn from(error: ApiError) -> Self {
+        Self {
+            error,
+            records: Vec::new(),
+            log_start: -1,
+        }
+    }
+}
+
+impl From<AppendError> for Rejected {
+    fn from(error: AppendError) -> Self {
+        let response = ApiError::from(&error);
+        let records = match error {
+            AppendError::InvalidRecord { records, .. } | AppendError::InvalidTimestamp { records, .. } => {
+                records
+            }
+            _ => Vec::new(),
+        };
+        Self {
+            error: response,
+            records,
+            log_start: -1,
+        }
+    }
+}
+
+/// Whether the response to a failed append has the log start offset: for invalid records and sequences it
+/// does, for sizes, checksums and storage it does not (`ReplicaManager.appendRecordsToLocalLog`).
+fn returns_log_start(error: &AppendError) -> bool {
+    match error {
+        AppendError::InvalidRecord { .. }
+        | AppendError::InvalidTimestamp { .. }
+        | AppendError::UnsupportedCompressionType(_)
+        | AppendError::OutOfOrderSequence { .. }
+        | AppendError::InvalidProducerEpoch { .. }
+        | AppendError::InvalidTxnState { .. } => true,
+        AppendError::CorruptMessage(_)
+        | AppendError::MessageTooLarge { .. }
+        | AppendError::RecordListTooLarge { .. }
+        | AppendError::Costly
+        | AppendError::Storage(_) => false,
+    }
+}
+
+fn rejected(code: ErrorCode, message: impl Into<String>) -> Rejected {
+    ApiError::new(code, message).into()
+}
+
+/// Appends and answers one request.
+pub(crate) async fn respond<S: Broker>(
+    server: &Server<S>,
+    call: &Call,
+    body: &Bytes,
+) -> Result<EncodedResponse, CloseReason> {
+    let service = &server.service;
+    let (envelope, _charge) = read_charged(&server.budget, call.version, body).await?;
+    let mut outcomes = Vec::with_capacity(envelope.partitions.len());
+    let mut appended = Vec::new();
+    let mut bytes = 0_u64;
+    let mut budget = ProduceBudget::new(&server.budget, body.len());
+    let rejection = reject_all(&**service, &envelope);
+    for topic in &envelope.topics {
+        let known = match topic.key {
+            NameOrId::Name(name) => service.topic(name),
+            NameOrId::Id(id) => service.topic_by_id(id),
+        };
+        let denied = authorize(call, topic.key, known.as_deref())
+            .err()
+            .map(ApiError::denied);
+        let partitions = envelope.partitions.get(topic.partitions.clone());
+        for partition in partitions.unwrap_or_default() {
+            let sent = PartitionRecords {
+                version: call.version,
+                acks: envelope.acks,
+                body,
+                records: partition.records.clone().unwrap_or_default(),
+            };
+            let size = sent.records.len() as u64;
+            let outcome = match denied.as_ref().or(rejection.as_ref()) {
+                Some(error) => Err(error.clone().into()),
+                None => match find(topic.key, known.as_deref(), partition.index) {
+                    Ok((topic, partition)) => append(&mut budget, topic, partition, sent).await,
+                    Err(rejected) => Err(rejected),
+                },
+            };
+            if let Ok((partition, done)) = &outcome {
+                bytes = bytes.saturating_add(size);
+                appended.push((Arc::clone(partition), done.last_offset.saturating_add(1)));
+            }
+            let outcome = outcome.map_err(|rejected| rejected.within(&call.answer));
+            outcomes.push(outcome.map(|(_, done)| done));
+        }
+    }
+    service.metrics().bytes_in.inc_by(bytes);
+    // `flush.messages`.
+    let mut durable = partition::commit(&appended, PartitionLog::flush_is_wanted).await;
+    if envelope.acks != 0 && !appended.is_empty() && durable.is_ok() {
+        durable = service.make_durable(&appended).await;
+    }
+    if let Err(error) = durable {
+        for outcome in &mut outcomes {
+            if outcome.is_ok() {
+                *outcome = Err(Rejected::from(error.clone()).within(&call.answer));
+            }
+        }
+    }
+    let failed = outcomes.iter().any(Result::is_err);
+    if envelope.acks == 0 {
+        // No response was requested; the closed connection shows the producer that it failed.
+        return if failed {
+            Err(CloseReason::NoAnswer)
+        } else {
+            Ok(EncodedResponse::none())
+        };
+    }
+    write(call, &envelope, &outcomes, failed).map_err(CloseReason::from)
+}
+
+/// An unknown id is answered as unknown to every client, as in Kafka.
+fn authorize(call: &Call, key: NameOrId<'_>, topic: Option<&ServedTopic>) -> Result<(), ErrorCode> {
+    match (key, topic) {
+        (NameOrId::Name(name), _) => call.permissions.check_topic(Operation::Write, name),
+        (NameOrId::Id(_), Some(topic)) => call.permissions.check_topic(Operation::Write, &topic.name),
+        (NameOrId::Id(_), None) => Ok(()),
+    }
+}
+
+fn reject_all<S: Broker>(service: &S, envelope: &Envelope<'_>) -> Option<ApiError> {
+    if envelope.transactional {
+        return Some(ApiError::new(ErrorCode::InvalidRequest, NO_TRANSACTIONS));
+    }
+    service.accepts_produce().err()
+}
+
+/// What one request holds for one partition.
+struct PartitionRecords<'a> {
+    version: i16,
+    acks: i16,
+    body: &'a Bytes,
+    records: Range<usize>,
+}
+
+fn find<'a>(
+    key: NameOrId<'_>,
+    topic: Option<&'a ServedTopic>,
+    index: i32,
+) -> Result<(&'a ServedTopic, &'a Arc<Partition>), Rejected> {
+    let topic = topic.ok_or_else(|| match key {
+        NameOrId::Name(name) => ApiError::unknown_topic(name).into(),
+        NameOrId::Id(id) => rejected(ErrorCode::UnknownTopicId, format!("No topic has the id {id}.")),
+    })?;
+    let partition = topic
+        .partition(index)
+        .ok_or_else(|| ApiError::unknown_partition(&topic.name, index))?;
+    Ok((topic, partition))
+}
+
+async fn append(
+    budget: &mut ProduceBudget<'_>,
+    topic: &ServedTopic,
+    partition: &Arc<Partition>,
+    sent: PartitionRecords<'_>,
+) -> Result<(Arc<Partition>, Appended), Rejected> {
+    let records = sent.body.get(sent.records.clone()).unwrap_or_default();
+    check_request(sent.version, records)?;
+    if !(-1..=1).contains(&sent.acks) {
+        let message = format!("acks is {}; it must be -1, 0 or 1.", sent.acks);
+        return Err(rejected(ErrorCode::InvalidRequiredAcks, message));
+    }
+    let (name, index) = (&topic.name, partition.index());
+    if topic.internal {
+        let message = format!("The topic {name} is internal and takes no records from clients.");
+        return Err(rejected(ErrorCode::InvalidTopicException, message));
+    }
+    let log = partition.log().ok_or_else(|| {
+        let reason = partition.offline_reason().unwrap_or_default();
+        let message = format!("Partition {name}-{index} is offline: {reason}");
+        rejected(ErrorCode::KafkaStorageError, message)
+    })?;
+    match budget
+        .append(log, sent.body, records, partition.leader_epoch())
+        .await
+    {
+        // A code on which clients retry.
+        Err(AppendError::Costly) => Err(rejected(ErrorCode::RequestTimedOut, TOO_COSTLY)),
+        Ok(appended) => Ok((Arc::clone(partition), appended)),
+        Err(error) => {
+            let log_start = if returns_log_start(&error) {
+                log.log_start()
+            } else {
+                -1
+            };
+            Err(Rejected {
+                log_start,
+                ..error.into()
+            })
+        }
+    }
+}
+
+/// What a Produce request may hold for one partition, beyond what the log checks of every batch.
+fn check_request(version: i16, records: &[u8]) -> Result<(), Rejected> {
+    if let Some(Ok(first)) = batch::batches(records).next() {
+        if first.header.codec() == Ok(Codec::Zstd) && version < WITH_ZSTD {
+            return Err(rejected(
+                ErrorCode::UnsupportedCompressionType,
+                format!("Produce version {version} does not support zstd; use {WITH_ZSTD} or later."),
+            ));
+        }
+        if first.header.is_transactional() {
+            return Err(rejected(ErrorCode::InvalidRequest, NO_TRANSACTIONS));
+        }
+    }
+    validate::single_batch(records)?;
+    Ok(())
+}
+
+fn write(
+    call: &Call,
+    envelope: &Envelope<'_>,
+    outcomes: &[Result<Appended, Rejected>],
+    failed: bool,
+) -> Result<EncodedResponse, CallError> {
+    let flexible = call.version >= FLEXIBLE_FROM;
+    let mut out = BytesMut::with_capacity(64 + envelope.topics.len() * 32 + outcomes.len() * 48);
+    let start = frame::start_response(&mut out, call.correlation_id, i16::from(flexible));
+    encode::array_length(&mut out, envelope.topics.len(), flexible);
+    for topic in &envelope.topics {
+        match topic.key {
+            NameOrId::Name(name) => encode::string(&mut out, name, flexible),
+            NameOrId::Id(id) => out.put_slice(id.as_bytes()),
+        }
+        encode::array_length(&mut out, topic.partitions.len(), flexible);
+        for at in topic.partitions.clone() {
+            if let (Some(partition), Some(outcome)) = (envelope.partitions.get(at), outcomes.get(at)) {
+                write_partition(&mut out, call.version, partition.index, outcome);
+            }
+        }
+        encode::no_tagged_fields(&mut out, flexible);
+    }
+    out.put_i32(0);
+    encode::no_tagged_fields(&mut out, flexible);
+    frame::finish_response(&mut out, start, 0)?;
+    let mut response = EncodedResponse::whole(out);
+    response.failed = failed;
+    Ok(response)
+}
+
+fn write_partition(out: &mut BytesMut, version: i16, index: i32, outcome: &Result<Appended, Rejected>) {
+    let flexible = version >= FLEXIBLE_FROM;
+    let (code, base_offset, time, log_start) = match outcome {
+        Ok(done) => (
+            None,
+            done.base_offset,
+            done.log_append_time_ms,
+            done.log_start_offset,
+        ),
+        Err(rejected) => (Some(rejected.error.code), -1, -1, rejected.log_start),
+    };
+    out.put_i32(index);
+    out.put_i16(error_code::number(code));
+    out.put_i64(base_offset);
+    out.put_i64(time);
+    if version >= WITH_LOG_START {
+        out.put_i64(log_start);
+    }
+    if version >= WITH_RECORD_ERRORS {
+        let (records, message) = match outcome {
+            Ok(_) => (&[][..], None),
+            Err(rejected) => (rejected.records.as_slice(), Some(rejected.error.message.as_str())),
+        };
+        encode::array_length(out, records.len(), flexible);
+        for record in records {
+            out.put_i32(record.index);
+            encode::nullable_string(out, Some(&record.message), flexible);
+            encode::no_tagged_fields(out, flexible);
+        }
+        encode::nullable_string(out, message, flexible);
+    }
+    encode::no_tagged_fields(out, flexible);
+}
+
+#[cfg(test)]
+mod tests;

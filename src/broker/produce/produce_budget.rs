@@ -1,0 +1,95 @@
+//! Bounds the work of one Produce request by its size: a few compressed bytes can take long to check.
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use tidemark_log::append::Appended;
+use tidemark_log::error::{AppendError, LogError};
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::record::compression::DEFAULT_CAP;
+
+use crate::limits::{Budget, SEVERAL_CHECK_BYTES};
+
+/// Plain bytes that each byte of a request may stand for: about the most that gzip achieves.
+const MAX_RATIO: usize = 1_024;
+/// Plain bytes of a compressed batch that are checked on the thread of the connection: about a millisecond.
+const CHECKED_AT_ONCE: usize = 1 << 20;
+/// How long a request keeps its thread before other connections get it.
+const TIME_SLICE: Duration = Duration::from_millis(2);
+
+pub(crate) struct ProduceBudget<'a> {
+    shared: &'a Budget,
+    /// Plain bytes that may still be checked on blocking threads.
+    plain_bytes: usize,
+    slice_began: Instant,
+}
+
+impl<'a> ProduceBudget<'a> {
+    /// One batch of the largest size always fits, so a client that retries makes progress.
+    pub fn new(shared: &'a Budget, request_bytes: usize) -> Self {
+        Self {
+            shared,
+            plain_bytes: request_bytes
+                .saturating_mul(MAX_RATIO)
+                .saturating_add(SEVERAL_CHECK_BYTES + DEFAULT_CAP),
+            slice_began: Instant::now(),
+        }
+    }
+
+    /// Appends `records`, which are a part of `body`.
+    ///
+    /// # Errors
+    /// Those of the log; [`AppendError::Costly`] if the budget is used up.
+    pub async fn append(
+        &mut self,
+        log: &Arc<PartitionLog>,
+        body: &Bytes,
+        records: &[u8],
+        epoch: i32,
+    ) -> Result<Appended, AppendError> {
+        if self.slice_began.elapsed() > TIME_SLICE {
+            tokio::task::yield_now().await;
+            self.slice_began = Instant::now();
+        }
+        let at_once = CHECKED_AT_ONCE.min(records.len().saturating_mul(MAX_RATIO));
+        match log.append_within(records, epoch, at_once) {
+            Err(AppendError::Costly) => self.append_costly(log, body.slice_ref(records), epoch).await,
+            appended => appended,
+        }
+    }
+
+    /// Appends on a blocking thread. The larger a batch is, the fewer others are checked at the same time.
+    async fn append_costly(
+        &mut self,
+        log: &Arc<PartitionLog>,
+        records: Bytes,
+        epoch: i32,
+    ) -> Result<Appended, AppendError> {
+        let failed = |error: String| AppendError::Storage(LogError::malformed(log.directory(), error));
+        // Up to its own ratio a batch costs the request nothing.
+        let own = records.len().saturating_mul(MAX_RATIO);
+        let between = (own > SEVERAL_CHECK_BYTES).then_some(own);
+        for most in [Some(SEVERAL_CHECK_BYTES), between, Some(usize::MAX)]
+            .into_iter()
+            .flatten()
+        {
+            let left = self
+                .plain_bytes
+                .checked_sub(most.min(DEFAULT_CAP).saturating_sub(own));
+            self.plain_bytes = left.ok_or(AppendError::Costly)?;
+            let permit = self.shared.check(most).await;
+            let (log, records) = (Arc::clone(log), records.clone());
+            let checked = tokio::task::spawn_blocking(move || {
+                let appended = log.append_within(&records, epoch, most);
+                drop(permit);
+                appended
+            });
+            match checked.await {
+                Ok(Err(AppendError::Costly)) => {}
+                Ok(appended) => return appended,
+                Err(error) => return Err(failed(error.to_string())),
+            }
+        }
+        Err(AppendError::Costly)
+    }
+}

@@ -1,0 +1,232 @@
+//! `tidemark console`: the console of an engine that runs elsewhere; and the flags of the console, for
+//! `tidemark run` too.
+use std::io::ErrorKind;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use anyhow::{Context, bail};
+use clap::Args;
+use http::HeaderName;
+use tidemark_console::access::ConsoleAccess;
+use tidemark_console::network::Cidr;
+use tidemark_console::serve::{ConsoleContent, serve};
+use tokio::net::TcpListener;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+use super::ExitStatus;
+use super::output::{Tip, show};
+use crate::flags::shared::{EngineAddress, StopSignals, read_token, runtime};
+
+const EXAMPLES: &str = "\
+Examples:
+  tidemark console                                   for an engine on this machine: http://127.0.0.1:9099
+  tidemark console --control http://engine:9097 --control-token-file token";
+
+const DEFAULT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 9099);
+
+/// Where the console listens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Listen {
+    At(SocketAddr),
+    Off,
+}
+
+impl FromStr for Listen {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text {
+            "off" => Ok(Self::Off),
+            address => address
+                .parse()
+                .map(Self::At)
+                .map_err(|_| format!("IP:PORT, such as {DEFAULT}, or off")),
+        }
+    }
+}
+
+/// Where the console is, and who may read it.
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Console")]
+pub struct ConsoleFlags {
+    /// Address of the console, for browsers; off for none
+    #[arg(long, env = "TIDEMARK_CONSOLE", default_value_t = DEFAULT.to_string(), value_name = "ADDR|off", value_parser = |text: &str| Listen::from_str(text).map(|_| text.to_owned()))]
+    console: String,
+    /// A host name by which browsers reach the console, besides localhost; may be repeated
+    #[arg(
+        long,
+        env = "TIDEMARK_CONSOLE_HOST",
+        value_name = "NAME",
+        value_delimiter = ','
+    )]
+    console_host: Vec<String>,
+    /// A file with the token that the console asks for; an address that is not loopback needs this or
+    /// --console-trusted-header
+    #[arg(long, env = "TIDEMARK_CONSOLE_TOKEN_FILE", value_name = "FILE")]
+    console_token_file: Option<PathBuf>,
+    /// A header in which a proxy names the user whom it has signed in, such as X-Forwarded-User
+    #[arg(
+        long,
+        env = "TIDEMARK_CONSOLE_TRUSTED_HEADER",
+        value_name = "NAME",
+        requires = "console_trusted_from"
+    )]
+    console_trusted_header: Option<HeaderName>,
+    /// The addresses of that proxy, such as 10.0.3.0/24; the header is ignored from other addresses. May be
+    /// repeated
+    #[arg(
+        long,
+        env = "TIDEMARK_CONSOLE_TRUSTED_FROM",
+        value_name = "CIDR",
+        value_delimiter = ',',
+        requires = "console_trusted_header"
+    )]
+    console_trusted_from: Vec<Cidr>,
+}
+
+/// A console that listens already.
+#[derive(Debug)]
+pub struct BoundConsole {
+    listener: TcpListener,
+    access: ConsoleAccess,
+    /// Where browsers find it.
+    pub address: SocketAddr,
+}
+
+impl ConsoleFlags {
+    /// Listens; `None` where the console is off, or its usual address is in use.
+    ///
+    /// # Errors
+    /// The token is missing or cannot be read, or the address cannot be used.
+    pub async fn bind(&self) -> anyhow::Result<Option<BoundConsole>> {
+        self.check_token()?;
+        self.listen().await
+    }
+
+    /// As [`Self::bind`], but a missing token only keeps users out: a Secret that comes late must not stop an
+    /// operator.
+    ///
+    /// # Errors
+    /// The address cannot be used.
+    pub async fn bind_before_token(&self) -> anyhow::Result<Option<BoundConsole>> {
+        if let Err(error) = self.check_token() {
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "the console accepts no token until its file can be read"
+            );
+        }
+        self.listen().await
+    }
+
+    fn check_token(&self) -> anyhow::Result<()> {
+        let file = self
+            .console_token_file
+            .as_deref()
+            .filter(|_| self.console != "off");
+        file.map(read_token)
+            .transpose()
+            .map(drop)
+            .context("--console-token-file")
+    }
+
+    async fn listen(&self) -> anyhow::Result<Option<BoundConsole>> {
+        let Ok(Listen::At(address)) = self.console.parse() else {
+            return Ok(None);
+        };
+        let is_open = self.console_token_file.is_none() && self.console_trusted_header.is_none();
+        if is_open && !address.ip().is_loopback() {
+            bail!(
+                "--console {address} can be reached from other machines: give it a token with \
+                 --console-token-file, a proxy with --console-trusted-header, or a loopback address"
+            );
+        }
+        let listener = match TcpListener::bind(address).await {
+            Ok(listener) => listener,
+            // Two engines on one machine: the second one works without.
+            Err(error) if error.kind() == ErrorKind::AddrInUse && address == DEFAULT => {
+                tracing::warn!(%address, "no console: another process has its port; choose another one with --console");
+                return Ok(None);
+            }
+            Err(error) => {
+                return Err(error)
+                    .with_context(|| format!("listen on {address} for the console"))
+                    .context(Tip("choose another address with --console, or off".to_owned()));
+            }
+        };
+        Ok(Some(BoundConsole {
+            address: listener.local_addr().context("the console's own address")?,
+            listener,
+            access: ConsoleAccess {
+                hosts: self.console_host.clone(),
+                token_file: self.console_token_file.clone(),
+                trusted_header: self.console_trusted_header.clone(),
+                trusted_from: self.console_trusted_from.clone(),
+            },
+        }))
+    }
+}
+
+impl BoundConsole {
+    /// Listens on a loopback port, for every user of this machine; port 0 is any free one.
+    ///
+    /// # Errors
+    /// The port cannot be used.
+    pub async fn local(port: u16) -> anyhow::Result<Self> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
+        let listener = listener.with_context(|| format!("--port {port}: listen for the console"))?;
+        Ok(Self {
+            address: listener.local_addr().context("the console's own address")?,
+            listener,
+            access: ConsoleAccess::default(),
+        })
+    }
+
+    /// Serves in a task of its own until `stop`.
+    pub fn spawn(self, content: ConsoleContent, stop: &CancellationToken) -> JoinHandle<()> {
+        tokio::spawn(serve(self.listener, content, self.access, stop.clone()))
+    }
+
+    /// Prints `line` and serves until SIGTERM or SIGINT.
+    ///
+    /// # Errors
+    /// Signals cannot be watched, or the server fails.
+    pub async fn serve(self, content: ConsoleContent, line: &str) -> anyhow::Result<ExitStatus> {
+        let (mut signals, stop) = (StopSignals::watch()?, CancellationToken::new());
+        let serving = self.spawn(content, &stop);
+        show(&format!("{line}\n"))?;
+        signals.come().await;
+        stop.cancel();
+        serving.await.context("the console stopped unexpectedly")?;
+        Ok(ExitStatus::Done)
+    }
+}
+
+/// Serve the console of a running engine: segments, readers, and what a change would delete
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct ConsoleCommand {
+    #[command(flatten)]
+    engine: EngineAddress,
+    #[command(flatten)]
+    console: ConsoleFlags,
+}
+
+impl ConsoleCommand {
+    /// Serves until SIGTERM or SIGINT.
+    ///
+    /// # Errors
+    /// When it cannot listen.
+    pub fn run(self) -> anyhow::Result<ExitStatus> {
+        runtime()?.block_on(async {
+            let control = Arc::new(self.engine.client()?);
+            let Some(console) = self.console.bind().await? else {
+                bail!("there is nothing to serve: choose another address with --console");
+            };
+            let line = format!("console of {}: http://{}", control.url(), console.address);
+            console.serve(ConsoleContent::of(control), &line).await
+        })
+    }
+}

@@ -1,0 +1,65 @@
+//! `tidemark engine`: the storage engine by itself, as the sidecar of an operator or on its own.
+use anyhow::Context;
+use clap::Args;
+use tidemark_engine::{Engine, serve_error};
+
+use super::ExitStatus;
+use crate::flags::engine_flags::EngineFlags;
+use crate::flags::shared;
+
+const EXAMPLES: &str = "\
+Examples:
+  tidemark engine --data /var/lib/tidemark
+  tidemark engine --listen 0.0.0.0:9092 --advertise broker.example.com:9092
+  tidemark engine --listener a=SASL_SSL://:9093 --tls-cert tls.crt --tls-key tls.key --users users
+  tidemark engine --default retention.ms=3d --default segment.ms=1h --durability ack
+  TIDEMARK_DATA=/srv/tidemark tidemark engine --log-format json";
+
+/// Run the storage engine: serve Kafka clients and enforce retention
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct EngineCommand {
+    #[command(flatten)]
+    flags: EngineFlags,
+}
+
+impl EngineCommand {
+    /// Serves until SIGTERM or SIGINT.
+    ///
+    /// # Errors
+    /// When the engine does not start.
+    pub fn run(self) -> anyhow::Result<ExitStatus> {
+        let config = self.flags.config()?;
+        shared::runtime()?.block_on(async move {
+            // One for all tries: a signal that comes during a start is not forgotten.
+            let stop = shared::stop_signal();
+            tokio::pin!(stop);
+            loop {
+                match Engine::start(config.clone()).await {
+                    Ok(engine) => {
+                        stop.await?;
+                        engine.shutdown().await;
+                        return Ok(ExitStatus::Done);
+                    }
+                    Err(error) => {
+                        // If another engine uses the directory, the user or a supervisor has to decide: exit.
+                        let Some(reason) = error.reason() else {
+                            return Err(self.flags.helped(error));
+                        };
+                        tracing::error!(
+                            %reason,
+                            "cannot start: {error}; the control API reports this, and the engine tries again"
+                        );
+                        tokio::select! {
+                            explained = serve_error(&config, &error) => explained.context("serve the control API")?,
+                            stopped = &mut stop => {
+                                stopped?;
+                                return Err(self.flags.helped(error));
+                            }
+                        }
+                    }
+                }
+            }
+        })
+    }
+}

@@ -1,0 +1,7 @@
+//! Flags that several commands share.
+pub mod admission_flags;
+pub(crate) mod authentication_flags;
+pub(crate) mod authorization_flags;
+pub mod engine_flags;
+pub(crate) mod kafka;
+pub mod shared;

@@ -1,0 +1,210 @@
+//! Flags that several commands have in common, under one name and one environment variable each.
+use std::fs::File;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, anyhow, bail};
+use clap::{Args, ValueEnum};
+use tidemark_net::secret::read_small;
+use tidemark_operator::backend::engine::{ControlClient, base_url};
+use tidemark_operator::backend::storage::StorageError;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use crate::output::Tip;
+
+/// Where the data directory is.
+#[derive(Debug, Clone, Args)]
+pub struct DataFlag {
+    /// The data directory
+    #[arg(long, env = "TIDEMARK_DATA", default_value = "./data", value_name = "DIR")]
+    pub data: PathBuf,
+}
+
+/// The address of an engine.
+#[derive(Debug, Clone, Args)]
+pub struct EngineAddress {
+    /// The engine's control API, or its read-only API (the URL of a console with /api)
+    #[arg(
+        long,
+        env = "TIDEMARK_CONTROL",
+        default_value = "http://127.0.0.1:9097",
+        value_name = "URL",
+        value_parser = control_url
+    )]
+    pub control: String,
+    #[command(flatten)]
+    credentials: ControlCredentials,
+}
+
+/// How client and engine authenticate each other.
+#[derive(Debug, Clone, Args)]
+pub struct ControlCredentials {
+    /// A file with the bearer token for --control
+    #[arg(long, env = "TIDEMARK_CONTROL_TOKEN_FILE", value_name = "FILE")]
+    pub control_token_file: Option<PathBuf>,
+    /// PEM certificates to trust where --control uses HTTPS; those of the system when left out
+    #[arg(long, env = "TIDEMARK_CONTROL_CA", value_name = "FILE")]
+    pub control_ca: Option<PathBuf>,
+}
+
+impl EngineAddress {
+    /// The engine at this URL.
+    pub fn new(control: String, credentials: ControlCredentials) -> Self {
+        Self { control, credentials }
+    }
+
+    /// Adds what to do where no engine answers.
+    pub fn helped(&self, error: anyhow::Error) -> anyhow::Error {
+        match error.downcast_ref() {
+            Some(StorageError::Unreachable(_)) => error
+                .context(format!("ask the engine at {}", self.control))
+                .context(Tip(
+                    "start one with `tidemark run`, or name another with --control URL".to_owned(),
+                )),
+            _ => error,
+        }
+    }
+
+    /// A client for it. The token is read when something is asked.
+    ///
+    /// # Errors
+    /// When there are no certificates to trust, or they are named for an address without TLS.
+    pub fn client(&self) -> anyhow::Result<ControlClient> {
+        let ControlCredentials {
+            control_token_file,
+            control_ca,
+        } = self.credentials.clone();
+        let Some(file) = control_ca else {
+            return Ok(ControlClient::new(&self.control, control_token_file)?);
+        };
+        let roots = read_small(&file).map_err(|error| anyhow!("--control-ca: {error}"))?;
+        ControlClient::trusting(&self.control, control_token_file, Some(&roots))
+            .map_err(|error| anyhow!("--control-ca {}: {error}", file.display()))
+    }
+}
+
+/// Checks the URL of a control API.
+///
+/// # Errors
+/// It is none.
+pub fn control_url(text: &str) -> anyhow::Result<String> {
+    base_url(text).map_err(anyhow::Error::msg)?;
+    Ok(text.to_owned())
+}
+
+/// How log lines are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum LogFormat {
+    /// One readable line per event
+    Text,
+    /// One JSON object per event
+    Json,
+}
+
+/// What is logged, and how.
+#[derive(Debug, Clone, Args)]
+pub struct LoggingFlags {
+    /// What to log: a level (error, warn, info, debug, trace) or filters such as `tidemark=debug,kube=info`;
+    /// info where a command serves and its output is not a terminal, warnings or less elsewhere
+    #[arg(
+        long,
+        env = "TIDEMARK_LOG",
+        global = true,
+        value_name = "FILTER",
+        help_heading = "Logging"
+    )]
+    pub log: Option<String>,
+    /// How to write log lines
+    #[arg(
+        long,
+        env = "TIDEMARK_LOG_FORMAT",
+        default_value = "text",
+        global = true,
+        value_enum,
+        value_name = "FORMAT",
+        help_heading = "Logging"
+    )]
+    pub log_format: LogFormat,
+}
+
+/// The bearer token in `file`, without the line end.
+///
+/// # Errors
+/// When the file cannot be read or holds nothing.
+pub fn read_token(file: &Path) -> anyhow::Result<String> {
+    let text =
+        std::fs::read_to_string(file).with_context(|| format!("read the token in {}", file.display()))?;
+    let token = text.trim();
+    if token.is_empty() {
+        bail!("{} is empty; put the bearer token in it", file.display());
+    }
+    Ok(token.to_owned())
+}
+
+/// Writes a token of 122 random bits to `file`, for its owner only, unless it holds one.
+///
+/// # Errors
+/// When the file cannot be written.
+pub fn create_token(file: &Path) -> std::io::Result<()> {
+    // A process that was killed between creating and writing leaves an empty file.
+    if file.metadata().is_ok_and(|found| found.len() > 0) {
+        return Ok(());
+    }
+    let mut file = File::options().append(true).create(true).mode(0o600).open(file)?;
+    file.write_all(uuid::Uuid::new_v4().to_string().as_bytes())
+}
+
+/// A runtime for a command that serves.
+///
+/// It has at least four threads, also on fewer cores: an append writes to the page cache on the thread of its
+/// connection, and a disk that is slow to take it must not hold up everyone else.
+///
+/// # Errors
+/// When its threads cannot be started.
+pub fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(cores.max(4))
+        .enable_all()
+        .build()
+        .context("start the runtime")
+}
+
+/// The signals that stop the process: SIGTERM, and SIGINT as Ctrl-C sends it. Without this value they kill
+/// the process.
+#[derive(Debug)]
+pub struct StopSignals {
+    terminate: Signal,
+    interrupt: Signal,
+}
+
+impl StopSignals {
+    /// Watches for them from now on. Must be called within a runtime.
+    ///
+    /// # Errors
+    /// When signals cannot be watched.
+    pub fn watch() -> anyhow::Result<Self> {
+        Ok(Self {
+            terminate: signal(SignalKind::terminate()).context("watch for SIGTERM")?,
+            interrupt: signal(SignalKind::interrupt()).context("watch for SIGINT")?,
+        })
+    }
+
+    /// Resolves at the next signal.
+    pub async fn come(&mut self) {
+        tokio::select! {
+            _ = self.terminate.recv() => {}
+            _ = self.interrupt.recv() => {}
+        }
+    }
+}
+
+/// Resolves at SIGTERM or SIGINT.
+///
+/// # Errors
+/// When signals cannot be watched.
+pub async fn stop_signal() -> anyhow::Result<()> {
+    StopSignals::watch()?.come().await;
+    Ok(())
+}

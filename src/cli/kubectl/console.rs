@@ -1,0 +1,47 @@
+//! `kubectl tidemark console`: serves the console on this machine, over the forwarded read-only API.
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+
+use clap::Args;
+use tidemark_console::serve::ConsoleContent;
+use tidemark_operator::backend::engine::ControlClient;
+
+use crate::console::BoundConsole;
+use crate::{ExitStatus, output};
+
+/// Where the console is served, and whether it is opened.
+#[derive(Debug, Args)]
+pub(super) struct LocalConsole {
+    /// The loopback port of the console; a free one when left out
+    #[arg(long, value_name = "PORT")]
+    port: Option<u16>,
+    /// Only print the address; otherwise it is opened with $BROWSER or the default browser
+    #[arg(long)]
+    no_open: bool,
+}
+
+impl LocalConsole {
+    /// Serves until SIGTERM or SIGINT.
+    pub async fn serve(self, engine: ControlClient) -> anyhow::Result<ExitStatus> {
+        let console = BoundConsole::local(self.port.unwrap_or(0)).await?;
+        let url = format!("http://{}", console.address);
+        let line = format!("console: {url}");
+        if !self.no_open {
+            // A browser may not return until it is closed.
+            std::thread::spawn(move || open(&url));
+        }
+        console.serve(ConsoleContent::of(Arc::new(engine)), &line).await
+    }
+}
+
+fn open(url: &str) {
+    let default = if cfg!(target_os = "macos") {
+        "open"
+    } else {
+        "xdg-open"
+    };
+    let browser = std::env::var("BROWSER").unwrap_or_else(|_| default.to_owned());
+    if let Err(error) = Command::new(&browser).arg(url).stdin(Stdio::null()).status() {
+        output::note(&format!("cannot run {browser}: {error}; open {url} yourself"));
+    }
+}

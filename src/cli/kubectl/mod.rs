@@ -1,0 +1,134 @@
+//! `kubectl tidemark`: the same binary under the name `kubectl-tidemark`.
+//!
+//! `status` reads Topics from the API server. Everything else asks the engine: through the read-only API of
+//! its pod, over a port that is forwarded as `kubectl port-forward` does.
+use std::ffi::OsString;
+use std::path::Path;
+
+use clap::{CommandFactory as _, Parser, Subcommand};
+
+use super::events::EventsView;
+use super::explain::Explain;
+use super::plan::PlanView;
+use super::readers::{self, ReadersView};
+use super::status::StatusView;
+use super::{ExitStatus, VERSION};
+use crate::flags::shared;
+use crate::flags::shared::runtime;
+
+mod console;
+pub(crate) mod flags;
+mod forward;
+
+use flags::COMPLETER;
+pub use flags::{ClusterFlags, completed_cluster};
+
+/// The name under which kubectl finds the plugin.
+const PLUGIN: &str = "kubectl-tidemark";
+/// No file names, in the protocol of kubectl's own completion.
+const NO_FILES: &str = ":4\n";
+
+const EXAMPLES: &str = "\
+Examples:
+  kubectl tidemark status -A               every Topic, and why one is not ready
+  kubectl tidemark readers orders -n shop  lag and headroom of its readers
+  kubectl tidemark plan -f orders.yaml     who would lose what by this change";
+
+/// Kafka topics whose retention never deletes unread records
+#[derive(Debug, Parser)]
+#[command(name = "kubectl tidemark", bin_name = "kubectl tidemark", version = VERSION, after_help = EXAMPLES)]
+#[command(subcommand_required = true, arg_required_else_help = true)]
+struct Plugin {
+    #[command(subcommand)]
+    command: PluginCommand,
+    #[command(flatten)]
+    logging: shared::LoggingFlags,
+    #[command(flatten, next_help_heading = "Cluster")]
+    cluster: ClusterFlags,
+}
+
+#[derive(Debug, Subcommand)]
+enum PluginCommand {
+    /// Show Topics and their status, and why one is not ready
+    #[command(after_help = "Example:\n  kubectl tidemark status orders -n shop -o yaml")]
+    Status(StatusView),
+    /// Show the lag of readers, and how long they may stop before they lose a record
+    #[command(after_help = "Example:\n  kubectl tidemark readers orders --below 1h")]
+    Readers(ReadersView),
+    /// Check which unread records manifests would delete; changes nothing
+    #[command(after_help = "Example:\n  kustomize build . | kubectl tidemark plan -f -")]
+    Plan(PlanView),
+    /// Explain the reason of a condition and what to do about it
+    #[command(after_help = "Example:\n  kubectl tidemark explain SlowReader")]
+    Explain(Explain),
+    /// Show what happened to topics: changes, blocked changes, losses
+    #[command(after_help = "Example:\n  kubectl tidemark events orders --watch")]
+    Events(EventsView),
+    /// Open the console of the engine in a browser, through a forwarded port
+    #[command(after_help = "Example:\n  kubectl tidemark console -n tidemark")]
+    Console(console::LocalConsole),
+}
+
+/// Runs the plugin, or answers kubectl's question for completions, where the binary was started under one of
+/// their names.
+pub fn run(arguments: &[OsString]) -> Option<anyhow::Result<ExitStatus>> {
+    let name = Path::new(arguments.first()?).file_name()?;
+    if name == COMPLETER {
+        return Some(complete(arguments));
+    }
+    (name == PLUGIN).then(|| match Plugin::try_parse_from(arguments) {
+        Ok(plugin) => plugin.run(),
+        Err(message) => Ok(super::shown(&message)),
+    })
+}
+
+/// A candidate a line, and what kubectl may add to them.
+fn complete(arguments: &[OsString]) -> anyhow::Result<ExitStatus> {
+    let last = arguments.len().saturating_sub(1);
+    let directory = std::env::current_dir().ok();
+    let mut command = Plugin::command();
+    let found =
+        clap_complete::engine::complete(&mut command, arguments.to_vec(), last, directory.as_deref())?;
+    let lines = found
+        .iter()
+        .map(|candidate| format!("{}\n", candidate.get_value().to_string_lossy()));
+    super::output::show(&(lines.collect::<String>() + NO_FILES))?;
+    Ok(ExitStatus::Done)
+}
+
+impl Plugin {
+    fn run(self) -> anyhow::Result<ExitStatus> {
+        let logging = &self.logging;
+        let json = logging.log_format == shared::LogFormat::Json;
+        tidemark_core::telemetry::logging::init(logging.log.as_deref().unwrap_or("error"), json)?;
+        let cluster = self.cluster;
+        match self.command {
+            PluginCommand::Explain(command) => command.run(),
+            PluginCommand::Status(view) => {
+                runtime()?.block_on(view.show(async || cluster.topics().await))?;
+                Ok(ExitStatus::Done)
+            }
+            PluginCommand::Readers(view) => runtime()?.block_on(async {
+                let (client, _) = cluster.engine().await?;
+                view.show(async || readers::engine::poll(&client, &view.topics).await)
+                    .await
+            }),
+            PluginCommand::Events(view) => runtime()?.block_on(async {
+                let (client, _) = cluster.engine().await?;
+                view.show(&client).await
+            }),
+            PluginCommand::Console(console) => runtime()?.block_on(async {
+                let (client, _) = cluster.engine().await?;
+                console.serve(client).await
+            }),
+            PluginCommand::Plan(mut view) => runtime()?.block_on(async {
+                let (client, pod) = cluster.engine().await?;
+                if view.selector.is_none() {
+                    view.selector = Some(forward::selector(&pod).parse()?);
+                }
+                view.ask(&client, &cluster.config().await?.default_namespace)
+                    .await
+            }),
+        }
+    }
+}

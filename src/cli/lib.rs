@@ -1,0 +1,189 @@
+//! The command line: one file for each command, and what they share.
+//!
+//! A command turns its flags into a call of another module, and the result into text and an exit code. Exit
+//! codes are stable: 0 done (for `plan`: applies safely), 1 error, 2 (`plan` only) would be refused.
+use std::ffi::OsString;
+use std::io::IsTerminal;
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+
+use self::flags::shared;
+
+pub mod complete;
+pub mod confirm;
+pub mod console;
+pub mod crd;
+pub mod demo;
+pub mod engine;
+pub mod events;
+pub mod explain;
+pub mod exporter;
+pub mod flags;
+pub mod inspect;
+pub mod kubectl;
+pub mod operator;
+pub mod output;
+pub mod plan;
+pub mod probe;
+pub mod readers;
+pub mod release_topics;
+pub mod run;
+pub mod status;
+
+use tidemark_core::VERSION;
+
+const EXAMPLES: &str = "\
+Examples:
+  tidemark run --topics deploy/examples  run engine and operator in one process
+  tidemark status                        show settings in force, blocked changes and their readers
+  tidemark plan -f orders.yaml           check which unread records a change would delete
+  tidemark demo                          see a blocked change in under a minute
+
+On an existing Apache Kafka cluster:
+  tidemark readers --kafka localhost:9092
+  tidemark plan --kafka localhost:9092 --topic orders --set retention.ms=1d
+  tidemark run --kafka localhost:9092 --topics ./topics";
+
+/// Kafka topics whose retention never deletes unread records
+#[derive(Debug, Parser)]
+#[command(name = "tidemark", version = VERSION, about, after_help = EXAMPLES, propagate_version = true)]
+#[command(subcommand_required = true, arg_required_else_help = true)]
+pub struct Cli {
+    #[command(flatten)]
+    logging: shared::LoggingFlags,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Show a blocked retention change in under a minute, in a temporary directory
+    Demo(demo::Demo),
+    /// Run the storage engine: serve Kafka clients and enforce retention
+    Engine(Box<engine::EngineCommand>),
+    /// Run engine and operator in one process, with a directory of manifests
+    Run(run::Run),
+    /// Reconcile the Topics of a Kubernetes cluster with an engine
+    Operator(operator::Operator),
+    /// Check which unread records a manifest would delete; changes nothing
+    Plan(plan::PlanCommand),
+    /// Show the lag of readers, and how long they may stop before they lose a record
+    Readers(readers::ReadersCommand),
+    /// Show what happened to topics: changes, blocked changes, losses
+    Events(events::EventsCommand),
+    /// Serve lag and headroom of the readers of a Kafka cluster as Prometheus metrics
+    Exporter(exporter::ExporterCommand),
+    /// Serve a web console that shows segments, readers, and what a change would delete
+    Console(console::ConsoleCommand),
+    /// Show Topics and their status, as `kubectl get topics` does
+    Status(status::Status),
+    /// Print the CustomResourceDefinition of Topic
+    Crd(crd::Crd),
+    /// Explain the reason of a condition and what to do about it
+    Explain(explain::Explain),
+    /// Inspect partition directories of Tidemark or Kafka; changes nothing
+    Inspect(inspect::Inspect),
+    /// Resume retention after a clock jump or a lost state store
+    Confirm(confirm::ConfirmCommand),
+    /// Remove Tidemark's finalizer from Topics before an uninstall
+    #[command(hide = true)]
+    ReleaseTopics(release_topics::ReleaseTopics),
+    /// Check whether an engine is alive or ready, for a kubelet
+    #[command(hide = true)]
+    Probe(probe::Probe),
+    /// Print a completion script for a shell
+    Completions(complete::Completions),
+    /// Write the manual pages to a directory
+    #[command(hide = true)]
+    Man(complete::Man),
+}
+
+impl Command {
+    /// The default log filter. What the command prints to a terminal is not logged as well.
+    fn usual_log(&self) -> &'static str {
+        match self {
+            Self::Run(_) if std::io::stdout().is_terminal() => "warn,tidemark_engine::events::owned=off",
+            Self::Run(_) | Self::Engine(_) | Self::Operator(_) | Self::Exporter(_) => "info",
+            _ => "error",
+        }
+    }
+}
+
+/// How a command ended, where that is neither an error nor plain success.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ExitStatus {
+    /// Exit code 0.
+    Done,
+    /// Exit code 1: the arguments are invalid; the error is already printed.
+    Misused,
+    /// Exit code 2: what was asked would be refused.
+    WouldBeRefused,
+}
+
+/// Parses `arguments`, runs the command and returns the process's exit code.
+pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let arguments: Vec<OsString> = arguments.into_iter().collect();
+    match run_as_named(&arguments) {
+        Ok(ExitStatus::Done) => ExitCode::SUCCESS,
+        Ok(ExitStatus::Misused) => ExitCode::from(1),
+        Ok(ExitStatus::WouldBeRefused) => ExitCode::from(2),
+        Err(error) => {
+            output::complain(&error);
+            ExitCode::from(1)
+        }
+    }
+}
+
+/// What the binary does under the name and in the environment in which it was started.
+fn run_as_named(arguments: &[OsString]) -> anyhow::Result<ExitStatus> {
+    if complete::answer(arguments)? {
+        return Ok(ExitStatus::Done);
+    }
+    if let Some(ended) = kubectl::run(arguments) {
+        return ended;
+    }
+    match Cli::try_parse_from(arguments) {
+        Ok(cli) => dispatch(cli),
+        Err(message) => Ok(shown(&message)),
+    }
+}
+
+/// Prints what the parser answers: help, or an error.
+fn shown(message: &clap::Error) -> ExitStatus {
+    // An error here means that the terminal is closed.
+    let _ = message.print();
+    match message.use_stderr() {
+        true => ExitStatus::Misused,
+        false => ExitStatus::Done,
+    }
+}
+
+fn dispatch(cli: Cli) -> anyhow::Result<ExitStatus> {
+    let filter = cli
+        .logging
+        .log
+        .as_deref()
+        .unwrap_or_else(|| cli.command.usual_log());
+    tidemark_core::telemetry::logging::init(filter, cli.logging.log_format == shared::LogFormat::Json)?;
+    match cli.command {
+        Command::Demo(command) => command.run(),
+        Command::Engine(command) => command.run(),
+        Command::Run(command) => command.run(),
+        Command::Operator(command) => command.run(),
+        Command::Plan(command) => command.run(),
+        Command::Readers(command) => command.run(),
+        Command::Events(command) => command.run(),
+        Command::Exporter(command) => command.run(),
+        Command::Console(command) => command.run(),
+        Command::Status(command) => command.run(),
+        Command::Crd(command) => command.run(),
+        Command::Explain(command) => command.run(),
+        Command::Inspect(command) => command.run(),
+        Command::Confirm(command) => command.run(),
+        Command::ReleaseTopics(command) => command.run(),
+        Command::Probe(command) => command.run(),
+        Command::Completions(command) => command.run(),
+        Command::Man(command) => command.run(),
+    }
+}

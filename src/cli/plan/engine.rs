@@ -1,0 +1,86 @@
+//! Plans on Tidemark's own engine: one that runs, or its data directory at rest.
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use tidemark_core::contract::{Outcome, ProblemCode, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::clock::SystemClock;
+use tidemark_engine::offline::AtRest;
+use tidemark_operator::backend::storage::Storage;
+use tidemark_operator::plan::is_in_force;
+use tidemark_operator::preview;
+use tidemark_operator::preview::ManifestChange;
+
+use super::manifests::Declared;
+use super::operator_rules;
+use super::planner::{Planner, Question};
+
+const NEEDS_ENGINE: &str = "a deletion is planned by a running engine only; name one with --control";
+
+/// An engine that is asked over HTTP.
+pub struct RunningEngine<'a, S>(pub &'a S);
+
+impl<S: Storage> Planner for RunningEngine<'_, S> {
+    async fn declared(&self, Declared { topic, desired, .. }: &Declared) -> anyhow::Result<Verdict> {
+        let mut verdict = match preview::verdict(self.0, ManifestChange::Declared(topic, desired)).await {
+            Err(error) if error.code() == Some(ProblemCode::Invalid) => {
+                Verdict::of(Outcome::Refused, Reason::Invalid, error.to_string())
+            }
+            verdict => verdict?,
+        };
+        let found = self.0.observe(topic.topic_name()).await?;
+        if topic.is_paused() {
+            let in_force = found.as_ref().is_some_and(|found| is_in_force(desired, found));
+            verdict = operator_rules::paused(verdict, in_force);
+        }
+        Ok(match found {
+            Some(found) => operator_rules::with_health(verdict, &found.health),
+            None => verdict,
+        })
+    }
+
+    async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
+        Ok(preview::verdict(self.0, ManifestChange::Deleted(&deleted.topic)).await?)
+    }
+
+    fn cannot_plan(question: &Question) -> Option<String> {
+        on_a_cluster(question)
+    }
+}
+
+/// An engine knows nothing of the readers on a Kafka cluster.
+fn on_a_cluster(question: &Question) -> Option<String> {
+    let (_, cluster) = question.manifest().topic.cluster()?;
+    Some(format!(
+        "it is on the KafkaCluster {cluster}; plan it with --kafka HOST:PORT, and leave it out here by --file or --selector"
+    ))
+}
+
+/// Opens a data directory on which no engine runs. Must be called within a runtime.
+pub fn at_rest(data: &Path, check_interval: Duration) -> anyhow::Result<AtRest> {
+    let scratch = std::env::temp_dir().join(format!("tidemark-plan-{}", uuid::Uuid::new_v4()));
+    std::fs::create_dir(&scratch).with_context(|| format!("make {}", scratch.display()))?;
+    let at_rest = AtRest::open(data, &scratch, check_interval, Arc::new(SystemClock::new()));
+    // It is open, or of no use: without a name it goes with the process, however that ends.
+    let _ = std::fs::remove_dir_all(&scratch);
+    Ok(at_rest?)
+}
+
+impl Planner for AtRest {
+    async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict> {
+        let Declared { topic, desired, .. } = declared;
+        let verdict = self.plan(topic.topic_name(), &preview::requested(topic, desired))?;
+        Ok(operator_rules::if_paused(declared, verdict))
+    }
+
+    async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
+        bail!("{}: {NEEDS_ENGINE}", deleted.topic.topic_name())
+    }
+
+    fn cannot_plan(question: &Question) -> Option<String> {
+        let is_deletion = matches!(question, Question::Deleted(_));
+        on_a_cluster(question).or_else(|| is_deletion.then(|| NEEDS_ENGINE.to_owned()))
+    }
+}

@@ -1,0 +1,60 @@
+//! A plan as workflow commands of GitHub Actions: an annotation at file and line of each changed setting.
+use std::fmt::Write;
+
+use tidemark_core::contract::Outcome;
+use tidemark_core::reason::Reason;
+
+use super::manifests::ManifestError;
+use super::planned::Planned;
+
+/// One annotation for each validation error, and for each Topic that does not simply apply.
+pub fn commands(planned: &[Planned], errors: &[ManifestError]) -> String {
+    let mut text = String::new();
+    for ManifestError { file, error } in errors {
+        let (file, line, message) = (property(file), error.line.max(1), data(&error.to_string()));
+        let _ = writeln!(
+            text,
+            "::error file={file},line={line},title={}::{message}",
+            Reason::Invalid
+        );
+    }
+    for one in planned {
+        let level = match one.verdict.verdict {
+            Outcome::Refused => "error",
+            Outcome::Clamped => "warning",
+            Outcome::Applied | Outcome::Unchanged => continue,
+        };
+        let (file, line) = (property(&one.file), one.line_of_change());
+        let title = property(&format!("{}: {}", one.resource, one.verdict.reason));
+        let message = data(&one.verdict.message);
+        let _ = writeln!(text, "::{level} file={file},line={line},title={title}::{message}");
+    }
+    text
+}
+
+/// The text of a command: its end is a line feed, so that must not be in it.
+fn data(text: &str) -> String {
+    text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+}
+
+/// The value of a property, which a comma or a colon would end.
+fn property(text: &str) -> String {
+    data(text).replace(':', "%3A").replace(',', "%2C")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::planned::examples;
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_an_error_at_the_changed_setting_and_one_line() {
+        let text = commands(&examples::three(), &[]);
+        assert_eq!(text.lines().count(), 1, "{text}");
+        let start = "::error file=topics/orders.yaml,line=9,title=orders%3A SlowReader::group <b>billing</b>";
+        assert!(
+            text.starts_with(start) && text.contains("%0Asecond line"),
+            "{text}"
+        );
+    }
+}

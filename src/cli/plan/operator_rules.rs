@@ -1,0 +1,105 @@
+//! What an apply reports beside the verdict of the guard: pause, storage health, and other Topics of the same
+//! change.
+use std::collections::BTreeMap;
+
+use tidemark_core::contract::{Health, Outcome, SettingChange, Verdict};
+use tidemark_core::keys;
+use tidemark_core::reason::Reason;
+use tidemark_operator::plan::PAUSED_MESSAGE;
+use tidemark_operator::source::directory::scan::Key;
+
+use super::manifests::Declared;
+
+/// The verdict on a paused Topic, which is ready only if what it declares is in force already.
+pub fn paused(verdict: Verdict, is_in_force: bool) -> Verdict {
+    let (outcome, reason) = match verdict.reason {
+        Reason::Conflict | Reason::Immutable => return verdict,
+        _ if is_in_force => (Outcome::Unchanged, Reason::Applied),
+        _ => (Outcome::Refused, Reason::Paused),
+    };
+    Verdict {
+        changes: verdict.changes,
+        ..Verdict::of(outcome, reason, PAUSED_MESSAGE.to_owned())
+    }
+}
+
+/// [`paused`] for a Topic that may be, where only the verdict shows what is in force.
+pub fn if_paused(declared: &Declared, verdict: Verdict) -> Verdict {
+    if !declared.topic.is_paused() {
+        return verdict;
+    }
+    let differs = |change: &SettingChange| change.key == "partitions" || keys::find(&change.key).is_ok();
+    let is_in_force = !verdict.topic_id.is_empty() && !verdict.changes.iter().any(differs);
+    paused(verdict, is_in_force)
+}
+
+/// A Topic on unhealthy storage is not ready, whatever it declares. The exception is a change that deletes
+/// records on a full volume or in a damaged log: that can be the remedy, and a pipeline must not stop it.
+pub fn with_health(mut verdict: Verdict, health: &Health) -> Verdict {
+    let frees = verdict
+        .partitions
+        .iter()
+        .any(|partition| partition.bytes_freed > 0);
+    if health.is_healthy() || (matches!(health.reason, Reason::DiskFull | Reason::Corrupt) && frees) {
+        return verdict;
+    }
+    if matches!(verdict.verdict, Outcome::Applied | Outcome::Unchanged) {
+        (verdict.verdict, verdict.reason) = (Outcome::Refused, health.reason);
+        verdict.message = format!(
+            "the guard allows it, but the Topic would not be ready: {}",
+            health.message
+        );
+    }
+    verdict
+}
+
+/// The topics that the Topics planned so far would own: name and manifest, by cluster and by the name as
+/// Kafka compares it.
+#[derive(Debug, Default)]
+pub struct ClaimedNames(BTreeMap<(Option<Key>, String), (String, String)>);
+
+impl ClaimedNames {
+    /// Refuses a Topic whose topic an earlier one of the same change takes.
+    pub fn check(&mut self, declared: &Declared, verdict: Verdict) -> Verdict {
+        if verdict.verdict == Outcome::Refused {
+            return verdict;
+        }
+        let name = declared.topic.topic_name();
+        let key = (declared.topic.cluster(), name.replace('.', "_"));
+        let Some((other, place)) = self.0.get(&key) else {
+            let place = format!("{}:{}", declared.file, declared.line);
+            self.0.insert(key, (name.to_owned(), place));
+            return verdict;
+        };
+        let reason = if other == name {
+            Reason::Conflict
+        } else {
+            Reason::NameCollision
+        };
+        let message = format!(
+            "{name}: {place} declares topic {other}; only the Topic that is applied first gets its topic"
+        );
+        Verdict::of(Outcome::Refused, reason, message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::planned::examples;
+
+    #[test]
+    fn only_a_change_that_deletes_records_passes_on_a_full_volume() {
+        let on = |reason, verdict: &Verdict| {
+            let message = String::new();
+            with_health(verdict.clone(), &Health { reason, message }).reason
+        };
+        let mut verdict = examples::three().remove(0).verdict;
+        assert_eq!(on(Reason::Corrupt, &verdict), Reason::SlowReader);
+        (verdict.verdict, verdict.reason) = (Outcome::Applied, Reason::Applied);
+        assert_eq!(on(Reason::ReadOnly, &verdict), Reason::ReadOnly);
+        assert_eq!(on(Reason::DiskFull, &verdict), Reason::Applied);
+        verdict.partitions.clear();
+        assert_eq!(on(Reason::DiskFull, &verdict), Reason::DiskFull);
+    }
+}

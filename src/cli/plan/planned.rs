@@ -1,0 +1,170 @@
+//! The verdict on one Topic of a manifest, and what all of them come to.
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use tidemark_core::contract::{Outcome, SettingChange, Verdict};
+use tidemark_core::units;
+
+/// The verdict on one Topic.
+#[derive(Debug, Serialize)]
+pub struct Planned {
+    /// The name of the resource.
+    #[serde(skip)]
+    pub resource: String,
+    /// The topic.
+    pub topic: String,
+    /// The manifest.
+    pub file: String,
+    /// First line of its document.
+    pub line: usize,
+    /// Lines of its settings, by key.
+    #[serde(skip)]
+    pub setting_lines: BTreeMap<String, usize>,
+    /// The verdict.
+    #[serde(flatten)]
+    pub verdict: Verdict,
+}
+
+/// A setting with its unit, as it is written in a manifest.
+fn shown(key: &str, value: &str) -> String {
+    match (key.rsplit('.').next(), value.parse::<i64>()) {
+        (Some("ms"), Ok(ms)) => units::show_duration_ms(ms),
+        (Some("bytes"), Ok(bytes)) => units::show_bytes(bytes),
+        _ => value.to_owned(),
+    }
+}
+
+fn change(change: &SettingChange) -> String {
+    let SettingChange { key, from, to, .. } = change;
+    let of = change
+        .partition
+        .map_or_else(String::new, |partition| format!(" of partition {partition}"));
+    format!("{key}{of} {} → {}", shown(key, from), shown(key, to))
+}
+
+impl Planned {
+    /// What changes: `retention.ms 30d → 5d`; empty where nothing does.
+    pub fn changes(&self) -> String {
+        let changes: Vec<String> = self.verdict.changes.iter().map(change).collect();
+        changes.join(", ")
+    }
+
+    /// Resource, manifest and what changes, in one line.
+    pub fn title(&self) -> String {
+        let changes = self.changes();
+        let separator = if changes.is_empty() { "" } else { ": " };
+        format!("{} ({}){separator}{changes}", self.resource, self.file)
+    }
+
+    /// Whether an apply would leave the Topic not ready.
+    pub fn is_refused(&self) -> bool {
+        matches!(self.verdict.verdict, Outcome::Refused | Outcome::Clamped)
+    }
+
+    /// The line to annotate: that of the first changed setting, else of the document.
+    pub fn line_of_change(&self) -> usize {
+        let mut keys = self.verdict.changes.iter().map(|change| &change.key);
+        let line = keys.find_map(|key| self.setting_lines.get(key));
+        line.copied().unwrap_or(self.line).max(1)
+    }
+}
+
+/// `1 refused, 2 apply, 5 unchanged`.
+pub fn sum(planned: &[Planned]) -> String {
+    let count = |outcomes: &[Outcome]| {
+        let counted = planned
+            .iter()
+            .filter(|one| outcomes.contains(&one.verdict.verdict));
+        counted.count()
+    };
+    let parts = [
+        (count(&[Outcome::Refused]), "refused"),
+        (count(&[Outcome::Clamped]), "applied in part"),
+        (count(&[Outcome::Applied]), "apply"),
+        (count(&[Outcome::Unchanged]), "unchanged"),
+    ];
+    let parts = parts.iter().filter(|(count, _)| *count > 0);
+    let parts: Vec<String> = parts.map(|(count, what)| format!("{count} {what}")).collect();
+    match parts.is_empty() {
+        true => "nothing changes".to_owned(),
+        false => parts.join(", "),
+    }
+}
+
+#[cfg(test)]
+pub(super) mod examples {
+    use tidemark_core::contract::{PartitionVerdict, ReaderAtRisk, ReaderKind};
+    use tidemark_core::reason::Reason;
+
+    use super::*;
+
+    /// A lowering that is refused, one that applies, and a Topic that does not change; names that need
+    /// escaping.
+    pub fn three() -> Vec<Planned> {
+        let planned = |resource: &str, verdict, reason, message: &str| Planned {
+            resource: resource.to_owned(),
+            topic: resource.to_owned(),
+            file: "topics/orders.yaml".to_owned(),
+            line: 4,
+            setting_lines: [("retention.ms".to_owned(), 9)].into(),
+            verdict: Verdict::of(verdict, reason, message.to_owned()),
+        };
+        let change = SettingChange {
+            key: "retention.ms".to_owned(),
+            partition: None,
+            from: "2592000000".to_owned(),
+            to: "432000000".to_owned(),
+        };
+        let mut refused = planned(
+            "orders",
+            Outcome::Refused,
+            Reason::SlowReader,
+            "group <b>billing</b> | `x`, partition 0: 350 unread records (250-599) would be deleted\nsecond line",
+        );
+        refused.verdict.changes = vec![change.clone()];
+        refused.verdict.partitions = vec![PartitionVerdict {
+            partition: 0,
+            log_start: 0,
+            would_be_start_in_force: 0,
+            would_be_start: 600,
+            bytes_freed: 3 << 20,
+            exact: true,
+        }];
+        refused.verdict.readers_at_risk = vec![ReaderAtRisk {
+            kind: ReaderKind::Group,
+            name: "<b>billing</b> | `x`".to_owned(),
+            partition: 0,
+            position: Some(250),
+            records_at_risk: 350,
+            behind_ms: Some(8 * 86_400_000),
+            detail: None,
+            certain: true,
+        }];
+        let mut applied = planned(
+            "clicks",
+            Outcome::Applied,
+            Reason::Applied,
+            "no reader loses a record",
+        );
+        applied.verdict.changes = vec![change];
+        let unchanged = planned("audit", Outcome::Unchanged, Reason::Applied, "");
+        vec![refused, applied, unchanged]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_title_leads_with_what_changes_and_the_sum_counts_outcomes() {
+        let three = examples::three();
+        assert_eq!(
+            three[0].title(),
+            "orders (topics/orders.yaml): retention.ms 30d → 5d"
+        );
+        assert_eq!(three[2].title(), "audit (topics/orders.yaml)");
+        assert_eq!((three[0].line_of_change(), three[2].line_of_change()), (9, 4));
+        assert_eq!(sum(&three), "1 refused, 1 apply, 1 unchanged");
+    }
+}

@@ -1,0 +1,107 @@
+//! A plan for code scanning: SARIF 2.1.0, a rule for each reason with its page as help.
+use std::collections::BTreeSet;
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
+use tidemark_core::contract::Outcome;
+use tidemark_core::reason::Reason;
+
+use super::manifests::ManifestError;
+use super::planned::Planned;
+
+/// The log file of one run.
+pub fn log(planned: &[Planned], errors: &[ManifestError]) -> Value {
+    let found: Vec<&Planned> = planned
+        .iter()
+        .filter(|one| matches!(one.verdict.verdict, Outcome::Refused | Outcome::Clamped))
+        .collect();
+    let reasons: BTreeSet<Reason> = found
+        .iter()
+        .map(|one| one.verdict.reason)
+        .chain(errors.first().map(|_| Reason::Invalid))
+        .collect();
+    let rules: Vec<Value> = reasons.into_iter().map(rule).collect();
+    let results: Vec<Value> = found
+        .into_iter()
+        .map(result)
+        .chain(errors.iter().map(invalid))
+        .collect();
+    json!({
+        "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
+        "version": "2.1.0",
+        "runs": [{
+            "tool": {"driver": {
+                "name": "tidemark",
+                "version": env!("CARGO_PKG_VERSION"),
+                "informationUri": "https://tidemark.dev",
+                "rules": rules,
+            }},
+            "results": results,
+        }],
+    })
+}
+
+fn rule(reason: Reason) -> Value {
+    json!({
+        "id": reason.as_str(),
+        "shortDescription": {"text": reason.as_str()},
+        "help": {"text": reason.page(), "markdown": reason.page()},
+    })
+}
+
+fn result(one: &Planned) -> Value {
+    let level = match one.verdict.verdict {
+        Outcome::Refused => "error",
+        _ => "warning",
+    };
+    json!({
+        "ruleId": one.verdict.reason.as_str(),
+        "level": level,
+        "message": {"text": format!("{}: {}", one.title(), one.verdict.message)},
+        "locations": locations(&one.file, one.line_of_change()),
+        "partialFingerprints": {"topic/v1": one.topic},
+    })
+}
+
+fn invalid(ManifestError { file, error }: &ManifestError) -> Value {
+    json!({
+        "ruleId": Reason::Invalid.as_str(),
+        "level": "error",
+        "message": {"text": error.to_string()},
+        "locations": locations(file, error.line.max(1)),
+    })
+}
+
+fn locations(file: &str, line: usize) -> Value {
+    json!([{"physicalLocation": {"artifactLocation": {"uri": uri(file)}, "region": {"startLine": line}}}])
+}
+
+/// A path as a relative reference (RFC 3986).
+fn uri(path: &str) -> String {
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'/');
+    utf8_percent_encode(path.trim_start_matches("./"), ENCODED).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::planned::examples;
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_a_result_with_its_rule_and_line() {
+        let log = log(&examples::three(), &[]);
+        let run = &log["runs"][0];
+        assert_eq!(run["results"].as_array().map(Vec::len), Some(1));
+        assert_eq!(
+            run["results"][0]["ruleId"],
+            run["tool"]["driver"]["rules"][0]["id"]
+        );
+        let region = &run["results"][0]["locations"][0]["physicalLocation"]["region"];
+        assert_eq!(region["startLine"], 9);
+        assert_eq!(uri("./a b/c%.yaml"), "a%20b/c%25.yaml");
+    }
+}

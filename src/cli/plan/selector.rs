@@ -1,0 +1,110 @@
+//! Which Topics of a change belong to the engine that is asked. It would take those of another engine for
+//! new.
+use std::str::FromStr;
+
+use anyhow::bail;
+use kube::ResourceExt as _;
+use kube::core::{Expression, Selector, SelectorExt as _};
+
+use super::manifests::ManifestError;
+use super::planner::Question;
+use crate::output;
+
+/// The label by which `deploy/` assigns Topics to engines.
+const ENGINE_LABEL: &str = "tidemark.dev/engine";
+
+/// A label selector in the syntax of `kubectl get -l`, which `kube` prints but does not parse.
+#[derive(Debug, Clone)]
+pub struct TopicSelector(Selector);
+
+impl FromStr for TopicSelector {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> anyhow::Result<Self> {
+        let mut is_in_set = false;
+        let terms = text.split(|character| {
+            is_in_set = character == '(' || (is_in_set && character != ')');
+            character == ',' && !is_in_set
+        });
+        let terms = terms.map(str::trim).filter(|term| !term.is_empty());
+        Ok(Self(terms.map(expression).collect::<anyhow::Result<_>>()?))
+    }
+}
+
+fn expression(term: &str) -> anyhow::Result<Expression> {
+    let is_in_name = |character: char| character.is_ascii_alphanumeric() || "-_./".contains(character);
+    let signs = term.replace(|character| is_in_name(character) || ", ".contains(character), "");
+    let names: Vec<&str> = term
+        .split(|character| !is_in_name(character))
+        .filter(|name| !name.is_empty())
+        .collect();
+    let set = |values: &[&str]| values.iter().copied().map(String::from).collect();
+    Ok(match (signs.as_str(), names.as_slice()) {
+        ("", &[key]) => Expression::Exists(key.into()),
+        ("!", &[key]) => Expression::DoesNotExist(key.into()),
+        ("=" | "==", &[key, ref value @ ..]) if value.len() < 2 => {
+            Expression::Equal(key.into(), value.concat())
+        }
+        ("!=", &[key, ref value @ ..]) if value.len() < 2 => Expression::NotEqual(key.into(), value.concat()),
+        ("()", &[key, "in", ref values @ ..]) => Expression::In(key.into(), set(values)),
+        ("()", &[key, "notin", ref values @ ..]) => Expression::NotIn(key.into(), set(values)),
+        _ => bail!("'{term}' is not KEY, !KEY, KEY=VALUE, KEY!=VALUE, KEY in (VALUES) or KEY notin (VALUES)"),
+    })
+}
+
+/// The questions about selected Topics; the others are noted. Without a selector, a Topic that names an engine
+/// is added to `errors`.
+pub fn select(
+    selector: Option<&TopicSelector>,
+    questions: Vec<Question>,
+    errors: &mut Vec<ManifestError>,
+) -> Vec<Question> {
+    let mut selected = Vec::with_capacity(questions.len());
+    for question in questions {
+        let (topic, file) = (&question.manifest().topic, &question.manifest().file);
+        let name = topic.name_any();
+        match selector {
+            Some(selector) if !selector.0.matches(topic.labels()) => {
+                output::note(&format!(
+                    "{name} ({file}) is not planned: its labels do not match {}",
+                    selector.0
+                ));
+            }
+            None if topic.labels().contains_key(ENGINE_LABEL) && topic.cluster().is_none() => {
+                let why = format!(
+                    "it has the label {ENGINE_LABEL}; pass the --selector of the engine that is asked"
+                );
+                errors.push(question.error(&why));
+            }
+            _ => selected.push(question),
+        }
+    }
+    selected
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn selectors_are_those_of_kubectl() {
+        let labels = [("a.b/engine".to_owned(), "blue".to_owned())].into();
+        let matches = |text: &str| {
+            text.parse::<TopicSelector>()
+                .ok()
+                .map(|selector| selector.0.matches(&labels))
+        };
+        for text in [
+            "",
+            "a.b/engine",
+            "!x,a.b/engine==blue",
+            "a.b/engine in (red, blue), x!=y",
+        ] {
+            assert_eq!(matches(text), Some(true), "{text}");
+        }
+        for text in ["!a.b/engine", "a.b/engine=", "a.b/engine notin (blue)"] {
+            assert_eq!(matches(text), Some(false), "{text}");
+        }
+        assert_eq!(["a b", "a in (b", "a=b=c"].map(matches), [None; 3]);
+    }
+}

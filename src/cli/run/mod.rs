@@ -1,0 +1,218 @@
+//! `tidemark run`: engine and operator in one process, with a directory of manifests.
+//!
+//! The operator uses the control API of the engine, as in a cluster.
+use std::io::IsTerminal;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use clap::Args;
+use tidemark_console::serve::ConsoleContent;
+use tidemark_engine::{Engine, EngineError, Platform, Starting};
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::metrics::OperatorMetrics;
+use tidemark_operator::source;
+use tidemark_operator::source::SourceReport;
+use tidemark_operator::source::directory::status_files::StatusFiles;
+use tidemark_operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
+use tokio_util::sync::CancellationToken;
+
+use super::ExitStatus;
+use super::console::ConsoleFlags;
+use super::output::{self, Tip, show};
+use crate::flags::engine_flags::EngineFlags;
+use crate::flags::kafka::KafkaConnection;
+use crate::flags::shared::{runtime, stop_signal};
+use crate::output::progress_line::ProgressLine;
+
+mod kafka;
+mod screen;
+
+/// An engine that takes longer reads its logs again.
+const STARTS_WITHIN: Duration = Duration::from_secs(2);
+
+const EXAMPLES: &str = "\
+Examples:
+  tidemark run --topics deploy/examples
+  tidemark run --topics ./topics --data /var/lib/tidemark --listen 127.0.0.1:19092
+  tidemark run --default retention.ms=3d --check-interval 30s
+  tidemark run --kafka broker:9092 --topics ./topics     topics of an Apache Kafka cluster; no engine is started
+
+Then, in another terminal:
+  echo hello | kcat -b 127.0.0.1:9092 -t orders -P
+  kcat -b 127.0.0.1:9092 -t orders -C -e
+  tidemark status";
+
+/// Run engine and operator in one process, without a Kubernetes cluster
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct Run {
+    #[command(flatten)]
+    engine: EngineFlags,
+    /// The directory of Topic manifests, or one file of them, watched for changes
+    #[arg(long, env = "TIDEMARK_TOPICS", default_value = "./topics", value_name = "DIR")]
+    topics: PathBuf,
+    /// Apply the manifests to an Apache Kafka cluster instead of running an engine: its bootstrap servers,
+    /// separated by commas
+    #[arg(long, value_name = "HOST:PORT")]
+    kafka: Option<String>,
+    #[command(flatten)]
+    console: ConsoleFlags,
+    #[command(flatten)]
+    connection: KafkaConnection,
+}
+
+impl Run {
+    /// Runs until SIGTERM or SIGINT, then drains and closes cleanly.
+    ///
+    /// # Errors
+    /// When there is no directory of manifests or the engine cannot start.
+    pub fn run(self) -> anyhow::Result<ExitStatus> {
+        if !self.topics.exists() {
+            let error = anyhow!(
+                "the directory of manifests {} does not exist",
+                self.topics.display()
+            );
+            return Err(error.context(Tip(
+                "create it and add Topic manifests, or name another one with --topics DIR; see `tidemark run --help`".to_owned(),
+            )));
+        }
+        runtime()?.block_on(self.serve())
+    }
+
+    async fn serve(self) -> anyhow::Result<ExitStatus> {
+        if let Some(bootstrap) = &self.kafka {
+            let client = self.connection.client(bootstrap)?;
+            let console = self.console.bind().await?;
+            return kafka::serve(client, &self.topics, self.engine.data(), console).await;
+        }
+        self.serve_engine().await
+    }
+
+    async fn serve_engine(self) -> anyhow::Result<ExitStatus> {
+        let config = self.engine.config()?;
+        let console = self.console.bind().await?;
+        let (data, clock) = (config.data.clone(), Arc::clone(&config.clock));
+        let platform = Platform::of(&config);
+        let starting = Starting::begin(config, platform)
+            .await
+            .map_err(|error| self.engine.helped(error))?;
+        let control = starting
+            .control_address()
+            .context("the engine serves no control API")?;
+        let token_file = self.engine.control_token_file().map(Path::to_owned);
+        let client = ControlClient::new(&reachable(control).to_string(), token_file)?;
+        let mut settings = DirectorySettings::new(self.topics.clone(), data.join("status"));
+        settings.metrics = OperatorMetrics::within(starting.metrics().registry());
+        let (records, client) = (StatusFiles::new(settings.records.clone()), Arc::new(client));
+        let asked = Arc::clone(&client);
+        // Only where statuses follow: a start that fails leaves none, and `tidemark status` reports that.
+        let note_control = || {
+            if let Err(error) = records.write_control(&asked) {
+                tracing::warn!(%error, "cannot write the control address; `tidemark status` will not detect that this process hangs");
+            }
+        };
+        let stop = CancellationToken::new();
+        let browse = console.as_ref().map(|console| console.address);
+        let browsing = console.map(|console| console.spawn(ConsoleContent::of(Arc::clone(&client)), &stop));
+        let source = DirectorySource::new(settings, client, clock, reporter());
+        let reconcile = source.run(stop.clone());
+        let loading = load(starting);
+        tokio::pin!(loading);
+        let (engine, reconciling) = match tokio::time::timeout(STARTS_WITHIN, &mut loading).await {
+            Ok(loaded) => {
+                let engine = loaded.map_err(|error| self.engine.helped(error))?;
+                announce(&engine, browse, &self.topics, &data);
+                note_control();
+                (engine, tokio::spawn(reconcile))
+            }
+            // The logs are being recovered, and the statuses are those of the last run.
+            Err(_) => {
+                note_control();
+                let reconciling = tokio::spawn(reconcile);
+                match loading.await {
+                    Ok(engine) => {
+                        announce(&engine, browse, &self.topics, &data);
+                        (engine, reconciling)
+                    }
+                    Err(error) => {
+                        stop.cancel();
+                        reconciling.await.context("the operator stopped unexpectedly")?;
+                        return Err(self.engine.helped(error));
+                    }
+                }
+            }
+        };
+        stop_signal().await?;
+        announce_stop();
+        stop.cancel();
+        if let Some(browsing) = browsing {
+            browsing.await.context("the console stopped unexpectedly")?;
+        }
+        let reconciled = reconciling.await;
+        engine.shutdown().await;
+        reconciled.context("the operator stopped unexpectedly")?;
+        Ok(ExitStatus::Done)
+    }
+}
+
+/// Loads the logs, and shows the progress of a recovery.
+async fn load(starting: Starting) -> Result<Arc<Engine>, EngineError> {
+    let recovery = starting.recovery();
+    let _progress = ProgressLine::show(move || recovery.has_begun().then(|| format!("recovery: {recovery}")));
+    starting.finish().await
+}
+
+/// The address to connect to for what listens on `address`: loopback where it listens on all.
+fn reachable(address: SocketAddr) -> SocketAddr {
+    let ip = match address.ip() {
+        IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
+        IpAddr::V6(ip) if ip.is_unspecified() => IpAddr::V6(Ipv6Addr::LOCALHOST),
+        ip => ip,
+    };
+    SocketAddr::new(ip, address.port())
+}
+
+/// Shows where everything is: in lines for people on a terminal, else in the log.
+fn announce(engine: &Engine, console: Option<SocketAddr>, topics: &Path, data: &Path) {
+    if std::io::stdout().is_terminal() {
+        let opening = screen::opening(
+            [engine.listening(), engine.control_address(), console],
+            topics,
+            data,
+        );
+        let _ = show(&opening);
+        return;
+    }
+    tracing::info!(
+        kafka = engine.listening().map(|address| address.to_string()),
+        control = engine.control_address().map(|address| address.to_string()),
+        console = console.map(|address| address.to_string()),
+        topics = %topics.display(),
+        data = %data.display(),
+        "ready"
+    );
+}
+
+fn announce_stop() {
+    let stopping = "stopping: finishing requests and closing logs";
+    tracing::info!("{stopping}");
+    if std::io::stdout().is_terminal() {
+        let _ = show(&format!("\n{stopping}\n"));
+    }
+}
+
+/// Prints or logs the reports of the operator.
+fn reporter() -> Reporter {
+    if !std::io::stdout().is_terminal() {
+        return Arc::new(|report: SourceReport| source::log(&report));
+    }
+    Arc::new(|report: SourceReport| {
+        if let Some(line) = screen::line(&report, output::columns()) {
+            // The engine goes on where the terminal has gone.
+            let _ = show(&format!("{line}\n"));
+        }
+    })
+}

@@ -1,0 +1,95 @@
+//! What `tidemark run` shows on a terminal.
+use std::fmt::Write;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use tidemark_operator::resource::manifest;
+use tidemark_operator::resource::status::TopicStatus;
+use tidemark_operator::source::SourceReport;
+use tidemark_operator::source::directory::scan;
+
+use crate::output;
+use crate::output::{BAD, GOOD, PARTLY, painted};
+
+/// The first lines: where everything is, and how to connect.
+///
+/// The commands are for copying, so they name a topic that is declared, where there is one.
+pub fn opening([kafka, control, console]: [Option<SocketAddr>; 3], topics: &Path, data: &Path) -> String {
+    let topic = declared(topics).unwrap_or_else(|| "TOPIC".to_owned());
+    let shown = |address: Option<SocketAddr>| address.map(|address| address.to_string()).unwrap_or_default();
+    let kafka = shown(kafka);
+    let mut text = String::new();
+    let _ = writeln!(text, "tidemark {}", env!("CARGO_PKG_VERSION"));
+    let _ = writeln!(text, "  Kafka clients   {kafka}");
+    let _ = writeln!(text, "  control API     http://{}", shown(control));
+    if console.is_some() {
+        let _ = writeln!(text, "  console         http://{}", shown(console));
+    }
+    let _ = writeln!(text, "  manifests       {} (watched)", topics.display());
+    let _ = writeln!(text, "  data            {}", data.display());
+    let _ = writeln!(text, "\nTry, in another terminal:");
+    let _ = writeln!(text, "  echo hello | kcat -b {kafka} -t {topic} -P");
+    let _ = writeln!(text, "  kcat -b {kafka} -t {topic} -C -e");
+    let _ = writeln!(text, "  tidemark status --data {}\n", data.display());
+    text
+}
+
+/// The first topic that the manifests declare.
+fn declared(topics: &Path) -> Option<String> {
+    let files = scan::list(topics).ok()?.files;
+    files.values().take(100).find_map(|file| {
+        let found = manifest::read(&scan::read(file).ok()??, "default");
+        found
+            .topics
+            .first()
+            .map(|located| located.topic.topic_name().to_owned())
+    })
+}
+
+/// A report as a line, wrapped to `columns`; `None` where it needs no line.
+pub fn line(report: &SourceReport, columns: Option<usize>) -> Option<String> {
+    let time = jiff::Zoned::now().strftime("%H:%M:%S").to_string();
+    let text = match report {
+        SourceReport::InvalidManifest { file, error } => format!("! {file}: {error}"),
+        SourceReport::ErrorsFixed { file, exists: true } => format!("  {file}: valid again"),
+        SourceReport::ErrorsFixed { file, exists: false } => format!("  {file}: removed"),
+        SourceReport::TopicEvent { topic, event } if event.warning => {
+            format!("! {}: {}: {}", short(topic), event.reason, event.note)
+        }
+        SourceReport::TopicEvent { topic, event } => format!("  {}: {}", short(topic), event.note),
+        SourceReport::Status { topic, status } => format!("  {}: {}", short(topic), status_line(status)?),
+        SourceReport::Gone { topic } => format!("  {}: removed", short(topic)),
+        SourceReport::Storage { reachable: true, .. } => return None,
+        SourceReport::Storage {
+            name,
+            reachable: false,
+        } => format!("! the {name} is unreachable"),
+    };
+    let (mark, text) = text.split_at_checked(2)?;
+    let mark = match mark {
+        "! " => painted(BAD, mark),
+        _ => mark.to_owned(),
+    };
+    let lead = format!("{time} {mark}");
+    Some(match columns {
+        Some(columns) => output::wrapped(&lead, text, columns),
+        None => lead + text,
+    })
+}
+
+/// A topic without the namespace that manifests get where they name none.
+fn short(topic: &str) -> &str {
+    topic.strip_prefix("default/").unwrap_or(topic)
+}
+
+fn status_line(status: &TopicStatus) -> Option<String> {
+    let ready = status.condition("Ready")?;
+    let state = match ready.status.as_str() {
+        "True" => painted(GOOD, "Ready"),
+        "False" => painted(BAD, "not Ready"),
+        _ => painted(PARTLY, "unknown"),
+    };
+    let limits = [status.retention.as_deref(), status.retention_size.as_deref()];
+    let limits = limits.map(|limit| limit.unwrap_or("?")).join(" / ");
+    Some(format!("{state} ({}), in force {limits}", ready.reason))
+}

@@ -1,0 +1,207 @@
+//! The statuses that `tidemark run` writes to its data directory.
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use notify::{RecursiveMode, Watcher};
+use tidemark_core::reason::Reason;
+use tidemark_engine::state::data_directory;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::resource::conditions::{ConditionStatus, READY, STORAGE_HEALTHY};
+use tidemark_operator::resource::manifest::ValidationError;
+use tidemark_operator::resource::topic::Topic;
+use tidemark_operator::source::directory::status_files::{CONTROL, VALIDATION_ERRORS};
+
+use super::StatusView;
+use super::screen::{Screen, Shown, changed, paragraph, shown};
+use crate::flags::shared::runtime;
+use crate::output;
+use crate::output::show;
+
+/// Timeout of a request to `tidemark run`.
+const ANSWERS_WITHIN: Duration = Duration::from_secs(3);
+
+/// The statuses of one data directory.
+#[derive(Debug)]
+pub struct StatusDirectory<'a> {
+    data: &'a Path,
+    directory: PathBuf,
+    view: &'a StatusView,
+}
+
+impl<'a> StatusDirectory<'a> {
+    /// That of the data directory `data`.
+    pub fn new(data: &'a Path, view: &'a StatusView) -> Self {
+        let directory = data.join("status");
+        Self {
+            data,
+            directory,
+            view,
+        }
+    }
+
+    /// Prints the statuses on standard output.
+    ///
+    /// # Errors
+    /// When there is no status directory, a status cannot be read, or the named Topic is not there.
+    pub fn show(&self) -> anyhow::Result<()> {
+        let Self { directory, view, .. } = self;
+        if !directory.is_dir() {
+            bail!(
+                "there are no statuses in {}: `tidemark run` writes them; name its data directory with --data",
+                directory.display()
+            );
+        }
+        let shown = self.read()?;
+        if let (Some(name), true) = (&view.name, shown.is_empty()) {
+            let errors = self.errors()?;
+            bail!(
+                "there is no Topic {name} in {}; `tidemark status` lists all of them{}{}",
+                directory.display(),
+                if errors.is_empty() { "" } else { "\n" },
+                errors.trim_end()
+            );
+        }
+        let for_people = view.is_for_people();
+        if for_people && !data_directory::is_in_use(self.data) {
+            output::note(&format!(
+                "`tidemark run` is not running on {}; these are the last known statuses",
+                self.data.display()
+            ));
+        }
+        let none_taken = directory.join(VALIDATION_ERRORS).exists();
+        if for_people && shown.is_empty() && !none_taken && !view.watch {
+            output::note(
+                "there is no Topic yet: add a manifest to the directory that `tidemark run` watches",
+            );
+            return Ok(());
+        }
+        let mut screen = view.screen();
+        let mut text = screen.first(&shown)?;
+        if for_people {
+            text.push_str(&self.errors()?);
+        }
+        if show(&text)? && view.watch {
+            self.watch(screen, shown)?;
+        }
+        Ok(())
+    }
+
+    /// Prints changes until standard output is closed.
+    fn watch(&self, mut screen: Screen, mut shown: Shown) -> anyhow::Result<()> {
+        let (sender, changes) = std::sync::mpsc::channel();
+        let mut watcher = notify::recommended_watcher(sender).context("watch the status directory")?;
+        watcher
+            .watch(&self.directory, RecursiveMode::Recursive)
+            .context("watch the status directory")?;
+        loop {
+            // Changes between the first read and the watch are found by this one.
+            let now = self.read()?;
+            let changed = changed(&shown, &now);
+            if !changed.is_empty() && !show(&screen.next(&changed)?)? {
+                return Ok(());
+            }
+            shown = now;
+            let Ok(change) = changes.recv() else { return Ok(()) };
+            change.context("watch the status directory")?;
+            while changes.try_recv().is_ok() {}
+        }
+    }
+
+    /// The validation errors of manifests, as paragraphs.
+    fn errors(&self) -> anyhow::Result<String> {
+        let path = self.directory.join(VALIDATION_ERRORS);
+        let Ok(text) = std::fs::read_to_string(&path) else {
+            return Ok(String::new());
+        };
+        let errors: BTreeMap<String, Vec<ValidationError>> =
+            serde_json::from_str(&text).with_context(|| format!("read {}", path.display()))?;
+        let asked = |error: &&ValidationError| match (&self.view.name, &error.topic) {
+            (Some(wanted), Some(topic)) => {
+                topic == wanted || topic.split_once('/').is_some_and(|(_, name)| name == wanted)
+            }
+            (Some(_), None) => false,
+            (None, _) => true,
+        };
+        let mut text = String::new();
+        for (file, errors) in &errors {
+            for error in errors.iter().filter(asked) {
+                text.push('\n');
+                // One about a Topic that names no line is about a manifest that has gone.
+                let gone = error.line == 0 && error.topic.is_some();
+                let lead = if gone { "" } else { "invalid: " };
+                text.push_str(&paragraph(&format!("{file}: "), &format!("{lead}{error}")));
+            }
+        }
+        Ok(text)
+    }
+
+    fn read(&self) -> anyhow::Result<Shown> {
+        let mut found = Vec::new();
+        for namespace in entries(&self.directory)? {
+            for file in entries(&namespace)? {
+                if file.extension().is_none_or(|extension| extension != "yaml") {
+                    continue;
+                }
+                // A status that goes between the listing and the read is a Topic that went.
+                let Ok(text) = std::fs::read_to_string(&file) else {
+                    continue;
+                };
+                let topic: Topic =
+                    serde_yaml::from_str(&text).with_context(|| format!("read {}", file.display()))?;
+                if self.view.wants(&topic) {
+                    found.push(topic);
+                }
+            }
+        }
+        let mut topics = shown(found);
+        if data_directory::is_in_use(self.data)
+            && let Ok(control) = std::fs::read_to_string(self.directory.join(CONTROL))
+            && let Err(error) = answers(&control)
+        {
+            for topic in topics.values_mut() {
+                unanswered(
+                    topic,
+                    &format!("`tidemark run` does not answer at {control}: {error}"),
+                );
+            }
+        }
+        Ok(topics)
+    }
+}
+
+/// Checks that the process that writes the statuses answers: a process that hangs cannot report it.
+fn answers(control: &str) -> anyhow::Result<()> {
+    let client = ControlClient::new(control, None)?.with_deadline(ANSWERS_WITHIN);
+    runtime()?.block_on(client.text("/healthz"))?;
+    Ok(())
+}
+
+/// Marks the present state as unknown.
+fn unanswered(topic: &mut Topic, why: &str) {
+    let conditions = topic
+        .status
+        .as_mut()
+        .and_then(|status| status.conditions.as_mut());
+    for condition in conditions.into_iter().flatten() {
+        if matches!(condition.kind.as_str(), READY | STORAGE_HEALTHY) {
+            condition.status = ConditionStatus::Unknown.text().to_owned();
+            condition.reason = Reason::EngineUnreachable.to_string();
+            condition.message = format!("{why}; the other fields are the last known ones");
+        }
+    }
+}
+
+/// What is in a directory, in the order of names.
+fn entries(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    if !directory.is_dir() {
+        return Ok(Vec::new());
+    }
+    let listing = std::fs::read_dir(directory).with_context(|| format!("list {}", directory.display()))?;
+    let mut paths = listing
+        .map(|entry| entry.map(|entry| entry.path()))
+        .collect::<Result<Vec<_>, _>>()?;
+    paths.sort();
+    Ok(paths)
+}

@@ -1,0 +1,145 @@
+//! `tidemark status`: what `kubectl get topics` shows, without a cluster.
+//!
+//! It reads the statuses that `tidemark run` writes to the data directory, also when that does not run; or it
+//! asks an engine.
+use std::time::Duration;
+
+use anyhow::bail;
+use clap::{Args, ValueEnum};
+use tidemark_operator::resource::topic::Topic;
+
+use super::complete::resource_names;
+use super::{ExitStatus, output};
+use crate::flags::shared::{ControlCredentials, DataFlag, EngineAddress, runtime};
+
+mod directory;
+pub(crate) mod engine;
+mod screen;
+
+use directory::StatusDirectory;
+use screen::Screen;
+
+const EXAMPLES: &str = "\
+Examples:
+  tidemark status                    every Topic
+  tidemark status orders -o yaml     one, with its whole status
+  tidemark status --watch            every change as it comes
+  tidemark status --control http://127.0.0.1:9097    the topics of a running engine";
+
+/// How often an engine or a cluster is asked while watching.
+const POLL: Duration = Duration::from_secs(2);
+
+/// How statuses are shown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum StatusFormat {
+    /// The columns of `kubectl get topics`
+    Table,
+    /// More columns, the message among them
+    Wide,
+    /// The whole Topics as YAML
+    Yaml,
+    /// The whole Topics as JSON: an object for a name, else a List
+    Json,
+}
+
+/// Which Topics are shown, and how.
+#[derive(Debug, Clone, Args)]
+pub struct StatusView {
+    /// Show this Topic only: NAME, or NAMESPACE/NAME
+    #[arg(add = resource_names())]
+    name: Option<String>,
+    /// Output format
+    #[arg(short, long, value_enum, default_value = "table", value_name = "FORMAT")]
+    output: StatusFormat,
+    /// Show changes until interrupted
+    #[arg(short, long)]
+    watch: bool,
+}
+
+/// Show Topics and their status
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct Status {
+    #[command(flatten)]
+    view: StatusView,
+    #[command(flatten)]
+    data: DataFlag,
+    /// Ask the engine at this URL instead of reading a data directory; spec then shows what is in force
+    #[arg(long, value_name = "URL", value_parser = crate::flags::shared::control_url)]
+    control: Option<String>,
+    #[command(flatten)]
+    credentials: ControlCredentials,
+}
+
+impl Status {
+    /// Prints the statuses on standard output.
+    ///
+    /// # Errors
+    /// When there is no status directory, a status cannot be read, the engine does not answer, or the named
+    /// Topic is not there.
+    pub fn run(self) -> anyhow::Result<ExitStatus> {
+        match self.control {
+            None => StatusDirectory::new(&self.data.data, &self.view).show()?,
+            Some(control) => {
+                let engine = EngineAddress::new(control, self.credentials);
+                let client = engine.client()?;
+                runtime()?
+                    .block_on(self.view.show(async || engine::from_engine(&client).await))
+                    .map_err(|error| engine.helped(error))?;
+            }
+        }
+        Ok(ExitStatus::Done)
+    }
+}
+
+impl StatusView {
+    /// Prints the Topics that `read` returns; while watching, those that change.
+    ///
+    /// # Errors
+    /// Those of `read`, or the named Topic is not there.
+    pub async fn show(&self, read: impl AsyncFn() -> anyhow::Result<Vec<Topic>>) -> anyhow::Result<()> {
+        let read = async || {
+            let topics = read().await?.into_iter();
+            anyhow::Ok(screen::shown(topics.filter(|topic| self.wants(topic))))
+        };
+        let mut shown = read().await?;
+        if let (Some(name), true) = (&self.name, shown.is_empty()) {
+            bail!("there is no Topic {name}; without a name, all are listed");
+        }
+        if self.is_for_people() && shown.is_empty() && !self.watch {
+            output::note("there is no Topic");
+            return Ok(());
+        }
+        let mut screen = self.screen();
+        let mut read_on = output::show(&screen.first(&shown)?)?;
+        while self.watch && read_on {
+            tokio::time::sleep(POLL).await;
+            let now = read().await?;
+            let changed = screen::changed(&shown, &now);
+            if !changed.is_empty() {
+                read_on = output::show(&screen.next(&changed)?)?;
+            }
+            shown = now;
+        }
+        Ok(())
+    }
+
+    fn screen(&self) -> Screen {
+        Screen::new(self.output, self.name.is_some() || self.watch)
+    }
+
+    fn is_for_people(&self) -> bool {
+        matches!(self.output, StatusFormat::Table | StatusFormat::Wide)
+    }
+
+    fn wants(&self, topic: &Topic) -> bool {
+        let name = topic.metadata.name.as_deref().unwrap_or_default();
+        let namespace = topic.metadata.namespace.as_deref().unwrap_or_default();
+        self.name
+            .as_deref()
+            .is_none_or(|wanted| match wanted.split_once('/') {
+                Some(wanted) => wanted == (namespace, name),
+                None => wanted == name,
+            })
+    }
+}

@@ -1,0 +1,198 @@
+//! Topics as text: the columns that `kubectl` prints, YAML or JSON.
+use std::collections::BTreeMap;
+
+use anyhow::Context;
+use serde_json::json;
+use tidemark_operator::resource::columns;
+use tidemark_operator::resource::columns::Column;
+use tidemark_operator::resource::topic::Topic;
+
+use super::StatusFormat;
+use crate::output;
+use crate::output::table::continued;
+use crate::output::{BAD, GOOD, PARTLY, painted};
+
+/// The columns that a narrow terminal does without, the least important first.
+const OPTIONAL: [&str; 4] = ["Partitions", "Size", "Slowest reader", "Retention"];
+
+/// Topics by namespace and name.
+pub type Shown = BTreeMap<(String, String), Topic>;
+
+/// Collects Topics.
+pub fn shown(topics: impl IntoIterator<Item = Topic>) -> Shown {
+    let key = |topic: &Topic| {
+        let metadata = &topic.metadata;
+        (
+            metadata.namespace.clone().unwrap_or_default(),
+            metadata.name.clone().unwrap_or_default(),
+        )
+    };
+    topics.into_iter().map(|topic| (key(&topic), topic)).collect()
+}
+
+/// Those that are new or differ from what was shown `before`.
+pub fn changed(before: &Shown, now: &Shown) -> Shown {
+    let changed = now.iter().filter(|(key, topic)| before.get(*key) != Some(*topic));
+    changed.map(|(key, topic)| (key.clone(), topic.clone())).collect()
+}
+
+/// Puts Topics into text: all of them first, then, while watching, those that change.
+#[derive(Debug)]
+pub enum Screen {
+    /// The usual columns, and why a Topic is not ready.
+    Table(StatusTable),
+    /// All columns.
+    Wide(StatusTable),
+    /// A document a Topic.
+    Yaml,
+    /// One `List`.
+    Json,
+    /// An object a Topic, as for a name or while watching.
+    JsonObjects,
+}
+
+/// The columns that `kubectl` prints, and how wide they are once rows have been shown.
+#[derive(Debug)]
+pub struct StatusTable {
+    columns: Vec<Column>,
+    /// The headers and the first rows; empty until they are shown.
+    first: Vec<Vec<String>>,
+}
+
+impl Screen {
+    /// `each` shows Topics one by one, where a format differs by that.
+    pub fn new(format: StatusFormat, each: bool) -> Self {
+        match format {
+            StatusFormat::Table => Self::Table(StatusTable::of(|column| !column.wide)),
+            StatusFormat::Wide => Self::Wide(StatusTable::of(|_| true)),
+            StatusFormat::Yaml => Self::Yaml,
+            StatusFormat::Json if each => Self::JsonObjects,
+            StatusFormat::Json => Self::Json,
+        }
+    }
+
+    /// The first text.
+    ///
+    /// # Errors
+    /// A Topic cannot be written, which no known one is.
+    pub fn first(&mut self, topics: &Shown) -> anyhow::Result<String> {
+        Ok(match self {
+            Self::Table(table) => table.fitted_rows(topics)? + &reasons(topics),
+            Self::Wide(table) => table.rows(topics)?,
+            Self::Yaml => topics
+                .values()
+                .map(serde_yaml::to_string)
+                .collect::<Result<Vec<_>, _>>()
+                .context("write the Topics as YAML")?
+                .join("---\n"),
+            Self::Json => {
+                let topics: Vec<&Topic> = topics.values().collect();
+                let list = json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": ""}, "items": topics});
+                serde_json::to_string_pretty(&list).context("write the Topics as JSON")? + "\n"
+            }
+            Self::JsonObjects => {
+                let objects = topics.values().map(serde_json::to_string_pretty);
+                let objects = objects.collect::<Result<Vec<_>, _>>();
+                objects.context("write the Topics as JSON")?.join("\n") + "\n"
+            }
+        })
+    }
+
+    /// Those that have changed: rows under the same headers, further documents of the same stream.
+    ///
+    /// # Errors
+    /// As [`Self::first`].
+    pub fn next(&mut self, topics: &Shown) -> anyhow::Result<String> {
+        let text = self.first(topics)?;
+        Ok(match self {
+            Self::Yaml => format!("---\n{text}"),
+            _ => text,
+        })
+    }
+}
+
+impl StatusTable {
+    fn of(shown: impl Fn(&Column) -> bool) -> Self {
+        let columns = columns::printed().into_iter().filter(shown).collect();
+        Self {
+            columns,
+            first: Vec::new(),
+        }
+    }
+
+    /// [`Self::rows`] with the columns that fit the terminal the first time.
+    fn fitted_rows(&mut self, topics: &Shown) -> anyhow::Result<String> {
+        if let (true, Some(width)) = (self.first.is_empty(), output::columns()) {
+            for optional in OPTIONAL {
+                let rows = self.rows(topics)?;
+                if rows.lines().all(|line| output::width(line) <= width) {
+                    return Ok(rows);
+                }
+                self.columns
+                    .retain(|column| !column.name.eq_ignore_ascii_case(optional));
+                self.first.clear();
+            }
+        }
+        self.rows(topics)
+    }
+
+    /// Headers the first time, and rows in columns as wide as then.
+    fn rows(&mut self, topics: &Shown) -> anyhow::Result<String> {
+        let rows = topics
+            .values()
+            .map(|topic| self.row(topic))
+            .collect::<anyhow::Result<Vec<_>>>()?;
+        if !self.first.is_empty() {
+            return Ok(continued(&self.first, &rows));
+        }
+        let names = self.columns.iter().map(|column| column.name.to_uppercase());
+        let headers: Vec<String> = std::iter::once("NAME".to_owned()).chain(names).collect();
+        self.first = std::iter::once(headers).chain(rows).collect();
+        Ok(continued(&[], &self.first))
+    }
+
+    fn row(&self, topic: &Topic) -> anyhow::Result<Vec<String>> {
+        let name = topic.metadata.name.clone().unwrap_or_default();
+        let topic = serde_json::to_value(topic).context("read a Topic")?;
+        let cells = self.columns.iter().map(|column| match column.cell(&topic) {
+            state if column.name == "Ready" && !state.is_empty() => ready_in_colour(&state),
+            cell => cell,
+        });
+        Ok(std::iter::once(name).chain(cells).collect())
+    }
+}
+
+/// The messages of Topics that are not ready, each in a paragraph below the table.
+fn reasons(topics: &Shown) -> String {
+    let mut text = String::new();
+    for topic in topics.values() {
+        let Some(ready) = topic.status.as_ref().and_then(|status| status.condition("Ready")) else {
+            continue;
+        };
+        if ready.status == "True" || ready.message.is_empty() {
+            continue;
+        }
+        let name = topic.metadata.name.as_deref().unwrap_or_default();
+        text.push('\n');
+        text.push_str(&paragraph(&format!("{name}: "), &ready.message));
+    }
+    text
+}
+
+/// A sentence below the table, as wide as the terminal.
+pub fn paragraph(lead: &str, sentence: &str) -> String {
+    let text = match output::columns() {
+        Some(columns) => output::wrapped(lead, sentence, columns),
+        None => format!("{lead}{sentence}"),
+    };
+    text + "\n"
+}
+
+fn ready_in_colour(state: &str) -> String {
+    let style = match state {
+        "True" => GOOD,
+        "False" => BAD,
+        _ => PARTLY,
+    };
+    painted(style, state)
+}

@@ -1,0 +1,26 @@
+//! The console: pages that show segments, readers and what a change would delete.
+//!
+//! It is read-only: topics are changed in Git, and it reaches a storage only through
+//! [`InspectStorage`](tidemark_operator::backend::inspect::InspectStorage). The [`sandbox`] acts on its own engine.
+//!
+//! | part | what it does |
+//! |---|---|
+//! | [`serve`], [`access`], `live`, `assets` | HTTP: routes, who may read, notifications, static files |
+//! | `load` | fetches what a page shows, and no more |
+//! | `pages` | pure: observations in, HTML out |
+//! | `address`, `question`, `stops`, `timeline`, `topic_view` | pure: links, questions, coordinates |
+//!
+//! Every figure is in the page as text. `assets/console.js` only adds live updates, sliders and keys.
+pub mod access;
+mod address;
+mod assets;
+mod live;
+mod load;
+pub mod network;
+mod pages;
+mod question;
+pub mod sandbox;
+pub mod serve;
+mod stops;
+mod timeline;
+mod topic_view;

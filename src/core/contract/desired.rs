@@ -1,0 +1,169 @@
+//! The desired state of a topic: body of `PUT /v1/topics/{topic}` and of `POST /v1/topics/{topic}/plan`,
+//! query of `DELETE`.
+//!
+//! A misspelt limit that is silently dropped is how data gets lost, so unknown fields are refused here.
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::access::AccessRule;
+
+/// The resource that a topic belongs to.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Owner {
+    /// `metadata.uid` of the resource.
+    pub uid: String,
+    pub namespace: String,
+    pub name: String,
+}
+
+impl Owner {
+    /// Whether both have the same name: only one can exist, so this is a successor of the other.
+    pub fn is_namesake_of(&self, other: &Self) -> bool {
+        self.namespace == other.namespace && self.name == other.name
+    }
+}
+
+/// Overrides for one partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct PartitionConfig {
+    pub partition: i32,
+    /// Kafka topic keys.
+    #[serde(default)]
+    pub config: BTreeMap<String, String>,
+}
+
+/// What happens to a change under which a reader would lose records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
+pub enum OnLoss {
+    /// It is blocked.
+    #[default]
+    Refuse,
+    /// As much of it as loses nothing is applied, and more as readers advance.
+    Clamp,
+    /// It is applied; the records that readers lose are reported and counted.
+    Allow,
+}
+
+/// What happens to a lowering where no reader is known at all.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
+pub enum WhenNone {
+    /// It is applied with reason `NoReadersKnown`.
+    #[default]
+    Allow,
+    /// It is blocked.
+    Refuse,
+}
+
+/// Groups that do not count as readers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct IgnoredReader {
+    /// A group name in which `*` stands for any characters.
+    pub group: String,
+    #[serde(default)]
+    pub reason: String,
+}
+
+/// A reader that commits nowhere, and how far it is behind at most.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct DeclaredReader {
+    /// Name of the reader in messages.
+    pub name: String,
+    /// Every older record counts as read, ms.
+    pub behind_at_most_ms: i64,
+}
+
+/// The guard's settings of one topic.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub struct ReadersPolicy {
+    /// What happens to a change under which a reader would lose records.
+    pub on_loss: OnLoss,
+    /// No record that is unread when a change is checked is deleted within this time, ms; `None` means the
+    /// check interval.
+    pub headroom_ms: Option<i64>,
+    /// What happens to a lowering where no reader is known at all.
+    pub when_none: WhenNone,
+    /// Groups that must have a known position on every partition that holds data.
+    pub required: Vec<String>,
+    pub ignored: Vec<IgnoredReader>,
+    /// Readers that commit nowhere; on a Kafka cluster only.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub declared: Vec<DeclaredReader>,
+}
+
+/// What becomes of the data when the resource is deleted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
+pub enum DeletionPolicy {
+    /// The topic stays, without an owner.
+    #[default]
+    Retain,
+    /// The topic goes, once no reader is behind.
+    Delete,
+}
+
+/// The whole desired state of a topic: body of `PUT /v1/topics/{topic}` and of
+/// `POST /v1/topics/{topic}/plan`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub struct DesiredTopic {
+    /// The resource that declares it; `None` for a topic without an owner.
+    pub owner: Option<Owner>,
+    /// The uid of an earlier owner that is known to be gone; lets `owner` take the topic over from it. A
+    /// topic of any other owner stays where it is (`conflict`), and so does one that was kept for another
+    /// resource. In a plan, an empty uid stands for the resource that the topic was kept for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub takes_over: Option<String>,
+    /// Repeating a request with the same id answers the same and does nothing twice. Empty means none.
+    pub request_id: String,
+    /// The number of partitions; `None` keeps what is there, or creates the engine's default.
+    pub partitions: Option<i32>,
+    /// The number of replicas of a topic that is created on a Kafka cluster; `None` is the cluster's default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replicas: Option<i16>,
+    /// Kafka topic keys, canonical text. A key that is not here is not overridden.
+    pub config: BTreeMap<String, String>,
+    pub partition_config: Vec<PartitionConfig>,
+    pub readers: ReadersPolicy,
+    /// Who may do what.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub access: Vec<AccessRule>,
+    /// What becomes of the data when the resource is deleted.
+    pub deletion_policy: DeletionPolicy,
+    /// Nothing is applied: changed settings stay pending until an apply without this field.
+    #[serde(skip_serializing_if = "is_false")]
+    pub paused: bool,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "the form that serde asks for")]
+fn is_false(value: &bool) -> bool {
+    !*value
+}
+
+/// Query of `DELETE /v1/topics/{topic}`. The policy is that of the resource as it stood when it was deleted:
+/// `Retain` only takes the owner off the topic, `Delete` removes the topic, past the guard. A topic that is
+/// not there is success ([`Outcome::Unchanged`](super::Outcome::Unchanged)).
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", default)]
+pub struct DeleteTopic {
+    /// Uid of the deleted resource; a topic of another owner is not touched (`conflict`).
+    pub owner: String,
+    /// What becomes of the data; absent is the policy of the last apply.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policy: Option<DeletionPolicy>,
+    pub request_id: String,
+    /// Only answer what the deletion would do, regardless of who owns the topic; nothing changes.
+    #[serde(skip_serializing_if = "is_false")]
+    pub dry_run: bool,
+}

@@ -1,0 +1,21 @@
+//! What all other crates share: settings and their units, reasons, the [`contract`] between engine and
+//! operator, the rules of [`retention`] with the guard's checks, and [`telemetry`].
+//!
+//! Everything but telemetry is pure. The engine, the operator and the command line read the same table of keys
+//! and the same parser, so that a value means one thing wherever it is written.
+pub mod access;
+pub mod contract;
+pub mod event_history;
+pub mod keys;
+pub mod names;
+pub mod newtypes;
+pub mod note;
+pub mod reason;
+pub mod retention;
+pub mod settings;
+pub mod suggestions;
+pub mod telemetry;
+pub mod units;
+
+/// The version that `--version` prints: the release and the commit it was built from.
+pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("TIDEMARK_COMMIT"), ")");

@@ -1,0 +1,417 @@
+//! The check of a change: is it safe, and if not, which readers would lose which records.
+//!
+//! A change is checked on all partitions at once. It is blocked where a reader has not read a data record
+//! that the change deletes earlier than the settings in force (see [`ProjectedPartition`]). Transaction
+//! markers are not data. Records below the log start are lost already: they are reported, and never block a
+//! change.
+//!
+//! The cost is one comparison for each pair of partition and reader. The log is searched for its last data
+//! record only on partitions where the slowest reader blocks the change.
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::losses::{AtRisk, Losses, Worst};
+use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions, ShortStop};
+use super::readers::{Counted, CountedPosition, PositionState, Reader, Unknown};
+use super::rules::Rules;
+use crate::contract::{
+    IgnoredReader, OnLoss, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, ReadersPolicy, Verdict,
+    WhenNone,
+};
+use crate::reason::Reason;
+
+/// Answers, for a partition, the offset of the last data record within a range of offsets that is not empty;
+/// `None` where it holds transaction markers and gaps only.
+pub type LastData<'a> = dyn FnMut(i32, Range<i64>) -> Option<i64> + 'a;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Decision {
+    Apply,
+    /// It is blocked; nothing changes.
+    Refuse,
+    /// The result of [`clamp`](super::clamp()) is applied on each partition in [`GuardVerdict::blocked`], the
+    /// change elsewhere.
+    Clamp,
+}
+
+/// Records that a reader had lost before the change, to whatever moved the log start past it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AlreadyLost {
+    pub kind: ReaderKind,
+    /// Group id, or client id and address.
+    pub name: Arc<str>,
+    pub partition: i32,
+    /// Its position, below the log start.
+    pub position: i64,
+    /// Records between the two, as a span of offsets.
+    pub records: i64,
+}
+
+/// A partition on which a reader blocks the change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BlockedPartition {
+    pub partition: i32,
+    /// The first offset that the slowest reader has not read; the log start where its position is unknown.
+    pub slowest: i64,
+    /// The position that every reader must reach.
+    pub safe_at: i64,
+    /// What else can release it.
+    pub release: ReleaseConditions,
+    /// The least position that is unknown because it lies beyond the log end.
+    pub beyond_end: Option<i64>,
+}
+
+/// The guard's verdict on a change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GuardVerdict {
+    /// The topic; empty where the caller has not named it with [`Self::on`].
+    pub topic: String,
+    /// The settings in force and what is proposed, on the partition that decided.
+    pub change: Option<(Rules, Proposed)>,
+    pub decision: Decision,
+    pub reason: Reason,
+    /// Whether anything is taken sooner than under the settings in force, on any partition.
+    pub lowering: bool,
+    pub readers_checked: usize,
+    /// Readers left out by name, with the reason given.
+    pub ignored: Vec<IgnoredReader>,
+    /// Partitions whose log start moves, or that a reader at risk is on.
+    pub partitions: Vec<PartitionVerdict>,
+    /// Partitions on which readers block the change; where no reader is known and `whenNone` refuses, all
+    /// that lose data.
+    pub blocked: Vec<BlockedPartition>,
+    /// The readers at risk with most to lose, most first: as many as are listed.
+    pub at_risk: Vec<AtRisk>,
+    pub losses: Losses,
+    pub any_unknown: bool,
+    /// What readers had lost before.
+    pub already_lost: Vec<AlreadyLost>,
+    /// Whether a `retention.ms` is a thousandth of the one in force, as if seconds were meant.
+    pub looks_like_seconds: bool,
+    /// The partition on which most bytes were taken to arrive within the headroom, and how many.
+    pub arrivals: Option<(i32, i64)>,
+    /// The partition on which a reader at the log end may stop for the shortest time, where that is less than
+    /// the headroom.
+    pub short_stop: Option<(i32, ShortStop)>,
+}
+
+/// Checks a change on all partitions of a topic against all its readers.
+pub fn check_readers(
+    projections: &[ProjectedPartition],
+    readers: &[Reader],
+    policy: &ReadersPolicy,
+    last_data: &mut LastData<'_>,
+) -> GuardVerdict {
+    let counted = Counted::of(readers, policy);
+    let (slowest, already_lost) = slowest_positions(projections, &counted);
+    let Blockers {
+        blocked,
+        losses,
+        worst,
+        any_unknown,
+        without_readers,
+        can_clamp,
+    } = find_blockers(projections, &slowest, &counted, policy, last_data);
+    let (decision, reason) = decide(policy, &losses, any_unknown, without_readers, can_clamp);
+    let worst = worst.into_list();
+    let deciding = worst.first().map(|risk| risk.partition);
+    let change = projections
+        .iter()
+        .find(|projection| Some(projection.partition) == deciding)
+        .or_else(|| {
+            projections
+                .iter()
+                .find(|projection| projection.proposed != Proposed::Rules(projection.in_force))
+        });
+    GuardVerdict {
+        topic: String::new(),
+        change: change.map(|projection| (projection.in_force, projection.proposed)),
+        decision,
+        reason,
+        lowering: projections.iter().any(ProjectedPartition::is_lowering),
+        readers_checked: counted.len(),
+        ignored: ignored_readers(&counted, policy),
+        partitions: partition_verdicts(projections),
+        blocked,
+        at_risk: worst,
+        losses,
+        any_unknown,
+        already_lost,
+        looks_like_seconds: projections.iter().any(|projection| projection.looks_like_seconds),
+        arrivals: projections
+            .iter()
+            .filter(|projection| projection.is_lowering() && projection.arrivals_bytes > 0)
+            .map(|projection| (projection.partition, projection.arrivals_bytes))
+            .max_by_key(|(_, bytes)| *bytes),
+        short_stop: projections
+            .iter()
+            .filter_map(|projection| Some((projection.partition, projection.short_stop?)))
+            .min_by_key(|(_, stop)| stop.ms),
+    }
+}
+
+/// The first offset that the slowest reader of each partition has not read, and what readers have lost.
+fn slowest_positions(
+    projections: &[ProjectedPartition],
+    counted: &Counted<'_>,
+) -> (Vec<Option<i64>>, Vec<AlreadyLost>) {
+    let mut already_lost = Vec::new();
+    let mut slowest: Vec<Option<i64>> = vec![None; projections.len()];
+    for (reader, required) in counted.all() {
+        for (projection, slowest) in projections.iter().zip(&mut slowest) {
+            let state = reader.position(projection.partition).state;
+            let Some(counted_position) = CountedPosition::of(state, required, projection.log_end) else {
+                continue;
+            };
+            if let CountedPosition::At(position) = counted_position
+                && position < projection.log_start
+            {
+                already_lost.push(AlreadyLost {
+                    kind: reader.kind,
+                    name: Arc::clone(&reader.name),
+                    partition: projection.partition,
+                    position,
+                    records: projection.log_start.saturating_sub(position),
+                });
+            }
+            let next = counted_position.next_offset(projection.log_start);
+            *slowest = Some(slowest.map_or(next, |slowest| slowest.min(next)));
+        }
+    }
+    (slowest, already_lost)
+}
+
+/// The partitions and readers that block a change.
+struct Blockers {
+    blocked: Vec<BlockedPartition>,
+    losses: Losses,
+    worst: Worst,
+    any_unknown: bool,
+    /// Whether the change deletes data of a topic on which no reader counts.
+    without_readers: bool,
+    can_clamp: bool,
+}
+
+fn find_blockers(
+    projections: &[ProjectedPartition],
+    slowest: &[Option<i64>],
+    counted: &Counted<'_>,
+    policy: &ReadersPolicy,
+    last_data: &mut LastData<'_>,
+) -> Blockers {
+    let no_readers = counted.len() == 0;
+    let refuses_none = policy.when_none == WhenNone::Refuse;
+    let mut takes_data = false;
+    let mut can_clamp = true;
+    let mut blocked = Vec::new();
+    let mut losses = Losses::of(
+        counted
+            .all()
+            .map(|(reader, _)| Arc::clone(&reader.name))
+            .collect(),
+    );
+    let mut worst = Worst::default();
+    let mut any_unknown = false;
+    for (projection, slowest) in projections.iter().zip(slowest) {
+        let Some(first_taken) = projection.taken.first() else {
+            continue;
+        };
+        // Without any reader, whether records go still decides between `Applied` and `NoReadersKnown`; and
+        // where that refuses, the change waits for the same things as with a reader at the start of what
+        // would go.
+        let asks_anyway = no_readers && (refuses_none || !takes_data);
+        let Some(slowest) = slowest.or(asks_anyway.then_some(first_taken.start)) else {
+            continue;
+        };
+        let last = projection.taken.iter().rev().find_map(|taken| {
+            let unread = slowest.max(taken.start)..taken.end;
+            (!unread.is_empty())
+                .then(|| last_data(projection.partition, unread))
+                .flatten()
+        });
+        let Some(last) = last else { continue };
+        takes_data = true;
+        if no_readers && !refuses_none {
+            continue;
+        }
+        can_clamp &= projection.can_clamp;
+        let safe_at = last.saturating_add(1);
+        losses.on(projection.partition);
+        let mut beyond_end = None;
+        for (number, (reader, required)) in counted.all().enumerate() {
+            let Some(risk) = at_risk(projection, safe_at, reader, required) else {
+                continue;
+            };
+            any_unknown |= risk.counted_position.is_unknown();
+            if let CountedPosition::Unknown(Unknown::BeyondEnd(position)) = risk.counted_position {
+                beyond_end = Some(beyond_end.map_or(position, |least: i64| least.min(position)));
+            }
+            losses.push(number, &risk);
+            worst.offer(risk);
+        }
+        blocked.push(BlockedPartition {
+            partition: projection.partition,
+            slowest,
+            safe_at,
+            release: projection.release,
+            beyond_end,
+        });
+    }
+    Blockers {
+        blocked,
+        losses,
+        worst,
+        any_unknown,
+        without_readers: no_readers && takes_data,
+        can_clamp,
+    }
+}
+
+fn ignored_readers(counted: &Counted<'_>, policy: &ReadersPolicy) -> Vec<IgnoredReader> {
+    counted
+        .ignored
+        .iter()
+        .map(|(reader, pattern)| IgnoredReader {
+            group: reader.name.to_string(),
+            reason: policy
+                .ignored
+                .get(*pattern)
+                .map(|by| by.reason.clone())
+                .unwrap_or_default(),
+        })
+        .collect()
+}
+
+fn partition_verdicts(projections: &[ProjectedPartition]) -> Vec<PartitionVerdict> {
+    projections
+        .iter()
+        .filter(|projection| projection.is_lowering() || projection.start_proposed != projection.log_start)
+        .map(|projection| PartitionVerdict {
+            partition: projection.partition,
+            log_start: projection.log_start,
+            would_be_start_in_force: projection.start_in_force,
+            would_be_start: projection.start_proposed,
+            bytes_freed: projection.bytes_freed,
+            exact: projection.certain_to.is_none(),
+        })
+        .collect()
+}
+
+fn at_risk(projection: &ProjectedPartition, safe_at: i64, reader: &Reader, required: bool) -> Option<AtRisk> {
+    let position = reader.position(projection.partition);
+    let counted_position = CountedPosition::of(position.state, required, projection.log_end)?;
+    let next = counted_position.next_offset(projection.log_start);
+    let mut unread = projection.taken.iter().filter(|taken| next < taken.end);
+    let lost = next.max(unread.clone().next()?.start)..unread.next_back()?.end;
+    (lost.start < safe_at).then(|| AtRisk {
+        kind: match position.state {
+            PositionState::Absent | PositionState::Expired(_) if required => ReaderKind::Required,
+            _ => reader.kind,
+        },
+        name: Arc::clone(&reader.name),
+        partition: projection.partition,
+        counted_position,
+        unread: projection
+            .taken
+            .iter()
+            .map(|taken| taken.end.saturating_sub(taken.start.max(next)).max(0))
+            .sum(),
+        lost,
+        safe_at,
+        log_start: projection.log_start,
+        start: projection.start_proposed,
+        certain: projection.certain_to.is_none_or(|certain_to| next < certain_to),
+        blocked_by_transaction: projection.last_stable_offset < projection.high_watermark
+            && counted_position == CountedPosition::At(projection.last_stable_offset),
+    })
+}
+
+fn decide(
+    policy: &ReadersPolicy,
+    losses: &Losses,
+    any_unknown: bool,
+    without_readers: bool,
+    can_clamp: bool,
+) -> (Decision, Reason) {
+    if without_readers {
+        return match policy.when_none {
+            WhenNone::Allow => (Decision::Apply, Reason::NoReadersKnown),
+            WhenNone::Refuse => (Decision::Refuse, Reason::NoReadersKnown),
+        };
+    }
+    if losses.is_empty() {
+        return (Decision::Apply, Reason::Applied);
+    }
+    match policy.on_loss {
+        OnLoss::Allow => (Decision::Apply, Reason::LossAccepted),
+        OnLoss::Clamp if can_clamp => (Decision::Clamp, Reason::Clamped),
+        OnLoss::Clamp | OnLoss::Refuse => (Decision::Refuse, refusal(any_unknown)),
+    }
+}
+
+/// An unknown position needs a user, a slow reader may catch up by itself: so the former is the reason
+/// reported.
+fn refusal(any_unknown: bool) -> Reason {
+    if any_unknown {
+        Reason::ReaderUnknown
+    } else {
+        Reason::SlowReader
+    }
+}
+
+impl GuardVerdict {
+    /// The same, with the name of the topic for its messages.
+    pub fn on(mut self, topic: &str) -> Self {
+        topic.clone_into(&mut self.topic);
+        self
+    }
+
+    /// The same with a refusal in place of a clamp, for where the safe part of the change is unknown.
+    pub fn without_clamp(mut self) -> Self {
+        if self.decision == Decision::Clamp {
+            (self.decision, self.reason) = (Decision::Refuse, refusal(self.any_unknown));
+        }
+        self
+    }
+
+    /// The verdict in the form of the control API. The caller fills in what only it knows: whether the change
+    /// was none ([`Outcome::Unchanged`]), what is in force, whether it is pending, the topic's id and
+    /// partitions, and how old records are.
+    pub fn verdict(&self) -> Verdict {
+        let more = self.losses.len().saturating_sub(self.at_risk.len());
+        let outcome = match self.decision {
+            Decision::Apply => Outcome::Applied,
+            Decision::Refuse => Outcome::Refused,
+            Decision::Clamp => Outcome::Clamped,
+        };
+        Verdict {
+            readers_checked: count(self.readers_checked),
+            warnings: self.warnings(),
+            partitions: self.partitions.clone(),
+            readers_at_risk: self
+                .at_risk
+                .iter()
+                .map(|risk| ReaderAtRisk {
+                    kind: risk.kind,
+                    name: risk.name.to_string(),
+                    partition: risk.partition,
+                    position: risk.counted_position.position(risk.log_start),
+                    records_at_risk: risk.records(),
+                    behind_ms: None,
+                    detail: risk.detail(),
+                    certain: risk.certain,
+                })
+                .collect(),
+            more_readers_at_risk: count(more),
+            ignored: self.ignored.clone(),
+            ..Verdict::of(outcome, self.reason, self.message())
+        }
+    }
+}
+
+fn count(of: usize) -> u32 {
+    u32::try_from(of).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests;

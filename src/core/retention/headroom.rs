@@ -1,0 +1,79 @@
+//! How long a reader may stop, and how much may arrive, before it loses a record.
+use super::plan::PassView;
+use super::projected_partition::ExpiryTimes;
+use super::rules::Rules;
+
+/// How far a reader is from losing a record under some settings, if nothing changes but the one thing named.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Headroom {
+    /// Milliseconds until a pass takes the segment under its position, if no record comes; 0 for now, `None`
+    /// for never.
+    pub ms: Option<i64>,
+    /// Bytes that may arrive before the size rule takes it; 0 for now, `None` for any number.
+    pub bytes: Option<i64>,
+}
+
+impl PassView<'_> {
+    /// The headroom of a reader that will next read `position`.
+    ///
+    /// A reader at the log end has nothing unread that time could take, so only the bytes that may arrive are
+    /// bounded.
+    pub fn headroom(&self, rules: &Rules, position: i64) -> Headroom {
+        let profile = self.profile;
+        let position = position.max(self.log_start);
+        let size_limit = rules.size_limit_bytes();
+        let Some(index) = profile.position_of(position).filter(|_| position < self.log_end) else {
+            return Headroom {
+                ms: None,
+                bytes: size_limit,
+            };
+        };
+        let expires_at = self.expires_at(rules, index);
+        let after = profile
+            .total_bytes()
+            .saturating_sub(profile.bytes_in_first(index + 1));
+        Headroom {
+            ms: expires_at.map(|at_ms| at_ms.saturating_sub(self.now_ms).max(0)),
+            bytes: size_limit.map(|limit| limit.saturating_sub(after).max(0)),
+        }
+    }
+
+    /// When a pass takes the segment at `index` by age, in milliseconds, if no record comes: `None` for
+    /// never, a moment in the past where it only waits for the next pass.
+    pub fn expires_at_ms(&self, rules: &Rules, index: usize) -> Option<i64> {
+        let by_age = Rules {
+            retention_bytes: -1,
+            ..*rules
+        };
+        self.expires_at(&by_age, index)
+    }
+
+    fn expires_at(&self, rules: &Rules, index: usize) -> Option<i64> {
+        // The high watermark is on its way to the log end; what it forbids today says nothing about an
+        // outage.
+        let view = Self {
+            high_watermark: self.log_end,
+            ..*self
+        };
+        let expires_at = ExpiryTimes::new(view, *rules).expires_at(index);
+        (expires_at < i64::MAX).then_some(expires_at)
+    }
+
+    /// The lowest `retention.ms` under which a pass at this moment takes nothing by age that a reader at
+    /// `position` has not read; `None` where it has read all. If the limit in force is higher, it is the
+    /// lowest that the guard lets in.
+    pub fn lowest_safe_retention_ms(&self, position: i64) -> Option<i64> {
+        let index = self
+            .profile
+            .position_of(position)
+            .filter(|_| position < self.log_end)?;
+        // The time rule stops at the first segment that is young enough; those below the log start go
+        // whatever their age.
+        let first = self.profile.closed_ending_by(self.log_start).min(index);
+        let latest = self.profile.latest_time_ms(first, index)?;
+        Some(self.now_ms.saturating_sub(latest).max(0))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,237 @@
+//! Verdicts in one sentence: what changes, who blocks it, where, and how many records are at stake.
+use std::fmt::Write as _;
+
+use super::guard::{Decision, GuardVerdict};
+use super::losses::AtRisk;
+use super::projected_partition::{Proposed, ShortStop};
+use super::readers::{CountedPosition, Unknown};
+use super::rules::Rules;
+use crate::contract::ReaderKind;
+use crate::reason::Reason;
+use crate::telemetry::text;
+use crate::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms};
+
+impl AtRisk {
+    /// Why the reader is at risk, where its position alone does not show it.
+    pub fn detail(&self) -> Option<String> {
+        Some(match self.counted_position {
+            CountedPosition::At(_) if self.blocked_by_transaction => {
+                "an open transaction blocks consumers with isolation.level=read_committed here".to_owned()
+            }
+            CountedPosition::At(_) => return None,
+            CountedPosition::FromStart => {
+                "assigned, no committed offset: reads from the log start".to_owned()
+            }
+            CountedPosition::Unknown(Unknown::EarlierTopic(at)) => {
+                format!("committed offset {at} belongs to a deleted topic of the same name")
+            }
+            CountedPosition::Unknown(Unknown::BeyondEnd(at)) => {
+                format!("committed offset {at} is beyond the log end")
+            }
+            CountedPosition::Unknown(Unknown::OnceBeyondEnd(at)) => {
+                format!(
+                    "committed offset {at} was beyond the log end; the next commit makes the position known"
+                )
+            }
+            CountedPosition::Unknown(Unknown::Negative(at)) => format!("committed offset {at} is negative"),
+            CountedPosition::Unknown(Unknown::Expired(Some(at))) => {
+                format!("required group, committed offset {at} has expired")
+            }
+            CountedPosition::Unknown(Unknown::Expired(None)) => {
+                "required group, committed offset has expired".to_owned()
+            }
+            CountedPosition::Unknown(Unknown::NeverCommitted) => {
+                "required group, no committed offset".to_owned()
+            }
+        })
+    }
+
+    /// One reader on one partition: `group billing, partition 3: committed offset 250, new log start 600, …`.
+    pub fn sentence(&self) -> String {
+        let kind = self.kind.noun();
+        let offset = match self.kind {
+            ReaderKind::Group | ReaderKind::Required => "committed offset",
+            ReaderKind::Fetcher => "fetch offset",
+            ReaderKind::Share => "start offset",
+            ReaderKind::Declared => "offset derived from behindAtMost",
+        };
+        let mut text = format!(
+            "{kind} {}, partition {}: ",
+            text::name(&self.name),
+            self.partition
+        );
+        _ = match (self.counted_position, self.detail()) {
+            (CountedPosition::At(position), None) => write!(text, "{offset} {position}"),
+            (CountedPosition::At(position), Some(detail)) => write!(text, "{offset} {position} ({detail})"),
+            (CountedPosition::FromStart, _) => {
+                write!(text, "no committed offset, reads from {}", self.log_start)
+            }
+            (CountedPosition::Unknown(_), detail) => {
+                write!(text, "position unknown ({})", detail.unwrap_or_default())
+            }
+        };
+        let last = self.lost.end.saturating_sub(1);
+        let (start, unread, from) = (self.start, unread_records(self.records()), self.lost.start);
+        _ = if self.certain {
+            write!(
+                text,
+                ", new log start {start}, {unread} ({from}-{last}) would be deleted"
+            )
+        } else {
+            write!(
+                text,
+                ", new log start at most {start}, up to {unread} ({from}-{last}) may be deleted"
+            )
+        };
+        text
+    }
+}
+
+impl ShortStop {
+    fn warning(&self, partition: i32) -> String {
+        let rate = match self.limit {
+            "retention.bytes" => format!(" at {}/s", about_bytes(self.bytes_per_second)),
+            _ => String::new(),
+        };
+        format!(
+            "a consumer of partition {partition} that stops for {} loses records ({}{rate}); that is \
+             shorter than readers.headroom",
+            about_duration_ms(self.ms),
+            self.limit
+        )
+    }
+}
+
+impl GuardVerdict {
+    /// The change that was checked: `orders: retention.ms 30d → 5d`.
+    pub fn subject(&self) -> String {
+        let change = match self.change {
+            Some((_, Proposed::DeleteTopic)) => "deletion".to_owned(),
+            Some((_, Proposed::DeleteRecords(offset))) if offset < 0 => "deletion of all records".to_owned(),
+            Some((_, Proposed::DeleteRecords(offset))) => {
+                format!("deletion of records below offset {offset}")
+            }
+            Some((old, Proposed::Rules(new))) => changed_settings(&old, &new),
+            None => String::new(),
+        };
+        let change = if change.is_empty() { "change" } else { &change };
+        match self.topic.as_str() {
+            "" => change.to_owned(),
+            topic => format!("{topic}: {change}"),
+        }
+    }
+
+    /// The verdict in words, with at most
+    /// [`MOST_READERS_LISTED`](crate::contract::MOST_READERS_LISTED) readers and a count of the
+    /// rest.
+    pub fn message(&self) -> String {
+        let mut text = self.subject();
+        _ = match (self.decision, self.reason) {
+            (Decision::Apply, Reason::NoReadersKnown) => {
+                write!(text, " allowed without a check: no reader of this topic is known")
+            }
+            (Decision::Refuse, Reason::NoReadersKnown) => write!(
+                text,
+                " blocked: no reader of this topic is known, and spec.readers.whenNone is Refuse"
+            ),
+            (Decision::Apply, Reason::LossAccepted) => write!(
+                text,
+                " allowed although unread records are deleted, because spec.readers.onLoss is Allow: {}",
+                self.list()
+            ),
+            (Decision::Apply, _) => {
+                let readers = if self.readers_checked == 1 {
+                    "reader"
+                } else {
+                    "readers"
+                };
+                write!(
+                    text,
+                    " allowed: {} {readers} checked, no unread record would be deleted",
+                    self.readers_checked
+                )
+            }
+            (Decision::Refuse, _) => write!(text, " blocked: {}", self.list()),
+            (Decision::Clamp, _) => write!(
+                text,
+                " applied in part, the rest follows as readers commit: {}",
+                self.list()
+            ),
+        };
+        if !self.already_lost.is_empty() {
+            let lost = self
+                .already_lost
+                .iter()
+                .fold(0_i64, |sum, lost| sum.saturating_add(lost.records));
+            _ = write!(
+                text,
+                ". {} below the log start were deleted earlier",
+                unread_records(lost)
+            );
+        }
+        if let Some((partition, bytes)) = self.arrivals {
+            _ = write!(
+                text,
+                ". The check of retention.bytes includes {} that may arrive on partition {partition} within readers.headroom",
+                about_bytes(bytes)
+            );
+        }
+        for warning in self.warnings() {
+            _ = write!(text, ". Warning: {warning}");
+        }
+        text
+    }
+
+    /// What is risky about the new settings, whatever the decision.
+    pub fn warnings(&self) -> Vec<String> {
+        let short_stop = self.short_stop.map(|(partition, stop)| stop.warning(partition));
+        let seconds = "the new retention.ms is 1/1000 of the old one; it is in milliseconds, not in seconds";
+        let seconds = self.looks_like_seconds.then(|| seconds.to_owned());
+        short_stop.into_iter().chain(seconds).collect()
+    }
+
+    fn list(&self) -> String {
+        let listed: Vec<String> = self.at_risk.iter().map(AtRisk::sentence).collect();
+        let more = self.losses.len().saturating_sub(listed.len());
+        let mut text = listed.join("; ");
+        if more > 0 {
+            _ = write!(text, "; and {more} more");
+        }
+        text
+    }
+}
+
+/// `retention.ms 30d → 5d, segment.ms 7d → 1d`; empty where both are the same.
+fn changed_settings(old: &Rules, new: &Rules) -> String {
+    let numbers = |rules: &Rules| {
+        [
+            ("retention.ms", show_duration_ms(rules.retention_ms)),
+            ("retention.bytes", show_bytes(rules.retention_bytes)),
+            ("segment.ms", show_duration_ms(rules.segment_ms)),
+            ("segment.bytes", show_bytes(rules.segment_bytes)),
+            (
+                "tidemark.ignore.timestamps.ahead.ms",
+                show_duration_ms(rules.ignore_ahead_ms),
+            ),
+        ]
+    };
+    let mut changes: Vec<String> = numbers(old)
+        .into_iter()
+        .zip(numbers(new))
+        .filter(|(old, new)| old != new)
+        .map(|((key, old), (_, new))| format!("{key} {old} → {new}"))
+        .collect();
+    match (old.delete, new.delete) {
+        (false, true) => changes.push("cleanup.policy with delete".to_owned()),
+        (true, false) => changes.push("cleanup.policy without delete".to_owned()),
+        _ => {}
+    }
+    changes.join(", ")
+}
+
+fn unread_records(count: i64) -> String {
+    match count {
+        1 => "1 unread record".to_owned(),
+        count => format!("{count} unread records"),
+    }
+}

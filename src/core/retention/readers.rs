@@ -1,0 +1,321 @@
+//! The readers of a topic and their positions.
+//!
+//! A position is the next offset a reader will read. Nothing here trusts it: a commit is an unchecked number
+//! that may be negative, lie beyond the log end or have been made on an earlier topic of the same name. What
+//! cannot be a position on this log is unknown, and an unknown position is taken to be the worst one.
+use std::sync::Arc;
+
+use crate::contract::{ReaderKind, ReadersPolicy};
+
+/// The state of one reader's position on one partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum PositionState {
+    /// No position, and no sign that it reads this partition.
+    #[default]
+    Absent,
+    /// It is assigned the partition and has not committed: it reads from the log start.
+    Assigned,
+    /// The next offset it will read, as committed or fetched. Any number.
+    At(i64),
+    /// It committed this offset when it was beyond the log end, or the log has been shorter since. Where the
+    /// log has grown past it, it holds other records there.
+    BeyondEnd(i64),
+    /// It committed this offset on an earlier topic of the same name.
+    EarlierTopic(i64),
+    /// It had a position that has expired; the last one, if that is remembered.
+    Expired(Option<i64>),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Position {
+    pub state: PositionState,
+    /// When it was committed or fetched, in milliseconds; negative where that is not known.
+    pub updated_ms: i64,
+}
+
+impl Default for Position {
+    fn default() -> Self {
+        Self {
+            state: PositionState::Absent,
+            updated_ms: -1,
+        }
+    }
+}
+
+impl From<PositionState> for Position {
+    fn from(state: PositionState) -> Self {
+        Self {
+            state,
+            updated_ms: -1,
+        }
+    }
+}
+
+/// Someone who reads a topic.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Reader {
+    /// Any but [`ReaderKind::Required`]: the guard itself adds a required group that is in no list.
+    pub kind: ReaderKind,
+    /// Group id, client id and address, or the name that the resource declares.
+    pub name: Arc<str>,
+    /// Positions by partition number. A partition past the end is [`PositionState::Absent`].
+    pub positions: Vec<Position>,
+}
+
+impl Reader {
+    /// A consumer group. `positions` are by partition number.
+    pub fn group(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
+        Self::of(ReaderKind::Group, name, positions)
+    }
+
+    /// A consumer without a group, at its last fetch offsets by partition number.
+    #[cfg(any(test, feature = "test-support"))]
+    pub fn fetcher(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
+        Self::of(ReaderKind::Fetcher, name, positions)
+    }
+
+    fn of(kind: ReaderKind, name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
+        Self {
+            kind,
+            name: name.into(),
+            positions: positions.into_iter().map(Position::from).collect(),
+        }
+    }
+
+    /// Whether all that is known of it is that its commits have expired.
+    fn is_gone(&self) -> bool {
+        let gone =
+            |position: &Position| matches!(position.state, PositionState::Absent | PositionState::Expired(_));
+        self.positions.iter().all(gone)
+    }
+
+    /// Its position on `partition`.
+    pub fn position(&self, partition: i32) -> Position {
+        usize::try_from(partition)
+            .ok()
+            .and_then(|index| self.positions.get(index))
+            .copied()
+            .unwrap_or_default()
+    }
+}
+
+/// A reader's position after a comparison with the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CountedPosition {
+    /// At this offset, which may lie below the log start: the records between are lost already.
+    At(i64),
+    /// Assigned without a commit: at the log start.
+    FromStart,
+    /// Not known, so at the log start: the worst it can be.
+    Unknown(Unknown),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unknown {
+    /// Committed on an earlier topic of the same name.
+    EarlierTopic(i64),
+    /// Beyond the log end: the log was truncated, or the topic deleted and created again.
+    BeyondEnd(i64),
+    /// The same, and it stays so until the next commit.
+    OnceBeyondEnd(i64),
+    Negative(i64),
+    /// Expired; the last one, if that is remembered.
+    Expired(Option<i64>),
+    /// A required group without a commit here.
+    NeverCommitted,
+}
+
+impl CountedPosition {
+    /// The checked position of a reader on a log that ends at `log_end`; `None` where it does not read the
+    /// partition.
+    pub fn of(state: PositionState, required: bool, log_end: i64) -> Option<Self> {
+        match state {
+            PositionState::Absent if required => Some(Self::Unknown(Unknown::NeverCommitted)),
+            PositionState::Absent => None,
+            PositionState::Assigned => Some(Self::FromStart),
+            PositionState::At(offset) if offset < 0 => Some(Self::Unknown(Unknown::Negative(offset))),
+            PositionState::At(offset) if offset > log_end => Some(Self::Unknown(Unknown::BeyondEnd(offset))),
+            PositionState::At(offset) => Some(Self::At(offset)),
+            PositionState::BeyondEnd(offset) => Some(Self::Unknown(Unknown::OnceBeyondEnd(offset))),
+            PositionState::EarlierTopic(offset) => Some(Self::Unknown(Unknown::EarlierTopic(offset))),
+            // A group whose commits expired by Kafka's rules does not count, unless it is required.
+            PositionState::Expired(last) if required => Some(Self::Unknown(Unknown::Expired(last))),
+            PositionState::Expired(_) => None,
+        }
+    }
+
+    /// The first offset it has not read, never below `log_start`.
+    pub fn next_offset(self, log_start: i64) -> i64 {
+        match self {
+            Self::At(offset) => offset.max(log_start),
+            Self::FromStart | Self::Unknown(_) => log_start,
+        }
+    }
+
+    /// The position as a number to show, where it is one.
+    pub fn position(self, log_start: i64) -> Option<i64> {
+        match self {
+            Self::At(offset) => Some(offset),
+            Self::FromStart => Some(log_start),
+            Self::Unknown(_) => None,
+        }
+    }
+
+    pub fn is_unknown(self) -> bool {
+        matches!(self, Self::Unknown(_))
+    }
+}
+
+/// Whether a policy counts a reader. Every place that asks who counts (the guard, passes, status, metrics,
+/// events) asks here.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Role {
+    /// It counts, and must have a known position on every partition.
+    Required,
+    /// It counts where it has a position.
+    Counted,
+    /// A group that is left out by the pattern at this place of [`ReadersPolicy::ignored`].
+    Ignored(usize),
+}
+
+impl Role {
+    /// What `policy` makes of `reader`. A group that is both required and ignored is required.
+    pub fn of(reader: &Reader, policy: &ReadersPolicy) -> Self {
+        Self::named(reader.kind, &reader.name, policy)
+    }
+
+    /// The same for a reader of which only kind and name are at hand.
+    pub fn named(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> Self {
+        if !kind.is_group() {
+            return Self::Counted;
+        }
+        if policy.required.iter().any(|group| group == name) {
+            return Self::Required;
+        }
+        policy
+            .ignored
+            .iter()
+            .position(|ignored| matches(&ignored.group, name))
+            .map_or(Self::Counted, Self::Ignored)
+    }
+
+    /// Whether `reader`, which has this role, counts.
+    fn counts(self, reader: &Reader) -> bool {
+        match self {
+            Self::Required => true,
+            Self::Counted => !reader.is_gone(),
+            Self::Ignored(_) => false,
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CountedReader {
+    pub reader: Reader,
+    /// Whether it must have a known position on every partition.
+    pub required: bool,
+}
+
+impl CountedReader {
+    /// Its checked position on a partition whose log ends at `log_end`; `None` where it does not read it.
+    pub fn counted_position(&self, partition: i32, log_end: i64) -> Option<CountedPosition> {
+        CountedPosition::of(self.reader.position(partition).state, self.required, log_end)
+    }
+}
+
+/// Those of `readers` that `policy` counts, and required groups that are not among them.
+pub fn counted_readers(readers: Vec<Reader>, policy: &ReadersPolicy) -> Vec<CountedReader> {
+    let missing = missing(&readers, policy);
+    let known = readers.into_iter().filter_map(|reader| {
+        let role = Role::of(&reader, policy);
+        let required = role == Role::Required;
+        role.counts(&reader).then_some(CountedReader { reader, required })
+    });
+    let missing = missing.into_iter().map(|reader| CountedReader {
+        reader,
+        required: true,
+    });
+    known.chain(missing).collect()
+}
+
+/// Required groups that are not among `readers`.
+fn missing(readers: &[Reader], policy: &ReadersPolicy) -> Vec<Reader> {
+    let mut missing: Vec<Reader> = Vec::new();
+    for group in &policy.required {
+        let known = readers
+            .iter()
+            .filter(|reader| reader.kind.is_group())
+            .chain(&missing)
+            .any(|reader| *reader.name == **group);
+        if !known {
+            missing.push(Reader::of(ReaderKind::Required, group, []));
+        }
+    }
+    missing
+}
+
+/// [`counted_readers`] for the guard, without copies.
+#[derive(Debug, Clone)]
+pub(super) struct Counted<'a> {
+    /// Readers that count, each with whether it is required.
+    pub readers: Vec<(&'a Reader, bool)>,
+    /// Groups that are left out by name, with the place of the pattern in [`ReadersPolicy::ignored`].
+    pub ignored: Vec<(&'a Reader, usize)>,
+    /// Required groups that are in no list.
+    pub missing: Vec<Reader>,
+}
+
+impl<'a> Counted<'a> {
+    pub fn of(readers: &'a [Reader], policy: &ReadersPolicy) -> Self {
+        let mut counted = Self {
+            readers: Vec::with_capacity(readers.len()),
+            ignored: Vec::new(),
+            missing: missing(readers, policy),
+        };
+        for reader in readers {
+            let role = Role::of(reader, policy);
+            if role.counts(reader) {
+                counted.readers.push((reader, role == Role::Required));
+            } else if let Role::Ignored(pattern) = role {
+                counted.ignored.push((reader, pattern));
+            }
+        }
+        counted
+    }
+
+    /// Every reader that counts, with whether it is required.
+    pub fn all(&self) -> impl Iterator<Item = (&Reader, bool)> {
+        let known = self.readers.iter().map(|(reader, required)| (*reader, *required));
+        known.chain(self.missing.iter().map(|reader| (reader, true)))
+    }
+
+    pub fn len(&self) -> usize {
+        self.readers.len() + self.missing.len()
+    }
+}
+
+/// Whether `pattern`, in which `*` matches any characters, matches the whole `name`.
+pub fn matches(pattern: &str, name: &str) -> bool {
+    let mut parts = pattern.split('*');
+    let first = parts.next().unwrap_or_default();
+    let Some(mut rest) = name.strip_prefix(first) else {
+        return false;
+    };
+    let mut parts = parts.peekable();
+    if parts.peek().is_none() {
+        return rest.is_empty();
+    }
+    while let Some(part) = parts.next() {
+        if parts.peek().is_none() {
+            return rest.ends_with(part);
+        }
+        match rest.find(part) {
+            Some(at) => rest = rest.get(at + part.len()..).unwrap_or_default(),
+            None => return false,
+        }
+    }
+    true
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,13 @@
+//! Clocks, metrics and logging.
+pub mod clock;
+pub mod exposition;
+pub mod failpoints;
+pub mod logging;
+#[cfg(any(test, feature = "test-support"))]
+pub mod manual_clock;
+pub mod metrics;
+pub mod old_names;
+mod old_targets;
+pub mod process;
+pub mod series;
+pub mod text;

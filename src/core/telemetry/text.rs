@@ -1,0 +1,87 @@
+//! Text for people: names that clients chose, made safe to print, and aligned columns.
+//!
+//! A group id can hold 32 KiB of anything: line breaks that forge a log line, escape sequences that a
+//! terminal obeys, bidirectional controls that reorder what a user reads.
+use std::fmt::Write as _;
+use std::io::Write as _;
+
+use tabwriter::TabWriter;
+
+/// The longest name that is printed, characters.
+const LONGEST_NAME: usize = 256;
+
+/// A name of a group, client, member, topic, transaction or user: [`escaped`], and at most 256 characters.
+pub fn name(name: &str) -> String {
+    let name = escaped(&truncated(name, LONGEST_NAME));
+    match name.chars().nth(LONGEST_NAME) {
+        Some(_) => truncated(&name, LONGEST_NAME - 1),
+        None => name,
+    }
+}
+
+/// The first `most` characters of the text; an ellipsis marks the cut.
+pub fn truncated(text: &str, most: usize) -> String {
+    match text.char_indices().nth(most) {
+        Some((at, _)) => format!("{}…", text.get(..at).unwrap_or_default()),
+        None => text.to_owned(),
+    }
+}
+
+/// The text with every character that is not printable written as in Rust: `\n`, `\u{1b}`.
+pub fn escaped(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if is_printable(character) {
+            escaped.push(character);
+        } else {
+            escaped.extend(character.escape_debug());
+        }
+    }
+    escaped
+}
+
+/// The same JSON with every character that is not printable written as `\uXXXX`. JSON itself requires that
+/// only below U+0020.
+pub fn escaped_json(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for character in json.chars() {
+        if character.is_ascii_whitespace() || is_printable(character) {
+            escaped.push(character);
+        } else {
+            for unit in character.encode_utf16(&mut [0; 2]) {
+                _ = write!(escaped, "\\u{unit:04x}");
+            }
+        }
+    }
+    escaped
+}
+
+/// Whether the character shows as itself.
+pub fn is_printable(character: char) -> bool {
+    matches!(character, ' '..='~') || character.escape_debug().len() == 1
+}
+
+/// Rows as lines whose cells are aligned, `gap` spaces apart. Colours have no width.
+pub fn aligned<R: AsRef<[String]>>(rows: impl IntoIterator<Item = R>, gap: usize) -> Vec<String> {
+    let mut bytes = Vec::new();
+    let mut writer = TabWriter::new(&mut bytes).minwidth(0).padding(gap).ansi(true);
+    for row in rows {
+        let cells: Vec<String> = row
+            .as_ref()
+            .iter()
+            .map(|cell| cell.replace(['\t', '\n'], " "))
+            .collect();
+        _ = writeln!(writer, "{}", cells.join("\t"));
+    }
+    // Writing to memory does not fail.
+    _ = writer.flush();
+    String::from_utf8_lossy(&bytes)
+        .lines()
+        .map(|line| line.trim_end().to_owned())
+        .collect()
+}
+/// Texts in messages stay readable whatever was written, and do nothing to a terminal.
+pub fn shortened(value: &str) -> String {
+    const MOST: usize = 120;
+    escaped(&truncated(value, MOST))
+}

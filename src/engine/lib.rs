@@ -1,0 +1,162 @@
+//! The engine: it owns a data directory, and nothing but the engine deletes from it.
+//!
+//! [`Engine`] wires components together; each is a struct with the dependencies it needs, in the file of its
+//! name. From top to bottom:
+//!
+//! | component | what it does |
+//! |---|---|
+//! | `control`, `kafka_broker` | serve the control API and Kafka clients |
+//! | `bound_listeners`, `credential_store` | the sockets for Kafka clients; certificate, users and token keys |
+//! | `housekeeping` | the loop for periodic work |
+//! | `observer`, `scrape`, `reader_summaries` | what the engine shows of itself |
+//! | `retention_passes` | delete what the rules let go |
+//! | `guard` | the one way for every change that could delete unread records |
+//! | `readers` | who reads a topic, and how long each reader may stop |
+//! | `topics` | topics and their partitions, created, changed and deleted crash-safe |
+//! | `log_starts`, `removals`, `health`, `clock_guard`, `state_check`, `producer_ids`, `events` | state of one thing each |
+//!
+//! Invariant: what decides about deletion is durable before the first byte is deleted, and a full disk can
+//! always be freed.
+pub mod clients;
+pub mod config;
+mod control;
+mod error;
+pub mod events;
+pub mod guard;
+pub mod observe;
+pub mod offline;
+mod readers;
+pub mod refusal;
+mod resources;
+mod start;
+pub mod state;
+mod stop;
+mod threads;
+pub mod topics;
+pub mod upkeep;
+mod wiring;
+
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
+
+use clients::credential_store::CredentialStore;
+use clients::kafka_broker::KafkaBroker;
+use config::EngineConfig;
+use config::listener_config::ListenerConfig;
+use control::ControlBackend;
+pub use error::EngineError;
+use events::Events;
+use guard::Guard;
+use guard::pending_runner::PendingRunner;
+use observe::observer::Observer;
+use observe::scrape::Scrape;
+use refusal::Refusal;
+pub use start::{Starting, serve_error};
+use state::data_directory::DataDirectory;
+use state::producer_ids::ProducerIds;
+use state::state_check::StateCheck;
+use tidemark_broker::groups::Groups;
+use tidemark_broker::limits::Limits;
+use tidemark_core::contract::{EngineEvent, ObservedTopic, PassReport};
+use tidemark_core::telemetry::metrics::Metrics;
+use topics::registry::TopicRegistry;
+use upkeep::clock_guard::ClockGuard;
+use upkeep::health::StorageHealth;
+use upkeep::housekeeping::Housekeeping;
+use upkeep::retention_passes::RetentionPasses;
+pub use wiring::Platform;
+
+/// A running engine. Blocking methods are documented as such.
+#[derive(Debug)]
+pub struct Engine {
+    config: Arc<EngineConfig>,
+    directory: Arc<DataDirectory>,
+    events: Arc<Events>,
+    metrics: Metrics,
+    health: Arc<StorageHealth>,
+    clock_guard: Arc<ClockGuard>,
+    state_check: Arc<StateCheck>,
+    producer_ids: Arc<ProducerIds>,
+    groups: Arc<Groups>,
+    topics: Arc<TopicRegistry>,
+    guard: Arc<Guard>,
+    runner: Arc<PendingRunner>,
+    passes: Arc<RetentionPasses>,
+    observer: Arc<Observer>,
+    /// Owned here: the control API has a weak reference, so it keeps no component of a dropped engine alive.
+    control_backend: Arc<ControlBackend>,
+    /// Owned here: the metrics registry has a weak reference.
+    scrape: Arc<Scrape>,
+    housekeeping: Arc<Housekeeping>,
+    /// What Kafka clients may use of memory and connections.
+    client_limits: Limits,
+    credentials: CredentialStore,
+    broker: OnceLock<Arc<KafkaBroker>>,
+    control: OnceLock<SocketAddr>,
+    running: stop::Running,
+}
+
+impl Engine {
+    /// Starts an engine on the real file system. Must be called within a runtime.
+    ///
+    /// # Errors
+    /// [`EngineError`]; nothing is served then.
+    pub async fn start(config: EngineConfig) -> Result<Arc<Self>, EngineError> {
+        let platform = Platform::of(&config);
+        Self::start_on(config, platform).await
+    }
+
+    /// [`Self::start`] with the file system given.
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub async fn start_on(config: EngineConfig, platform: Platform) -> Result<Arc<Self>, EngineError> {
+        Starting::begin(config, platform).await?.finish().await
+    }
+
+    /// Stops: drains, flushes, writes the marker of a clean stop. A second call does nothing and waits for
+    /// nothing.
+    pub async fn shutdown(self: &Arc<Self>) {
+        stop::in_order(self).await;
+    }
+
+    /// The address of the first listener for Kafka clients, once it serves.
+    pub fn listening(&self) -> Option<SocketAddr> {
+        self.listeners().first().map(|listener| listener.address)
+    }
+
+    /// The listeners with the ports that they got; none until the engine serves.
+    pub fn listeners(&self) -> &[ListenerConfig] {
+        self.broker().map_or(&[], |broker| &broker.listeners)
+    }
+
+    /// What serves Kafka clients, once it does.
+    pub fn broker(&self) -> Option<&Arc<KafkaBroker>> {
+        self.broker.get()
+    }
+
+    pub fn control_address(&self) -> Option<SocketAddr> {
+        self.control.get().copied()
+    }
+
+    /// One topic as it is.
+    ///
+    /// # Errors
+    /// There is no such topic.
+    pub fn observe(&self, topic: &str) -> Result<ObservedTopic, Refusal> {
+        self.observer.observe(topic)
+    }
+
+    /// The events after the one with this number, as far as they are kept.
+    pub fn recent_events(&self, after: u64) -> Vec<EngineEvent> {
+        self.events.listen_after(after).0
+    }
+
+    /// One retention pass over all partitions now. Blocks.
+    pub fn retention_pass(&self) -> PassReport {
+        self.passes.run()
+    }
+}
+
+#[cfg(test)]
+mod engine_tests;

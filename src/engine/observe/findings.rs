@@ -1,0 +1,98 @@
+//! Warnings about a partition that serves: lost records, limits without effect.
+//!
+//! The texts of [`warnings`] go into a Topic's status, so they name nothing that changes with every append.
+use tidemark_core::retention::{Blocked, Rules};
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::phase::Phase;
+
+/// Why a partition is unhealthy, in a sentence.
+pub(crate) fn failure(log: &PartitionLog) -> Option<String> {
+    match log.phase() {
+        Phase::Open => damage(log),
+        Phase::Poisoned(what) => Some(what.to_string()),
+        Phase::Closed | Phase::Deleted => Some("it is closed".to_owned()),
+    }
+}
+
+/// Records that are damaged or gone, in a sentence.
+pub(crate) fn damage(log: &PartitionLog) -> Option<String> {
+    if let Some((from, to)) = log.load_report().lost_end {
+        return Some(format!(
+            "offsets {from}-{} were lost before the last start although they had been on disk; reported until the next start",
+            to.saturating_sub(1)
+        ));
+    }
+    let ranges = log.damage();
+    let first = ranges.first()?;
+    let more = match ranges.len() {
+        1 => String::new(),
+        count => format!(" ({count} damaged ranges in all)"),
+    };
+    Some(format!(
+        "offsets {}-{} in the segment that begins at {} are damaged and cannot be read{more}; other offsets are not affected",
+        first.from_offset,
+        first.to_offset.saturating_sub(1),
+        first.base_offset
+    ))
+}
+
+/// The segment whose time in the future stops the time rule, and the bytes that would have gone without it.
+pub(crate) fn blocked_by_future(log: &PartitionLog, now_ms: i64, rules: &Rules) -> Option<(Blocked, i64)> {
+    let ignoring = Rules {
+        ignore_ahead_ms: 0,
+        ..*rules
+    };
+    log.with_pass_view(now_ms, |view| {
+        let plan = view.plan(rules);
+        let blocked = plan.blocked?;
+        let bytes = view
+            .profile
+            .iter()
+            .skip(plan.deleted())
+            .filter(|segment| ignoring.is_expired(segment.time_at_ms(now_ms, &ignoring), now_ms))
+            .fold(0_i64, |sum, segment| sum.saturating_add(segment.size_bytes));
+        Some((blocked, bytes))
+    })
+}
+
+/// Why `retention.bytes` is exceeded and nothing goes: the active segment alone is larger.
+pub(crate) fn oversized_active(log: &PartitionLog, rules: &Rules) -> Option<String> {
+    let limit = rules.size_limit_bytes()?;
+    let active = log.with_profile(|profile, _| profile.active().map_or(0, |active| active.size_bytes));
+    (active > limit).then(|| {
+        format!(
+            "retention.bytes is {limit} and the active segment alone holds {active} bytes; it can be deleted only once it is closed, at segment.bytes \
+             ({}) or segment.ms ({})",
+            rules.segment_bytes, rules.segment_ms
+        )
+    })
+}
+
+pub(crate) fn warnings(log: &PartitionLog, rules: &Rules) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let report = log.load_report();
+    if let Some((log_start, end)) = report.emptied {
+        warnings.push(format!(
+            "the recorded log start {log_start} was beyond the log end ({end}) at the last start; the log was restarted there"
+        ));
+    }
+    if !report.left_alone.is_empty() {
+        warnings.push(format!(
+            "files with invalid segment names are ignored: {}",
+            report.left_alone.join(", ")
+        ));
+    }
+    let by_file_time = rules.age_limit_ms().is_some()
+        && log.with_profile(|profile, _| {
+            profile
+                .iter()
+                .any(|segment| segment.size_bytes > 0 && !segment.has_timestamp())
+        });
+    if by_file_time {
+        warnings.push(
+            "there are segments whose records have no timestamp; their age counts from when the file was last written"
+                .to_owned(),
+        );
+    }
+    warnings
+}

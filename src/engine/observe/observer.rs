@@ -1,0 +1,382 @@
+//! What the engine shows of itself: topics, readers, segments. Read from the logs for each request, never
+//! cached.
+use std::sync::Arc;
+
+use tidemark_broker::partition::OpenedLog;
+use tidemark_core::contract::{
+    Health, ObservedPartition, ObservedReader, ObservedTopic, OwnedTopic, PendingChange, PositionQuery,
+    ReaderKind, ReaderList, ReaderOverviews, ReaderPosition, ReaderQuery, SegmentList, SegmentQuery,
+    TopicFigures, TopicList, TopicOverviews, TopicQuery,
+};
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::{CountedReader, Role, Rules, counted_readers};
+use tidemark_core::telemetry::clock::millis;
+use tidemark_log::fs::checkpoints::format_id;
+
+use crate::clients::credential_store::CredentialStore;
+use crate::config::EngineConfig;
+use crate::guard::pending::{Pending, PendingChanges, Target};
+use crate::observe::overviews::ListedTopic;
+use crate::observe::reader_summaries::ReaderReports;
+use crate::observe::{findings, segment_list};
+use crate::readers::{TopicReaders, headroom_of};
+use crate::refusal::Refusal;
+use crate::state::state_check::StateCheck;
+use crate::topics::catalog::{Catalog, Snapshot, TopicState};
+use crate::upkeep::clock_guard::ClockGuard;
+use crate::upkeep::health::StorageHealth;
+use crate::upkeep::retention_passes::{RetentionPasses, describe_blocked};
+
+/// Answers what there is.
+#[derive(Debug)]
+pub(crate) struct Observer {
+    pub config: Arc<EngineConfig>,
+    pub catalog: Arc<Catalog>,
+    pub pending: Arc<PendingChanges>,
+    pub readers: TopicReaders,
+    pub reports: Arc<ReaderReports>,
+    pub passes: Arc<RetentionPasses>,
+    pub clock_guard: Arc<ClockGuard>,
+    pub state_check: Arc<StateCheck>,
+    pub health: Arc<StorageHealth>,
+    pub credentials: CredentialStore,
+}
+
+impl Observer {
+    /// Every topic that clients can see, by name.
+    pub fn observe_all(&self) -> TopicList {
+        let topics = self.catalog.snapshot();
+        let now_ms = self.clock_guard.now_for_verdict();
+        let observe = |topic: &Arc<TopicState>| {
+            let mut observed = self.observe_topic(topic);
+            observed.readers.least_headroom_ms = self.least_headroom_ms(topic, now_ms);
+            observed
+        };
+        TopicList {
+            topics: topics.iter().map(observe).collect(),
+        }
+    }
+
+    /// Over all readers and partitions: too much for an operator that observes one topic after the other.
+    fn least_headroom_ms(&self, topic: &TopicState, now_ms: i64) -> Option<i64> {
+        let readers = self.readers.counted(topic);
+        let headroom = readers.iter().flat_map(|counted| {
+            let partitions = topic.logs().map(|(partition, _)| partition);
+            partitions.filter_map(|partition| headroom_of(topic, partition, &counted.reader, now_ms)?.ms)
+        });
+        headroom.min()
+    }
+
+    /// The topics that a resource owns.
+    pub fn owned_topics(&self) -> Vec<OwnedTopic> {
+        let topics = self.catalog.snapshot();
+        let records = topics.iter().map(|topic| &topic.record);
+        records
+            .filter_map(|record| {
+                Some(OwnedTopic {
+                    topic: record.name.clone(),
+                    owner: record.owner.clone()?,
+                })
+            })
+            .collect()
+    }
+
+    /// Observes one of the topics, and the next one at the next turn.
+    pub(crate) fn observe_by_turn(&self, turn: usize) {
+        let topics = self.catalog.snapshot();
+        let at = turn.checked_rem(topics.iter().count()).unwrap_or(0);
+        if let Some(topic) = topics.iter().nth(at) {
+            self.observe_topic(topic);
+        }
+    }
+
+    /// One topic.
+    ///
+    /// # Errors
+    /// No such topic.
+    pub fn observe(&self, name: &str) -> Result<ObservedTopic, Refusal> {
+        let topic = self.catalog.known(name)?;
+        Ok(self.observe_topic(&topic))
+    }
+
+    fn observe_topic(&self, topic: &TopicState) -> ObservedTopic {
+        let record = &topic.record;
+        let now_ms = self.clock_guard.now_for_verdict();
+        let partitions: Vec<ObservedPartition> = (0..)
+            .zip(&topic.partitions)
+            .map(|(partition, state)| self.observe_partition(&record.name, partition, state, now_ms))
+            .collect();
+        let engine_health = self.health.now();
+        let health = if engine_health.is_healthy() {
+            self.state_check
+                .health(record.id)
+                .or_else(|| {
+                    partitions
+                        .iter()
+                        .find_map(|partition| partition.unhealthy.clone())
+                })
+                .unwrap_or_else(Health::healthy)
+        } else {
+            Health::clone(&engine_health)
+        };
+        ObservedTopic {
+            name: record.name.clone(),
+            id: format_id(record.id),
+            owner: record.owner.clone(),
+            retained_for: record.retained_for.clone(),
+            unmanaged: std::collections::BTreeMap::new(),
+            readers_policy: record.readers.clone(),
+            access: record.access.clone(),
+            access_enforced: self.config.authorization.is_some(),
+            deletion_policy: record.deletion_policy,
+            paused: record.paused,
+            in_force: record.layers.in_force(),
+            pending: self
+                .pending
+                .get(&record.name)
+                .map(|pending| self.pending_change(pending)),
+            readers: self.reports.summary(topic),
+            partitions,
+            health: self.credentials.annotate(&health),
+            exposed_listeners: self.config.exposed_listeners(),
+            volume: self.health.volume(),
+            last_applied_ms: record.last_applied_ms,
+            next_pass_ms: self.passes.state.next_ms(),
+        }
+    }
+
+    fn pending_change(&self, pending: Pending) -> PendingChange {
+        let layers = pending.record.target.layers(&self.config.defaults);
+        PendingChange {
+            request_id: pending.record.request_id,
+            since_ms: pending.record.since_ms,
+            deletion: pending.record.target == Target::Deletion,
+            partition_config: layers.partition_overrides(),
+            config: layers.config,
+            verdict: pending.verdict,
+        }
+    }
+
+    fn observe_partition(
+        &self,
+        topic: &str,
+        partition: i32,
+        log: &OpenedLog,
+        now_ms: i64,
+    ) -> ObservedPartition {
+        let corrupt = |message: &str| Health {
+            reason: Reason::Corrupt,
+            message: format!("partition {partition}: {message}"),
+        };
+        let log = match log {
+            Ok(log) => log,
+            Err(offline) => {
+                return ObservedPartition {
+                    partition,
+                    log_start: -1,
+                    high_watermark: -1,
+                    log_end: -1,
+                    oldest_segment_ms: -1,
+                    unhealthy: Some(corrupt(&offline.reason)),
+                    ..ObservedPartition::default()
+                };
+            }
+        };
+        let rules = Rules::from(&*log.settings());
+        let unhealthy = findings::failure(log).map(|what| corrupt(&what));
+        let by_future = findings::blocked_by_future(log, now_ms, &rules);
+        let blocked = by_future
+            .as_ref()
+            .map(|(found, bytes)| {
+                let what = describe_blocked(topic, partition, found);
+                format!("{what}; {bytes} bytes past the retention limit cannot be deleted")
+            })
+            .or_else(|| findings::oversized_active(log, &rules));
+        let by_clock = self
+            .passes
+            .state
+            .is_blocked_by_clock()
+            .then(|| "clock_jump".to_owned());
+        let warnings = findings::warnings(log, &rules);
+        log.with_profile(|profile, bounds| ObservedPartition {
+            partition,
+            log_start: bounds.log_start,
+            high_watermark: bounds.high_watermark,
+            log_end: bounds.log_end,
+            size_bytes: profile.total_bytes(),
+            segments: i32::try_from(profile.len()).unwrap_or(i32::MAX),
+            oldest_segment_ms: profile.get(0).map_or(-1, |segment| segment.largest_timestamp),
+            retention_blocked: blocked.or(by_clock),
+            held_back_bytes: by_future.map_or(0, |(_, bytes)| bytes),
+            warnings,
+            unhealthy,
+        })
+    }
+
+    /// Every reader of a topic, those left out by its policy too.
+    ///
+    /// # Errors
+    /// No such topic.
+    pub fn observe_readers(&self, name: &str, query: PositionQuery) -> Result<ReaderList, Refusal> {
+        let topic = self.catalog.known(name)?;
+        let now_ms = self.clock_guard.now_for_verdict();
+        let pending = self.pending.get(name);
+        let at_risk = |kind: ReaderKind, name: &str| {
+            pending.as_ref().is_some_and(|pending| {
+                let listed = &pending.verdict.readers_at_risk;
+                pending.watch.is_blocked_by(kind, name)
+                    || listed
+                        .iter()
+                        .any(|reader| reader.kind == kind && reader.name == name)
+            })
+        };
+        let groups = self.readers.0.groups_on(name);
+        let policy = &topic.record.readers;
+        let all_readers = self.readers.all(&topic);
+        let ignored = all_readers
+            .iter()
+            .filter_map(|reader| match Role::of(reader, policy) {
+                Role::Ignored(pattern) => Some((reader.clone(), policy.ignored.get(pattern)?.reason.clone())),
+                Role::Required | Role::Counted => None,
+            });
+        let mut readers: Vec<ObservedReader> = ignored
+            .map(|(reader, reason)| {
+                let left_out = CountedReader {
+                    reader,
+                    required: false,
+                };
+                ObservedReader {
+                    ignored: Some(reason),
+                    ..self.observe_reader(&topic, &left_out, query, now_ms)
+                }
+            })
+            .collect();
+        readers.extend(counted_readers(all_readers, policy).iter().map(|counted| {
+            let mut reader = self.observe_reader(&topic, counted, query, now_ms);
+            reader.at_risk |= at_risk(reader.kind, &reader.name);
+            reader
+        }));
+        for reader in &mut readers {
+            let mut groups = groups.iter().filter(|_| reader.kind != ReaderKind::Fetcher);
+            if let Some(group) = groups.find(|group| *group.group == *reader.name) {
+                reader.state = Some(group.state.to_owned());
+                reader.members = u32::try_from(group.members).unwrap_or(u32::MAX);
+            }
+        }
+        readers.sort_by(|one, other| (one.kind, &one.name).cmp(&(other.kind, &other.name)));
+        Ok(ReaderList {
+            readers,
+            incomplete: Vec::new(),
+        })
+    }
+
+    /// The readers of all topics that count, those with least headroom first.
+    pub fn observe_all_readers(&self, query: ReaderQuery) -> ReaderOverviews {
+        let topics = self.catalog.snapshot();
+        query.select(self.listed(&topics).flat_map(|topic| topic.readers()).collect())
+    }
+
+    /// One page of the topics. Only those on it are observed in full.
+    pub fn overview(&self, query: &TopicQuery) -> TopicOverviews {
+        let topics = self.catalog.snapshot();
+        let (page, matching) = query.select(self.listed(&topics));
+        let overview = |listed: &ListedTopic<'_>| listed.overview(self.observe_topic(listed.topic));
+        TopicOverviews {
+            topics: page.iter().map(overview).collect(),
+            unavailable: Vec::new(),
+            incomplete: Vec::new(),
+            total: topics.iter().count(),
+            matching,
+            pending: self.listed(&topics).filter(TopicFigures::is_pending).count(),
+        }
+    }
+
+    fn listed<'a>(&'a self, topics: &'a Snapshot) -> impl Iterator<Item = ListedTopic<'a>> {
+        let now_ms = self.clock_guard.now_for_verdict();
+        topics.iter().map(move |topic| ListedTopic {
+            topic,
+            readers: &self.readers,
+            pending: &self.pending,
+            now_ms,
+        })
+    }
+
+    fn observe_reader(
+        &self,
+        topic: &TopicState,
+        counted: &CountedReader,
+        query: PositionQuery,
+        now_ms: i64,
+    ) -> ObservedReader {
+        let reader = &counted.reader;
+        let positions: Vec<ReaderPosition> = topic
+            .logs()
+            .filter(|(partition, _)| query.partition.is_none_or(|only| only == *partition))
+            .filter_map(|(partition, log)| {
+                let position = reader.position(partition);
+                let bounds = log.bounds();
+                let counted_position = counted.counted_position(partition, bounds.log_end)?;
+                let next = counted_position.position(bounds.log_start);
+                let left = headroom_of(topic, partition, reader, now_ms);
+                let unread = next.filter(|next| *next < bounds.high_watermark);
+                let unread_since = unread.and_then(|next| log.timestamp_from(next));
+                Some(ReaderPosition {
+                    partition,
+                    position: next,
+                    lag: next.map(|next| {
+                        bounds
+                            .high_watermark
+                            .saturating_sub(next.max(bounds.log_start))
+                            .max(0)
+                    }),
+                    behind_ms: unread_since.map(|since| now_ms.saturating_sub(since).max(0)),
+                    headroom_ms: left.and_then(|left| left.ms),
+                    headroom_bytes: left.and_then(|left| left.bytes),
+                    already_lost: next.map_or(0, |next| bounds.log_start.saturating_sub(next).max(0)),
+                    updated_ms: position.updated_ms,
+                })
+            })
+            .collect();
+        let soon = positions.iter().any(|position| position.headroom_ms == Some(0));
+        ObservedReader {
+            kind: reader.kind,
+            name: reader.name.to_string(),
+            at_risk: soon,
+            ignored: None,
+            state: None,
+            members: 0,
+            positions,
+        }
+    }
+
+    /// The segments of a partition, when each expires and what would take it now.
+    ///
+    /// # Errors
+    /// No such topic or partition, or one that is offline.
+    pub fn observe_segments(
+        &self,
+        name: &str,
+        partition: i32,
+        query: &SegmentQuery,
+    ) -> Result<SegmentList, Refusal> {
+        let topic = self.catalog.known(name)?;
+        let log = topic.online(partition)?;
+        let now_ms = self.clock_guard.now_for_verdict();
+        let rules = Rules::from(&*log.settings());
+        let mut segments = log.with_pass_view(now_ms, |view| segment_list::list(view, &rules, query));
+        // Each costs a read of a file.
+        let with_first = if query.limit.is_some() { 1 } else { segments.len() };
+        for segment in segments.iter_mut().take(with_first) {
+            segment.first_timestamp = log.first_timestamp_of(segment.base_offset);
+        }
+        let headroom_ms = topic
+            .record
+            .readers
+            .headroom_ms
+            .unwrap_or_else(|| millis(self.config.check_interval));
+        Ok(SegmentList {
+            segments,
+            headroom_ms,
+        })
+    }
+}

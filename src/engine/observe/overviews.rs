@@ -1,0 +1,91 @@
+//! Topics and readers in short, for lists over all topics. Nothing is read from files for them.
+use tidemark_core::contract::{ObservedTopic, ReaderOverview, ReaderPosition, TopicFigures, TopicOverview};
+use tidemark_core::retention::CountedReader;
+
+use crate::guard::pending::PendingChanges;
+use crate::readers::{TopicReaders, headroom_of};
+use crate::topics::catalog::TopicState;
+
+/// The most base offsets in the overview of a topic.
+const MOST_BASE_OFFSETS: usize = 20;
+
+/// A topic of a list, at one moment.
+pub(crate) struct ListedTopic<'a> {
+    pub topic: &'a TopicState,
+    pub readers: &'a TopicReaders,
+    pub pending: &'a PendingChanges,
+    /// Wall time, ms.
+    pub now_ms: i64,
+}
+
+impl ListedTopic<'_> {
+    /// The overview of the topic, which is `observed` like this.
+    pub fn overview(&self, observed: ObservedTopic) -> TopicOverview {
+        let mut overview = TopicOverview::new(observed, &self.readers());
+        let shown = overview.topic.partitions.first();
+        if let Some(log) = shown.and_then(|shown| self.topic.log(shown.partition)) {
+            overview.base_offsets = log.with_profile(|profile, _| {
+                let indexes = (0..profile.len()).step_by(profile.len().div_ceil(MOST_BASE_OFFSETS).max(1));
+                indexes
+                    .filter_map(|index| Some(profile.get(index)?.base_offset))
+                    .collect()
+            });
+        }
+        overview
+    }
+
+    fn reader(&self, counted: &CountedReader) -> ReaderOverview {
+        let reader = &counted.reader;
+        let mut overview = ReaderOverview::new(self.name(), reader.kind, &reader.name);
+        for (partition, log) in self.topic.logs() {
+            let bounds = log.bounds();
+            let position = counted.counted_position(partition, bounds.log_end);
+            let Some(next) = position.and_then(|position| position.position(bounds.log_start)) else {
+                continue;
+            };
+            let left = headroom_of(self.topic, partition, reader, self.now_ms);
+            let unread = bounds.high_watermark.saturating_sub(next.max(bounds.log_start));
+            overview.add(&ReaderPosition {
+                partition,
+                position: Some(next),
+                lag: Some(unread.max(0)),
+                behind_ms: None,
+                headroom_ms: left.and_then(|left| left.ms),
+                headroom_bytes: left.and_then(|left| left.bytes),
+                already_lost: bounds.log_start.saturating_sub(next).max(0),
+                updated_ms: -1,
+            });
+        }
+        overview
+    }
+}
+
+impl TopicFigures for ListedTopic<'_> {
+    fn name(&self) -> &str {
+        &self.topic.record.name
+    }
+
+    fn is_pending(&self) -> bool {
+        self.pending.get(self.name()).is_some()
+    }
+
+    fn size_bytes(&self) -> i64 {
+        let sizes = self
+            .topic
+            .logs()
+            .map(|(_, log)| log.with_profile(|profile, _| profile.total_bytes()));
+        sizes.fold(0, i64::saturating_add)
+    }
+
+    fn readers(&self) -> Vec<ReaderOverview> {
+        let pending = self.pending.get(self.name());
+        let at_risk = pending.map_or_else(Vec::new, |pending| pending.verdict.readers_at_risk);
+        let overview = |counted: &CountedReader| {
+            let mut overview = self.reader(counted);
+            overview.at_risk |= at_risk.iter().any(|reader| reader.name == overview.name);
+            overview
+        };
+        let counted = self.readers.counted(self.topic);
+        counted.iter().map(overview).collect()
+    }
+}

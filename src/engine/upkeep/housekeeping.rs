@@ -1,0 +1,276 @@
+//! The one loop for periodic work on all partitions: passes, unlinking, flushing, checkpoints, expiry.
+//!
+//! It checks once a second what is due; for a partition with nothing due that is a few instructions and
+//! touches no file. A partition that fails is reported and skipped.
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+use tidemark_broker::groups::Groups;
+use tidemark_core::contract::EventKind;
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::clock::millis;
+use tidemark_log::open_log::Durability;
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::phase::Phase;
+use tidemark_log::producer::producer_count;
+
+use crate::config::EngineConfig;
+use crate::events::Events;
+use crate::guard::pending_runner::PendingRunner;
+use crate::observe::findings;
+use crate::observe::reader_summaries::ReaderReports;
+use crate::topics::registry::TopicRegistry;
+use crate::upkeep::clock_guard::ClockGuard;
+use crate::upkeep::health::StorageHealth;
+use crate::upkeep::retention_passes::RetentionPasses;
+
+/// How often the loop checks what is due.
+const TICK: Duration = Duration::from_secs(1);
+/// How often checkpoints are written where something changed.
+const CHECKPOINT_EVERY: Duration = Duration::from_secs(60);
+/// How often commits and producers are checked for expiry.
+const EXPIRE_EVERY: Duration = Duration::from_secs(600);
+/// How often the wall time is stored for the next run.
+const STORE_CLOCK_EVERY: Duration = Duration::from_secs(300);
+
+/// Does the periodic work.
+#[derive(Debug)]
+pub(crate) struct Housekeeping {
+    pub config: Arc<EngineConfig>,
+    pub topics: Arc<TopicRegistry>,
+    pub groups: Arc<Groups>,
+    pub passes: Arc<RetentionPasses>,
+    pub runner: Arc<PendingRunner>,
+    pub reports: Arc<ReaderReports>,
+    pub clock_guard: Arc<ClockGuard>,
+    pub health: Arc<StorageHealth>,
+    pub events: Arc<Events>,
+    pub stop: StopSignal,
+    /// Topic, partition and its damage, as of the last tick.
+    pub damaged: Mutex<HashSet<(String, i32, String)>>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct StopSignal {
+    is_stopped: Mutex<bool>,
+    changed: Condvar,
+}
+
+impl StopSignal {
+    /// Ends the loop after the work at hand.
+    pub fn set(&self) {
+        *self.is_stopped.lock() = true;
+        self.changed.notify_all();
+    }
+
+    /// Waits for a tick; answers whether the loop continues.
+    fn wait(&self, tick: Duration) -> bool {
+        let mut is_stopped = self.is_stopped.lock();
+        if !*is_stopped {
+            self.changed.wait_for(&mut is_stopped, tick);
+        }
+        !*is_stopped
+    }
+}
+
+/// When each kind of work is due, monotonic time.
+#[derive(Debug)]
+struct Due {
+    pass: Duration,
+    checkpoint: Duration,
+    expire: Duration,
+    flush: Duration,
+    clock: Duration,
+}
+
+impl Housekeeping {
+    /// The loop; returns when it is stopped.
+    pub fn run(&self) {
+        let start = self.config.clock.monotonic();
+        let mut due = Due {
+            pass: self.next_pass(start),
+            checkpoint: start.saturating_add(CHECKPOINT_EVERY),
+            expire: start.saturating_add(EXPIRE_EVERY),
+            flush: start,
+            clock: start.saturating_add(STORE_CLOCK_EVERY),
+        };
+        while self.stop.wait(TICK.min(self.config.check_interval)) {
+            self.tick(&mut due);
+        }
+    }
+
+    /// When the pass after one at `now` is due.
+    fn next_pass(&self, now: Duration) -> Duration {
+        let interval = self.config.check_interval;
+        let next_ms = self.config.clock.wall_ms().saturating_add(millis(interval));
+        self.passes.state.set_next_ms(next_ms);
+        now.saturating_add(interval)
+    }
+
+    fn tick(&self, due: &mut Due) {
+        let now = self.config.clock.monotonic();
+        self.probe_storage();
+        self.retry_offline();
+        if now >= due.pass {
+            due.pass = self.next_pass(now);
+            self.passes.run();
+        }
+        self.runner.wake_due();
+        self.reports.refresh();
+        self.report_damage();
+        self.limit_producers();
+        self.events.store(&self.health.now(), self.health.volume());
+        self.free_full_disk();
+        self.each_log(|_, _, log| {
+            log.unlink_due();
+        });
+        self.topics.run_removals();
+        self.flush(now, &mut due.flush);
+        if now >= due.checkpoint {
+            due.checkpoint = now.saturating_add(CHECKPOINT_EVERY);
+            self.topics.checkpoints.write(&self.topics.catalog);
+            self.topics.store.restore_reserve();
+        }
+        if now >= due.clock {
+            due.clock = now.saturating_add(STORE_CLOCK_EVERY);
+            self.clock_guard.store(&self.topics.store);
+        }
+        // Commits age by the wall clock too, and one that expired by a wrong clock is a reader that does not
+        // count.
+        if now >= due.expire && self.clock_guard.now_for_deletion().is_ok() {
+            due.expire = now.saturating_add(EXPIRE_EVERY);
+            self.expire();
+        }
+    }
+
+    fn each_log(&self, mut work: impl FnMut(&str, i32, &PartitionLog)) {
+        for topic in self.topics.catalog.snapshot().iter() {
+            for (partition, log) in topic.logs() {
+                work(&topic.record.name, partition, log);
+            }
+        }
+    }
+
+    /// Has the operator observe topics whose partitions failed or recovered while the volume stayed as it
+    /// was.
+    fn report_damage(&self) {
+        let mut damaged = HashSet::new();
+        self.each_log(|topic, partition, log| {
+            damaged.extend(findings::failure(log).map(|what| (topic.to_owned(), partition, what)));
+        });
+        let mut before = self.damaged.lock();
+        let changed: HashSet<&str> = damaged
+            .symmetric_difference(&before)
+            .map(|(topic, ..)| &**topic)
+            .collect();
+        for topic in changed
+            .into_iter()
+            .filter_map(|name| self.topics.catalog.by_name(name))
+        {
+            self.events.wake(&topic.record.name, topic.record.owner.as_ref());
+        }
+        *before = damaged;
+    }
+
+    /// While memory for producer ids is scarce, the partitions with most of them forget their oldest.
+    fn limit_producers(&self) {
+        producer_count::set_partitions(self.topics.catalog.snapshot().partitions());
+        if producer_count::is_scarce() {
+            let count = |log: &PartitionLog| log.with_producers(|states| states.producers().len());
+            let mut most = 0;
+            self.each_log(|_, _, log| most = count(log).max(most));
+            self.each_log(|_, _, log| {
+                if count(log) > most / 2 {
+                    log.forget_oldest_producers();
+                }
+            });
+        }
+    }
+
+    /// On a full disk a pass does not wait for its turn, and deleted segments do not wait for their delay.
+    fn free_full_disk(&self) {
+        if self.health.now().reason != Reason::DiskFull {
+            return;
+        }
+        self.passes.run();
+        self.each_log(|_, _, log| {
+            log.unlink_now();
+        });
+        self.topics.removals.hurry();
+        self.topics.run_removals();
+        self.probe_storage();
+    }
+
+    /// Expires commits and idle producers, as Kafka does: they cost memory and snapshots.
+    fn expire(&self) {
+        let topics = self.topics.catalog.snapshot();
+        let required = topics.iter().flat_map(|topic| {
+            let groups = topic.record.readers.required.iter();
+            groups.map(|group| (topic.record.name.clone(), group.clone()))
+        });
+        self.groups.expire(&required.collect::<HashSet<_>>());
+        let expiration_ms = millis(self.config.producer_id_expiration);
+        let idle_since_ms = self.config.clock.wall_ms().saturating_sub(expiration_ms);
+        self.each_log(|_, _, log| {
+            log.expire_producers(idle_since_ms);
+        });
+    }
+
+    fn flush(&self, now: Duration, next: &mut Duration) {
+        let interval = match self.config.durability {
+            Durability::Interval(every) if now >= *next => {
+                *next = now.saturating_add(every);
+                true
+            }
+            _ => false,
+        };
+        let wall_ms = self.config.clock.wall_ms();
+        self.each_log(|topic, partition, log| {
+            let flushed = if interval || log.flush_is_due(wall_ms) {
+                log.flush()
+            } else {
+                log.flush_closed()
+            };
+            if let Err(error) = flushed
+                && matches!(log.phase(), Phase::Open)
+            {
+                tracing::warn!(topic, partition, %error, "cannot flush partition");
+            }
+        });
+    }
+
+    /// Only on a healthy volume: any other error than a transient one ends the retries of a partition.
+    fn retry_offline(&self) {
+        if !self.health.now().is_healthy() {
+            return;
+        }
+        for topic in self.topics.retry_offline() {
+            self.runner.guard.pending.wake(&topic.record.name);
+            self.events.wake(&topic.record.name, topic.record.owner.as_ref());
+        }
+    }
+
+    /// Probes the volume; reports a change, and opens partitions again that failed while it did not serve.
+    fn probe_storage(&self) {
+        if let Some(bytes) = self.health.resized() {
+            let message = format!("the volume is {bytes} bytes now");
+            self.events.emit(EventKind::StorageChanged, "", None, message);
+        }
+        let Some((old, new)) = self.health.probe(self.config.clock.wall_ms()) else {
+            return;
+        };
+        let message = if new.is_healthy() {
+            format!("storage is healthy again (it was {})", old.reason)
+        } else {
+            new.message.clone()
+        };
+        if new.is_healthy() {
+            self.topics.reopen_failed();
+            self.runner.guard.pending.wake_all();
+        }
+        // Last, or the operator would observe partitions that are about to be opened.
+        self.events.emit(EventKind::StorageChanged, "", None, message);
+    }
+}

@@ -1,0 +1,6 @@
+//! Periodic work: retention passes, removals, and the checks of clock and volume.
+pub mod clock_guard;
+pub mod health;
+pub(crate) mod housekeeping;
+pub mod removals;
+pub(crate) mod retention_passes;

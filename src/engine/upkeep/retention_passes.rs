@@ -1,0 +1,383 @@
+//! Retention passes: idle roll, then retention, each partition for itself.
+//!
+//! A partition that fails is reported and skipped; the others are passed over all the same. What a lowering
+//! promised to readers is compared with each log as it is when its segments are deleted, while no commit
+//! takes effect.
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+
+use parking_lot::Mutex;
+use tidemark_broker::groups::commit_lock::CommitLock;
+use tidemark_core::contract::{EventKind, PartitionPass, PassReport};
+use tidemark_core::retention::{Blocked, DeletionReason, FutureTime, Promises};
+use tidemark_core::telemetry::metrics::Metrics;
+use tidemark_log::error::LogError;
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::phase::Phase;
+use tidemark_log::retain::RetentionOutcome;
+
+use crate::config::EngineConfig;
+use crate::events::Events;
+use crate::guard::pending::PendingChanges;
+use crate::guard::pending_runner::PendingRunner;
+use crate::readers::TopicReaders;
+use crate::readers::watch::{MovedStart, ReaderWatch};
+use crate::state::state_check::StateCheck;
+use crate::topics::catalog::{Catalog, TopicState};
+use crate::upkeep::clock_guard::ClockGuard;
+use crate::upkeep::health::StorageHealth;
+
+/// Partitions passed over while commits are kept out once.
+const PARTITIONS_AT_ONCE: usize = 64;
+
+/// Runs passes over all partitions.
+#[derive(Debug)]
+pub(crate) struct RetentionPasses {
+    pub config: Arc<EngineConfig>,
+    pub catalog: Arc<Catalog>,
+    pub readers: TopicReaders,
+    pub watch: Arc<ReaderWatch>,
+    pub pending: Arc<PendingChanges>,
+    pub runner: Arc<PendingRunner>,
+    pub commit_lock: Arc<CommitLock>,
+    pub clock_guard: Arc<ClockGuard>,
+    pub state_check: Arc<StateCheck>,
+    pub health: Arc<StorageHealth>,
+    pub events: Arc<Events>,
+    pub metrics: Metrics,
+    pub state: PassState,
+}
+
+/// What the last pass found.
+#[derive(Debug, Default)]
+pub(crate) struct PassState {
+    /// One pass at a time.
+    running: Mutex<()>,
+    /// Partitions where a timestamp in the future keeps segments from expiring.
+    blocked: Mutex<BTreeSet<(String, i32)>>,
+    /// Whether the clock guard let nothing be deleted.
+    blocked_by_clock: AtomicBool,
+    /// When the next pass is due, wall time in ms.
+    next_ms: AtomicI64,
+}
+
+impl PassState {
+    /// Partitions where a timestamp in the future keeps segments from expiring.
+    pub fn blocked(&self) -> BTreeSet<(String, i32)> {
+        self.blocked.lock().clone()
+    }
+
+    /// Whether the clock guard let the last pass delete nothing.
+    pub fn is_blocked_by_clock(&self) -> bool {
+        self.blocked_by_clock.load(Ordering::Relaxed)
+    }
+
+    /// When the next pass is due, wall time in ms.
+    pub fn next_ms(&self) -> i64 {
+        self.next_ms.load(Ordering::Relaxed)
+    }
+
+    /// Notes when the next pass is due, wall time in ms.
+    pub fn set_next_ms(&self, next_ms: i64) {
+        self.next_ms.store(next_ms, Ordering::Relaxed);
+    }
+}
+
+/// What a pass found so far.
+#[derive(Default)]
+struct Found {
+    report: PassReport,
+    blocked: BTreeSet<(String, i32)>,
+    /// Of the current topic.
+    moved: Vec<MovedStart>,
+}
+
+impl RetentionPasses {
+    /// One pass over all partitions now. Blocks.
+    pub fn run(&self) -> PassReport {
+        let started = self.config.clock.monotonic();
+        let running = self.state.running.lock();
+        let now_ms = self.time_of_pass();
+        let mut found = Found::default();
+        found.report.at_ms = self.config.clock.wall_ms();
+        found.report.held = now_ms.is_none().then(|| "clock_jump".to_owned());
+        // After the time of the pass was taken: what is safe from now on is safe then.
+        let unchecked = self.runner.recheck_parts_in_force();
+        for topic in self.catalog.snapshot().iter() {
+            if unchecked.contains(&topic.record.name) {
+                self.metrics.retention_errors.inc();
+                continue;
+            }
+            if self.state_check.doubt(topic.record.id).is_some() {
+                continue;
+            }
+            match now_ms {
+                Some(now_ms) => self.pass_over(topic, now_ms, &mut found),
+                None => self.report_skipped(topic, &mut found.report),
+            }
+            let moved = std::mem::take(&mut found.moved);
+            if !moved.is_empty() {
+                self.watch.count_lost(topic, &moved);
+                self.pending.wake(&topic.record.name);
+            }
+        }
+        self.report_blocked(found.blocked);
+        drop(running);
+        self.watch.check_headroom();
+        let took = self.config.clock.monotonic().saturating_sub(started);
+        self.metrics.retention_pass_seconds.observe(took.as_secs_f64());
+        found.report
+    }
+
+    /// The time that the pass uses; `None` while the clock guard lets nothing be deleted.
+    fn time_of_pass(&self) -> Option<i64> {
+        let now = self.clock_guard.now_for_deletion();
+        let was_blocked = self.state.blocked_by_clock.swap(now.is_err(), Ordering::Relaxed);
+        match now {
+            Ok(now_ms) => {
+                if was_blocked {
+                    tracing::info!("the wall clock is trusted again; retention continues");
+                }
+                Some(now_ms)
+            }
+            Err(jump) => {
+                if !was_blocked {
+                    let message = format!(
+                        "the wall clock shows {} where {} was expected; nothing is deleted for {} s, until the clock is back or \
+                         `tidemark confirm clock` confirms it",
+                        jump.wall_ms,
+                        jump.expected_ms,
+                        jump.remaining.as_secs()
+                    );
+                    self.events.emit(EventKind::RetentionBlocked, "", None, message);
+                }
+                None
+            }
+        }
+    }
+
+    /// While nothing may be deleted: which partitions have segments past their limit.
+    fn report_skipped(&self, topic: &TopicState, report: &mut PassReport) {
+        let now_ms = self.config.clock.wall_ms();
+        for (partition, log) in topic.logs() {
+            report.partitions_checked += 1;
+            if !log.plan_keeping(now_ms, &Promises::NONE).is_empty() {
+                let mut pass = nothing_done(&topic.record.name, partition, log.log_start());
+                pass.left = Some("clock_jump".to_owned());
+                report.partitions.push(pass);
+            }
+        }
+    }
+
+    fn pass_over(&self, topic: &TopicState, now_ms: i64, found: &mut Found) {
+        let mut promised = Vec::new();
+        for (partition, log) in topic.logs() {
+            found.report.partitions_checked += 1;
+            let _commit_lock = self.commit_lock.shared();
+            // A change may have come into force since the topics were listed.
+            let Some(current) = self.catalog.by_id(topic.record.id) else {
+                return;
+            };
+            if current.record.has_promises(now_ms) {
+                promised.push(partition);
+                continue;
+            }
+            self.pass_over_partition(topic, (partition, log), now_ms, &Promises::NONE, found);
+        }
+        for partitions in promised.chunks(PARTITIONS_AT_ONCE) {
+            // No reader moves back meanwhile.
+            let _commit_lock = self.commit_lock.exclusive();
+            let Some(current) = self.catalog.by_id(topic.record.id) else {
+                return;
+            };
+            for (partition, log, promises) in self.promises_on(&current, partitions, now_ms) {
+                self.pass_over_partition(&current, (partition, log), now_ms, &promises, found);
+            }
+        }
+    }
+
+    /// What a pass over these `partitions` of a topic at `now_ms` has to keep, each with its log; offline
+    /// ones are left out. The caller holds the commit lock exclusively.
+    fn promises_on<'a>(
+        &self,
+        topic: &'a TopicState,
+        partitions: &[i32],
+        now_ms: i64,
+    ) -> Vec<(i32, &'a Arc<PartitionLog>, Promises)> {
+        let readers = self.readers.counted(topic);
+        let on = |partition: &i32| {
+            let log = topic.log(*partition)?;
+            let bounds = log.bounds();
+            let read_to = readers
+                .iter()
+                .filter_map(|counted| counted.counted_position(*partition, bounds.log_end))
+                .map(|counted_position| counted_position.next_offset(bounds.log_start))
+                .min();
+            let promises = Promises {
+                promises: topic.record.promises_on(*partition, now_ms),
+                read_to: read_to.unwrap_or(i64::MAX),
+            };
+            Some((*partition, log, promises))
+        };
+        partitions.iter().filter_map(on).collect()
+    }
+
+    /// One partition's part of a pass. The caller holds the commit lock.
+    fn pass_over_partition(
+        &self,
+        topic: &TopicState,
+        (partition, log): (i32, &Arc<PartitionLog>),
+        now_ms: i64,
+        promises: &Promises,
+        found: &mut Found,
+    ) {
+        let name = &topic.record.name;
+        let mut pass = nothing_done(name, partition, log.log_start());
+        match self.roll_and_retain(log, now_ms, promises, &mut pass.rolled) {
+            Ok(outcome) => {
+                self.count_deleted(&outcome);
+                fill(&mut pass, &outcome);
+                if outcome.new_log_start > outcome.old_log_start {
+                    found.moved.push(MovedStart {
+                        partition,
+                        before: outcome.old_log_start,
+                        after: outcome.new_log_start,
+                    });
+                }
+                if let Some(future) = &outcome.blocked {
+                    found.blocked.insert((name.clone(), partition));
+                    pass.left = Some("future_timestamp".to_owned());
+                    pass.message = Some(describe_blocked(name, partition, future));
+                } else if *promises != Promises::NONE && !log.plan_keeping(now_ms, &Promises::NONE).is_empty()
+                {
+                    pass.left = Some("unread".to_owned());
+                    pass.message = Some(format!(
+                        "topic {name} partition {partition}: segments past the retention limit are kept, because records from offset {} \
+                         on were unread when retention was lowered",
+                        promises.read_to
+                    ));
+                }
+            }
+            Err(_) if matches!(log.phase(), Phase::Closed | Phase::Deleted) => return,
+            Err(error) => {
+                self.metrics.retention_errors.inc();
+                tracing::warn!(topic = name, partition, %error, "retention pass skips this partition");
+                pass.left = Some("error".to_owned());
+                pass.message = Some(error.to_string());
+            }
+        }
+        let deleted = pass.deleted_by_start + pass.deleted_by_size + pass.deleted_by_time;
+        let is_quiet =
+            !pass.rolled && pass.left.is_none() && pass.log_start == pass.log_start_before && deleted == 0;
+        if !is_quiet {
+            let report = &mut found.report;
+            report.segments_deleted += deleted.unsigned_abs();
+            report.records_deleted += pass.log_start.saturating_sub(pass.log_start_before);
+            report.partitions.push(pass);
+        }
+    }
+
+    fn roll_and_retain(
+        &self,
+        log: &PartitionLog,
+        now_ms: i64,
+        promises: &Promises,
+        rolled: &mut bool,
+    ) -> Result<RetentionOutcome, LogError> {
+        if !self.config.kafka_exact && matches!(log.phase(), Phase::Open) && self.health.now().is_healthy() {
+            // A roll needs free space, retention does not: a roll that fails must not stop it.
+            match log.idle_roll(now_ms) {
+                Ok(did) => *rolled = did,
+                Err(error) => tracing::warn!(topic = log.topic(), partition = log.partition(), %error,
+                    "cannot roll an idle segment"),
+            }
+        }
+        log.retain_keeping(now_ms, promises)
+    }
+
+    fn count_deleted(&self, outcome: &RetentionOutcome) {
+        for (reason, segments, records, bytes) in by_reason(outcome) {
+            self.metrics
+                .retention_deleted(reason.as_str(), segments, records, bytes);
+        }
+    }
+
+    /// Reports partitions that are newly blocked.
+    fn report_blocked(&self, blocked: BTreeSet<(String, i32)>) {
+        let before = std::mem::replace(&mut *self.state.blocked.lock(), blocked.clone());
+        for (topic, partition) in blocked.difference(&before) {
+            let Some(state) = self.catalog.by_name(topic) else {
+                continue;
+            };
+            let message = format!(
+                "topic {topic} partition {partition}: a timestamp in the future keeps its segments from expiring; \
+                 GET /v1/topics/{topic} names segment and value"
+            );
+            let owner = state.record.owner.as_ref();
+            self.events
+                .emit(EventKind::RetentionBlocked, topic, owner, message);
+        }
+    }
+}
+
+fn nothing_done(topic: &str, partition: i32, log_start: i64) -> PartitionPass {
+    PartitionPass {
+        topic: topic.to_owned(),
+        partition,
+        log_start_before: log_start,
+        log_start,
+        ..PartitionPass::default()
+    }
+}
+
+fn fill(pass: &mut PartitionPass, outcome: &RetentionOutcome) {
+    for (reason, segments, ..) in by_reason(outcome) {
+        let count = i32::try_from(segments).unwrap_or(i32::MAX);
+        match reason {
+            DeletionReason::Start => pass.deleted_by_start = count,
+            DeletionReason::Size => pass.deleted_by_size = count,
+            DeletionReason::Time => pass.deleted_by_time = count,
+        }
+    }
+    pass.bytes_freed = outcome.bytes();
+    pass.log_start = outcome.new_log_start;
+}
+
+/// Segments, records and bytes of a pass by reason.
+fn by_reason(outcome: &RetentionOutcome) -> [(DeletionReason, u64, u64, u64); 3] {
+    let mut counts = [DeletionReason::Start, DeletionReason::Size, DeletionReason::Time]
+        .map(|reason| (reason, 0_u64, 0_u64, 0_u64));
+    for (index, deletion) in outcome.deleted.iter().enumerate() {
+        let base = deletion.segment.base_offset.max(outcome.old_log_start);
+        let end = outcome
+            .deleted
+            .get(index + 1)
+            .map_or(outcome.new_log_start, |next| next.segment.base_offset);
+        let Some(count) = counts.iter_mut().find(|(reason, ..)| *reason == deletion.reason) else {
+            continue;
+        };
+        count.1 += 1;
+        count.2 += u64::try_from(end.saturating_sub(base)).unwrap_or(0);
+        count.3 += u64::try_from(deletion.segment.size_bytes).unwrap_or(0);
+    }
+    counts
+}
+
+/// What stops retention on a partition, in a sentence.
+pub(crate) fn describe_blocked(topic: &str, partition: i32, blocked: &Blocked) -> String {
+    let (what, value, advice) = match blocked.time {
+        FutureTime::RecordTimestamp(value) => (
+            "its largest timestamp",
+            value,
+            "; set tidemark.ignore.timestamps.ahead.ms to ignore it",
+        ),
+        FutureTime::ModifiedTime(value) => {
+            ("its modification time (its records have no timestamp)", value, "")
+        }
+    };
+    format!(
+        "topic {topic} partition {partition}: segment {} cannot expire, {what} is {value}, {} ms in the future{advice}",
+        blocked.base_offset, blocked.ahead_ms
+    )
+}

@@ -1,0 +1,360 @@
+//! Takes the steps of a change on a cluster, see [`Apply`].
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use tidemark_core::contract::{OnLoss, Outcome, Verdict};
+use tidemark_core::keys::shortened;
+use tidemark_core::note::{Note, NotedLog};
+use tidemark_core::settings::Overrides;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_protocol::admin::{ConfigEdit, ConfigResource, ConfigSource};
+use tidemark_protocol::error_code::ErrorCode;
+use tokio::time::Instant;
+
+use super::managed::{ManagedTopic, ManagedTopics, NotDurable};
+use super::rollback::{lost_since, noted_logs};
+use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification, edits};
+use crate::check::error::PlanError;
+use crate::check::lowering::Lowering;
+use crate::check::plan::{CheckedChange, check};
+use crate::check::settings::{DELETING_KEYS, SettingsChange, lowers_on_no_broker};
+use crate::client::{ClusterClient, ClusterError, Setting};
+use crate::observe::state::ClusterState;
+use crate::observe::verdict_counts::VerdictCounts;
+
+/// How long a step is repeated that fails. After that the change stays as noted, and is resumed later.
+const RETRY_FOR: Duration = Duration::from_secs(15);
+/// How long the brokers of a topic may take to have the same settings.
+const BROKERS_AGREE_WITHIN: Duration = Duration::from_secs(5);
+const READ_AGAIN_AFTER: Duration = Duration::from_millis(25);
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Why a change could not be ended.
+#[derive(Debug, thiserror::Error)]
+pub enum ChangeError {
+    /// There is no verdict on it.
+    #[error(transparent)]
+    Plan(#[from] PlanError),
+    /// The cluster does not take it, or does not answer.
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
+    /// The address leads to the cluster with this id by now.
+    #[error("this address leads to the cluster {0}, but the managed topics belong to another cluster")]
+    OtherCluster(String),
+    /// It cannot be noted.
+    #[error(transparent)]
+    Durable(#[from] NotDurable),
+}
+
+/// What came of a change.
+#[derive(Debug, Clone)]
+pub struct Changed {
+    /// The outcome.
+    pub outcome: ApplyOutcome,
+    /// The verdict on its readers before it, or the one after it that refused.
+    pub verdict: Option<Verdict>,
+    /// How long it was in force, ms, if it was set back.
+    pub in_force_ms: i64,
+    /// The logs when it was checked.
+    pub logs: Vec<NotedLog>,
+    /// Why it was set back, where no verdict refused it.
+    pub cause: Option<String>,
+}
+
+/// A topic whose settings change.
+#[derive(Debug)]
+pub struct Changing<'a, C> {
+    /// The cluster.
+    pub client: &'a C,
+    /// Where the change is noted.
+    pub topics: &'a ManagedTopics,
+    /// The clock of the check.
+    pub clock: &'a dyn Clock,
+    /// The topic.
+    pub topic: &'a Arc<str>,
+    /// Counts what the checks find.
+    pub verdicts: &'a Arc<VerdictCounts>,
+}
+
+impl<C: ClusterClient> Changing<'_, C> {
+    /// Takes a change to its end. `managed` is stored with every step.
+    ///
+    /// # Errors
+    /// When the cluster does not take the change, or a step gets no answer for 15 s. If the change was noted
+    /// by then, it still is, and [`Apply::resume`] goes on with it.
+    pub async fn run(&self, mut change: Apply, managed: &mut ManagedTopic) -> Result<Changed, ChangeError> {
+        let mut changed = Changed {
+            outcome: ApplyOutcome::NotApplied,
+            verdict: None,
+            in_force_ms: 0,
+            logs: managed
+                .note
+                .as_ref()
+                .map(|note| note.logs.clone())
+                .unwrap_or_default(),
+            cause: None,
+        };
+        let (mut failure, mut until) = (None, None);
+        loop {
+            let step = change.next();
+            if let Step::Finish(outcome) = step {
+                return match (outcome, failure) {
+                    (ApplyOutcome::Rejected | ApplyOutcome::NotApplied, Some(error)) => Err(error),
+                    _ => Ok(Changed { outcome, ..changed }),
+                };
+            }
+            // Only these steps and what follows them are ever repeated.
+            if matches!(step, Step::RollBack(_) | Step::DropNote) {
+                until.get_or_insert_with(|| Instant::now() + RETRY_FOR);
+            }
+            let result = match self.take(&change, managed, &mut changed).await {
+                Ok(result) => result,
+                Err(error) => match failure.insert(error) {
+                    ChangeError::Cluster(error) if error.is_refusal() => StepResult::Refused,
+                    _ => StepResult::Failed,
+                },
+            };
+            change = change.report(&result);
+            let next = change.next();
+            if let Some(until) = until.filter(|_| next == step || matches!(next, Step::RollBack(_))) {
+                if Instant::now() >= until {
+                    return Err(failure.unwrap_or_else(|| disagreement().into()));
+                }
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+    }
+
+    /// Takes the next step of `change`.
+    async fn take(
+        &self,
+        change: &Apply,
+        managed: &mut ManagedTopic,
+        changed: &mut Changed,
+    ) -> Result<StepResult, ChangeError> {
+        match change.next() {
+            Step::Finish(_) => {}
+            Step::Wait(ms) => tokio::time::sleep(Duration::from_millis(ms)).await,
+            Step::Ask(edits) => self.client.alter_topic(self.topic, &edits, true).await?,
+            Step::Check => {
+                let (verdict, state) = self
+                    .verdict(CheckedChange::Proposed(&change.edits()), managed)
+                    .await?;
+                changed.logs = noted_logs(&state, self.topic, &verdict);
+                return Ok(StepResult::Checked(is_safe(changed.verdict.insert(verdict))));
+            }
+            Step::Store(note) => {
+                let (at_ms, logs) = (self.clock.wall_ms(), changed.logs.clone());
+                managed.note = Some(Note { at_ms, logs, ..note });
+                self.topics.put(self.topic, managed).await?;
+            }
+            Step::Alter(edits) => {
+                let altered = self.alter(&edits).await;
+                if matches!(&altered, Err(ChangeError::Cluster(error)) if !error.is_refusal()) {
+                    // Only the reply may be lost.
+                    let _shown = self.overrides_with(&edits).await;
+                }
+                fail_point("cluster::altered");
+                altered?;
+            }
+            Step::Verify => return Ok(StepResult::Verified(self.verify(change, managed, changed).await)),
+            Step::RollBack(edits) => {
+                self.alter(&edits).await?;
+                let since_ms = managed.note.as_ref().map(|note| note.at_ms);
+                changed.in_force_ms =
+                    since_ms.map_or(0, |since_ms| self.clock.wall_ms().saturating_sub(since_ms));
+            }
+            Step::DropNote => {
+                managed.note = None;
+                self.topics.put(self.topic, managed).await?;
+            }
+        }
+        Ok(StepResult::Done)
+    }
+
+    /// Alters the topic without a check, and gives the brokers a moment to show it.
+    ///
+    /// # Errors
+    /// When the cluster does not take the edits, or is another one by now.
+    pub async fn alter(&self, edits: &[ConfigEdit]) -> Result<(), ChangeError> {
+        self.confirm_cluster().await?;
+        self.client.alter_topic(self.topic, edits, false).await?;
+        // The controller has taken them, whether or not a broker can confirm that.
+        let _shown = self.overrides_with(edits).await;
+        Ok(())
+    }
+
+    /// Checks that the address still leads to the same cluster.
+    ///
+    /// # Errors
+    /// When it does not, or no broker answers.
+    pub async fn confirm_cluster(&self) -> Result<(), ChangeError> {
+        confirm_cluster(self.topics, &self.client.describe_cluster().await?.id).await
+    }
+
+    /// Whether a change of overrides can delete anything sooner on a broker with a replica.
+    ///
+    /// # Errors
+    /// When that depends on the defaults of a broker that does not answer.
+    pub async fn lowers(&self, before: &Overrides, after: &Overrides) -> Result<bool, PlanError> {
+        if lowers_on_no_broker(before, after) {
+            return Ok(false);
+        }
+        let (brokers, _) = self.brokers().await?;
+        let change = SettingsChange::read(self.client, self.topic, &brokers, &edits(before, after)).await?;
+        Ok(change.lowering()?.is_some())
+    }
+
+    /// The `present` overrides, with those of `wanted` that keep records longer on the brokers that are up.
+    ///
+    /// # Errors
+    /// When one of these does not answer.
+    pub async fn raised(&self, present: &Overrides, wanted: &Overrides) -> Result<Overrides, PlanError> {
+        let mut raised = present.clone();
+        for edit in edits(present, wanted) {
+            if !DELETING_KEYS.contains(&edit.name.as_str()) {
+                continue;
+            }
+            let (_, up) = self.brokers().await?;
+            let change =
+                SettingsChange::read(self.client, self.topic, &up, std::slice::from_ref(&edit)).await?;
+            if matches!(change.lowering(), Ok(None)) && Lowering::of(&change.reversed()).is_some() {
+                match edit.value {
+                    Some(value) => raised.insert(edit.name, value),
+                    None => raised.remove(&edit.name),
+                };
+            }
+        }
+        Ok(raised)
+    }
+
+    /// Polls the cluster for the topic, and checks a change against what that found.
+    ///
+    /// # Errors
+    /// When there is no verdict.
+    pub async fn verdict(
+        &self,
+        change: CheckedChange<'_>,
+        managed: &ManagedTopic,
+    ) -> Result<(Verdict, ClusterState), PlanError> {
+        let topics = BTreeSet::from([Arc::clone(self.topic)]);
+        let mut state = ClusterState::observe(self.client, Some(&topics)).await?;
+        state.verdicts = Arc::clone(self.verdicts);
+        let (asked, now_ms) = ((self.topic, change), self.clock.wall_ms());
+        Ok((
+            check(self.client, &state, asked, &managed.readers, now_ms).await?,
+            state,
+        ))
+    }
+
+    async fn verify(&self, change: &Apply, managed: &ManagedTopic, changed: &mut Changed) -> Verification {
+        let overrides = self.overrides().await;
+        let checked = match &overrides {
+            Ok(_) => self.verdict(CheckedChange::Made(&change.undo()), managed).await,
+            Err(error) => Err(error.clone().into()),
+        };
+        let mut readers_are_safe = false;
+        match checked {
+            Err(error) => {
+                _ = changed
+                    .cause
+                    .get_or_insert(format!("it could not be verified: {error}"))
+            }
+            Ok((verdict, _)) if !is_safe(&verdict) => changed.verdict = Some(verdict),
+            Ok((_, state)) => {
+                // A reader that a pass has overtaken has nothing more to lose, so no verdict names it.
+                let lost = lost_since(&changed.logs, &state, self.topic, &managed.readers);
+                let overtaken = lost.into_iter().flatten().find(|lost| lost.moved_back);
+                match overtaken.filter(|_| managed.readers.on_loss != OnLoss::Allow) {
+                    Some(lost) => {
+                        changed.cause = Some(format!("a reader moved back and lost records: {lost}"))
+                    }
+                    None => readers_are_safe = true,
+                }
+            }
+        }
+        Verification {
+            overrides: overrides.ok(),
+            readers_are_safe,
+        }
+    }
+
+    /// The overrides of the topic, once every broker that is up and has a replica has the same.
+    ///
+    /// # Errors
+    /// When one of them does not answer, they differ for 5 s, or there is no such topic.
+    pub async fn overrides(&self) -> Result<Overrides, ClusterError> {
+        self.overrides_with(&[]).await
+    }
+
+    async fn overrides_with(&self, edits: &[ConfigEdit]) -> Result<Overrides, ClusterError> {
+        let until = Instant::now() + BROKERS_AGREE_WITHIN;
+        let (_, up) = self.brokers().await?;
+        let resource = [ConfigResource::Topic(self.topic.to_string())];
+        loop {
+            let answers = up.iter().map(async |broker| {
+                let answer = self.client.settings(*broker, &resource, &[]).await?.pop();
+                Ok::<_, ClusterError>(overrides(&answer.ok_or(ErrorCode::UnknownTopicOrPartition)??))
+            });
+            let mut found = try_join_all(answers).await?;
+            let last = found.pop().ok_or(ErrorCode::BrokerNotAvailable)?;
+            if found.iter().all(|other| *other == last)
+                && edits
+                    .iter()
+                    .all(|edit| last.get(&edit.name) == edit.value.as_ref())
+            {
+                return Ok(last);
+            }
+            if Instant::now() >= until {
+                return Err(disagreement());
+            }
+            tokio::time::sleep(READ_AGAIN_AFTER).await;
+        }
+    }
+
+    /// The brokers with a replica: all, and those that are up.
+    async fn brokers(&self) -> Result<(BTreeSet<i32>, BTreeSet<i32>), ClusterError> {
+        let asked = BTreeSet::from([Arc::clone(self.topic)]);
+        let metadata = self.client.metadata(Some(&asked)).await?.remove(self.topic);
+        let metadata = metadata.ok_or(ErrorCode::UnknownTopicOrPartition)??;
+        let up = metadata.partitions.values().flat_map(|partition| {
+            let replicas = partition.replicas.iter().copied();
+            replicas.filter(|broker| !partition.offline.contains(broker))
+        });
+        Ok((metadata.brokers(), up.collect()))
+    }
+}
+
+/// Checks that `topics` are those of the cluster with this id.
+///
+/// # Errors
+/// When they are not, or the first id cannot be stored.
+pub async fn confirm_cluster(topics: &ManagedTopics, id: &str) -> Result<(), ChangeError> {
+    match topics.is_about(id).await? {
+        true => Ok(()),
+        false => Err(ChangeError::OtherCluster(shortened(id))),
+    }
+}
+
+fn disagreement() -> ClusterError {
+    ClusterError::Kafka {
+        code: ErrorCode::UnknownServerError.code(),
+        message: Some("the brokers do not confirm the settings of the topic".to_owned()),
+    }
+}
+
+/// The settings that the topic itself has.
+pub fn overrides(settings: &[Setting]) -> Overrides {
+    let own = settings
+        .iter()
+        .filter(|setting| setting.source == Some(ConfigSource::DynamicTopic));
+    own.filter_map(|setting| Some((setting.name.clone(), setting.value.clone()?)))
+        .collect()
+}
+
+fn is_safe(verdict: &Verdict) -> bool {
+    verdict.verdict != Outcome::Refused
+}

@@ -1,0 +1,245 @@
+//! What a cluster does not store about the topics that are managed on it.
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+use std::path::Path;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tidemark_core::contract::{DeletionPolicy, Owner, PendingChange, ReadersPolicy, Verdict};
+use tidemark_core::note::Note;
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+use tidemark_log::store::{Batch, Store, StoreError, Table};
+
+/// A topic of a cluster as its Topic resource has it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ManagedTopic {
+    /// The resource that declares it.
+    pub owner: Option<Owner>,
+    /// The deleted resource that it was kept for.
+    pub retained_for: Option<Owner>,
+    /// The guard's settings.
+    pub readers: ReadersPolicy,
+    /// What becomes of the data when the resource is deleted.
+    pub deletion_policy: DeletionPolicy,
+    /// Whether a pending change stays pending when no reader blocks it.
+    pub paused: bool,
+    /// The overrides that the resource made. What others made is left alone.
+    pub owned_keys: BTreeSet<String>,
+    /// The change that a reader blocks.
+    pub pending: Option<PendingChange>,
+    /// The part of a pending change that is in force (`onLoss: Clamp`).
+    pub clamped: Option<ClampedLimits>,
+    /// A change that may be in force although it was not verified.
+    pub note: Option<Note>,
+    /// When settings last came into force, ms.
+    pub last_applied_ms: Option<i64>,
+    /// Since when every reader has read everything, ms, while the topic is being deleted.
+    pub read_to_end_since_ms: Option<i64>,
+}
+
+/// Limits that lie between those before a change and the declared ones.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ClampedLimits {
+    /// When they were last changed, ms.
+    pub at_ms: i64,
+    /// The overrides of limits before the change: none is raised beyond them.
+    pub before: Overrides,
+}
+
+impl ManagedTopic {
+    /// Whether a change of its settings is pending, or was interrupted.
+    pub fn is_unfinished(&self) -> bool {
+        let pending = self.pending.as_ref().is_some_and(|pending| !pending.deletion);
+        (pending && !self.paused) || self.note.is_some()
+    }
+
+    /// Whether limits of a clamp are in force that nothing adjusts any more.
+    pub fn has_stale_clamp(&self) -> bool {
+        let reason = self.pending.as_ref().map(|pending| pending.verdict.reason);
+        self.clamped.is_some() && reason != Some(Reason::Clamped) && !(self.paused && self.owner.is_some())
+    }
+
+    /// The overrides after an apply of `declared` to a topic that has `overrides`: a key that was declared
+    /// and is no longer goes.
+    pub fn overrides_after(&self, overrides: &Overrides, declared: &Overrides) -> Overrides {
+        let mut after = overrides.clone();
+        after.retain(|key, _| !self.owned_keys.contains(key));
+        after.extend(declared.clone());
+        after
+    }
+}
+
+/// What must outlast the process cannot be stored, or read back.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct NotDurable(pub String);
+
+impl From<StoreError> for NotDurable {
+    fn from(error: StoreError) -> Self {
+        Self(error.to_string())
+    }
+}
+
+/// Where the managed topics of a cluster are stored. What is stored is durable when a call returns.
+pub trait DurableTopics: Debug + Send + Sync {
+    /// Stores the id of the cluster.
+    fn pin<'a>(&'a self, cluster_id: &'a str) -> BoxFuture<'a, Result<(), NotDurable>>;
+
+    /// Replaces what is stored of a topic; `None` is none.
+    fn store<'a>(
+        &'a self,
+        topic: &'a str,
+        before: Option<&'a ManagedTopic>,
+        after: Option<&'a ManagedTopic>,
+    ) -> BoxFuture<'a, Result<(), NotDurable>>;
+}
+
+/// The managed topics of one cluster.
+#[derive(Debug)]
+pub struct ManagedTopics {
+    durable: Box<dyn DurableTopics>,
+    cluster_id: Mutex<Option<String>>,
+    topics: Mutex<BTreeMap<String, ManagedTopic>>,
+}
+
+const CLUSTER_ID: &[u8] = b"cluster-id";
+
+impl ManagedTopics {
+    /// Topics that are stored in `durable`, of the cluster with this id if that is known already.
+    pub fn new(durable: Box<dyn DurableTopics>, cluster_id: Option<String>) -> Self {
+        Self {
+            durable,
+            cluster_id: Mutex::new(cluster_id),
+            topics: Mutex::default(),
+        }
+    }
+
+    /// Topics in a file, which is created if it is not there.
+    ///
+    /// # Errors
+    /// When another process has it open, or it is damaged.
+    pub fn open(path: &Path) -> Result<Self, StoreError> {
+        let store = Store::open(path)?;
+        let known = store.get(Table::Engine, CLUSTER_ID)?;
+        let mut topics = BTreeMap::new();
+        for (name, text) in store.scan(Table::Topics)? {
+            let topic = serde_json::from_slice(&text).map_err(|error| StoreError::Unreadable {
+                path: path.to_owned(),
+                reason: error.to_string(),
+            })?;
+            topics.insert(String::from_utf8_lossy(&name).into_owned(), topic);
+        }
+        let known = known.map(|id| String::from_utf8_lossy(&id).into_owned());
+        let opened = Self::new(Box::new(store), known);
+        *opened.topics.lock() = topics;
+        Ok(opened)
+    }
+
+    /// Whether these are topics of the cluster with this id. The first one that is asked about is it from
+    /// then on.
+    ///
+    /// # Errors
+    /// When the id cannot be stored.
+    pub async fn is_about(&self, cluster_id: &str) -> Result<bool, NotDurable> {
+        if let Some(known) = &*self.cluster_id.lock() {
+            return Ok(known == cluster_id);
+        }
+        self.durable.pin(cluster_id).await?;
+        *self.cluster_id.lock() = Some(cluster_id.to_owned());
+        Ok(true)
+    }
+
+    /// A topic; a new one where there is none of this name.
+    pub fn get(&self, topic: &str) -> ManagedTopic {
+        self.topics.lock().get(topic).cloned().unwrap_or_default()
+    }
+
+    /// Every topic by name.
+    pub fn all(&self) -> Vec<(String, ManagedTopic)> {
+        let topics = self.topics.lock();
+        topics
+            .iter()
+            .map(|(name, topic)| (name.clone(), topic.clone()))
+            .collect()
+    }
+
+    /// Stores a topic; it is durable when this returns.
+    ///
+    /// # Errors
+    /// When it cannot be stored.
+    pub async fn put(&self, topic: &str, managed: &ManagedTopic) -> Result<(), NotDurable> {
+        let before = self.topics.lock().get(topic).cloned();
+        self.durable.store(topic, before.as_ref(), Some(managed)).await?;
+        self.recall(topic, managed.clone());
+        Ok(())
+    }
+
+    /// Takes a topic over from what is stored of it.
+    pub fn recall(&self, topic: &str, managed: ManagedTopic) {
+        self.topics.lock().insert(topic.to_owned(), managed);
+    }
+
+    /// Keeps a topic for its owner, which no longer exists. A pending change is dropped; one that is being
+    /// verified is still ended.
+    pub fn release(&self, topic: &str) {
+        if let Some(managed) = self.topics.lock().get_mut(topic)
+            && let Some(owner) = managed.owner.take()
+        {
+            (managed.retained_for, managed.pending) = (Some(owner), None);
+        }
+    }
+
+    /// Replaces the verdict on the pending change of a topic, in memory.
+    pub fn set_pending_verdict(&self, topic: &str, verdict: Verdict) {
+        let mut topics = self.topics.lock();
+        if let Some(pending) = topics.get_mut(topic).and_then(|managed| managed.pending.as_mut()) {
+            pending.verdict = verdict;
+        }
+    }
+
+    /// Forgets a topic unless it has an owner, in memory.
+    pub fn forget_unowned(&self, topic: &str) {
+        let mut topics = self.topics.lock();
+        if topics.get(topic).is_some_and(|managed| managed.owner.is_none()) {
+            topics.remove(topic);
+        }
+    }
+
+    /// Forgets a topic.
+    ///
+    /// # Errors
+    /// When that cannot be stored.
+    pub async fn remove(&self, topic: &str) -> Result<(), NotDurable> {
+        let before = self.topics.lock().get(topic).cloned();
+        self.durable.store(topic, before.as_ref(), None).await?;
+        self.topics.lock().remove(topic);
+        Ok(())
+    }
+}
+
+impl DurableTopics for Store {
+    fn pin<'a>(&'a self, cluster_id: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
+        let mut batch = Batch::new();
+        batch.put(Table::Engine, CLUSTER_ID, cluster_id);
+        async move { Ok(self.write(batch).await?) }.boxed()
+    }
+
+    fn store<'a>(
+        &'a self,
+        topic: &'a str,
+        _: Option<&'a ManagedTopic>,
+        after: Option<&'a ManagedTopic>,
+    ) -> BoxFuture<'a, Result<(), NotDurable>> {
+        let mut batch = Batch::new();
+        match after {
+            Some(managed) => _ = batch.put_json(Table::Topics, topic, managed),
+            None => _ = batch.remove(Table::Topics, topic),
+        }
+        async move { Ok(self.write(batch).await?) }.boxed()
+    }
+}

@@ -1,0 +1,82 @@
+//! What a change has cost that was in force for a moment.
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use tidemark_core::contract::{ReadersPolicy, Verdict};
+use tidemark_core::keys::shortened;
+use tidemark_core::note::NotedLog;
+use tidemark_core::retention::{CountedPosition, counted_readers};
+
+use crate::observe::state::ClusterState;
+
+/// Records that were deleted before a reader had read them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeletedUnread {
+    /// The reader.
+    pub reader: Arc<str>,
+    /// The partition.
+    pub partition: i32,
+    /// How many, as a span of offsets.
+    pub records: i64,
+    /// Whether the reader is below every position that was proved safe: it moved back after the check.
+    pub moved_back: bool,
+}
+
+impl fmt::Display for DeletedUnread {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (reader, partition, records) = (shortened(&self.reader), self.partition, self.records);
+        write!(
+            formatter,
+            "group {reader}, partition {partition}: up to {records} records"
+        )
+    }
+}
+
+/// What has to be noted of a check for [`lost_since`].
+pub fn noted_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Verdict) -> Vec<NotedLog> {
+    let bounds = verdict
+        .partitions
+        .iter()
+        .map(|found| (found.partition, found.would_be_start));
+    let bounds: BTreeMap<i32, i64> = bounds.collect();
+    let logs = state.logs_of(topic).into_iter().map(|(partition, log)| NotedLog {
+        log_start: log.log_start,
+        safe_from: bounds.get(&partition).copied().unwrap_or(log.log_start),
+    });
+    logs.collect()
+}
+
+/// What was deleted behind the readers of `topic` since its logs were `noted`, the most first; `None` where a
+/// reader or a log is unknown.
+pub fn lost_since(
+    noted: &[NotedLog],
+    state: &ClusterState,
+    topic: &Arc<str>,
+    policy: &ReadersPolicy,
+) -> Option<Vec<DeletedUnread>> {
+    let readers = counted_readers(state.readers(topic), policy);
+    let logs: BTreeMap<_, _> = state.logs_of(topic).into_iter().collect();
+    let mut lost = Vec::new();
+    for (partition, before) in (0..).zip(noted) {
+        let log = logs.get(&partition)?;
+        if log.log_start > before.log_start && !state.groups.incomplete.is_empty() {
+            return None;
+        }
+        lost.extend(readers.iter().filter_map(|reader| {
+            let CountedPosition::At(position) = reader.counted_position(partition, log.high_watermark)?
+            else {
+                return None;
+            };
+            let next = position.max(before.log_start);
+            (next < log.log_start).then(|| DeletedUnread {
+                reader: Arc::clone(&reader.reader.name),
+                partition,
+                records: log.log_start.saturating_sub(next),
+                moved_back: next < before.safe_from,
+            })
+        }));
+    }
+    lost.sort_by_key(|lost| std::cmp::Reverse(lost.records));
+    (!noted.is_empty()).then_some(lost)
+}

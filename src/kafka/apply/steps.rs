@@ -1,0 +1,243 @@
+//! Applies a lowering to a cluster, where check and change are not atomic: check, note, alter, verify, and
+//! roll back where a reader moved in between.
+//!
+//! Pure: [`Apply::next`] names the step to take, [`Apply::report`] takes its result. The [`Note`] is stored
+//! before the cluster is altered and dropped after the last step, so that a restart at any point continues
+//! where the change may be in force ([`Apply::resume`]).
+pub use tidemark_core::note::Note;
+use tidemark_core::settings::Overrides;
+use tidemark_protocol::admin::{ConfigEdit, ConfigOperation};
+
+/// The next thing to do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    /// Ask the cluster whether it would take these edits (`validate_only`): rights, policies, values.
+    Ask(Vec<ConfigEdit>),
+    /// Check every reader under the new settings.
+    Check,
+    /// Store this note.
+    Store(Note),
+    /// Alter the topic: all edits in one request, of which Kafka takes all or none.
+    Alter(Vec<ConfigEdit>),
+    /// Wait for this long, ms: a broker takes a moment to apply settings, and a reader to move.
+    Wait(u64),
+    /// Read the settings back from the broker of every replica, and check every reader again.
+    Verify,
+    /// Set these overrides back.
+    RollBack(Vec<ConfigEdit>),
+    /// Remove the stored note.
+    DropNote,
+    /// There is nothing left to do.
+    Finish(ApplyOutcome),
+}
+
+/// What came of a change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ApplyOutcome {
+    /// In force, and no reader lost a record by it.
+    Applied,
+    /// Not applied: a reader would lose records, or that is unknown. It stays pending.
+    Blocked,
+    /// The cluster does not take it.
+    Rejected,
+    /// It was in force for a moment, and was rolled back.
+    RolledBack,
+    /// It did not arrive at the cluster, or could not be noted. It stays pending.
+    NotApplied,
+}
+
+/// The result of a step.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum StepResult {
+    /// Done.
+    Done,
+    /// The cluster refuses it.
+    Refused,
+    /// No response, or one that leaves the outcome of the change unknown.
+    Failed,
+    /// The result of [`Step::Check`]: whether every reader is proved safe.
+    Checked(bool),
+    /// The result of [`Step::Verify`].
+    Verified(Verification),
+}
+
+/// What the cluster reports after a change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Verification {
+    /// The overrides of the topic now; `None` where brokers disagree or do not answer.
+    pub overrides: Option<Overrides>,
+    /// Whether every reader is proved safe under them; a check that cannot be made proves nothing.
+    pub readers_are_safe: bool,
+}
+
+/// How long to wait before the second verification, ms.
+const VERIFY_AGAIN_MS: u64 = 1_000;
+
+/// A lowering on its way to a cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Apply {
+    note: Note,
+    state: State,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum State {
+    Asking,
+    Checking,
+    Storing,
+    Altering,
+    Verifying {
+        again: bool,
+    },
+    Backoff,
+    RollingBack {
+        from: Overrides,
+    },
+    /// No broker shows the change, but they may lag behind the controller: it is overwritten.
+    Withdrawing(Vec<ConfigEdit>),
+    ConfirmingRollback,
+    Dropping(ApplyOutcome),
+    Finished(ApplyOutcome),
+}
+
+impl Apply {
+    /// A change that was not begun.
+    pub fn new(note: Note) -> Self {
+        Self {
+            note,
+            state: State::Asking,
+        }
+    }
+
+    /// A change whose note was found at a start: it may be in force.
+    pub fn resume(note: Note) -> Self {
+        Self {
+            note,
+            state: State::Verifying { again: false },
+        }
+    }
+
+    /// The edits that make the change.
+    pub fn edits(&self) -> Vec<ConfigEdit> {
+        edits(&self.note.before, &self.note.after)
+    }
+
+    /// The edits that would take all of it back.
+    pub fn undo(&self) -> Vec<ConfigEdit> {
+        edits(&self.note.after, &self.note.before)
+    }
+
+    /// The step to take now.
+    pub fn next(&self) -> Step {
+        match &self.state {
+            State::Asking => Step::Ask(self.edits()),
+            State::Checking => Step::Check,
+            State::Storing => Step::Store(self.note.clone()),
+            State::Altering => Step::Alter(self.edits()),
+            State::Verifying { .. } | State::ConfirmingRollback => Step::Verify,
+            State::Backoff => Step::Wait(VERIFY_AGAIN_MS),
+            State::RollingBack { from } => Step::RollBack(self.edits_back(from)),
+            State::Withdrawing(edits) => Step::RollBack(edits.clone()),
+            State::Dropping(_) => Step::DropNote,
+            State::Finished(outcome) => Step::Finish(*outcome),
+        }
+    }
+
+    /// Takes the result of the step.
+    #[must_use]
+    pub fn report(self, result: &StepResult) -> Self {
+        let state = match (&self.state, result) {
+            (State::Asking, StepResult::Done) => State::Checking,
+            (State::Asking, StepResult::Refused) => State::Finished(ApplyOutcome::Rejected),
+            (State::Asking | State::Checking, StepResult::Failed) => {
+                State::Finished(ApplyOutcome::NotApplied)
+            }
+            (State::Checking, StepResult::Checked(true)) => State::Storing,
+            (State::Checking, StepResult::Checked(false)) => State::Finished(ApplyOutcome::Blocked),
+            (State::Storing, StepResult::Done) => State::Altering,
+            // It may be stored all the same.
+            (State::Storing, _) => State::Dropping(ApplyOutcome::NotApplied),
+            (State::Altering, StepResult::Refused) => State::Dropping(ApplyOutcome::Rejected),
+            // After a lost response the change may be in force.
+            (State::Altering, _) => State::Verifying { again: false },
+            (State::Verifying { again }, StepResult::Verified(found)) => self.verified(*again, found),
+            (State::Backoff, _) => State::Verifying { again: true },
+            (State::RollingBack { .. }, StepResult::Done) => State::ConfirmingRollback,
+            (State::Withdrawing(_), StepResult::Done) => State::Dropping(ApplyOutcome::NotApplied),
+            (State::ConfirmingRollback, StepResult::Verified(found)) => self.rolled_back(found),
+            (State::Dropping(outcome), StepResult::Done) => State::Finished(*outcome),
+            // Whatever failed is repeated.
+            (state, _) => state.clone(),
+        };
+        Self { state, ..self }
+    }
+
+    fn verified(&self, again: bool, found: &Verification) -> State {
+        let Some(overrides) = &found.overrides else {
+            // A check that cannot be made is as bad as a reader at risk: the settings from before cost no
+            // reader anything.
+            return State::RollingBack {
+                from: self.note.after.clone(),
+            };
+        };
+        if self.edits_back(overrides).is_empty() {
+            let mut undo = self.undo();
+            undo.retain(|edit| overrides.get(&edit.name) == edit.value.as_ref());
+            return match undo.is_empty() {
+                true => State::Dropping(ApplyOutcome::NotApplied),
+                false => State::Withdrawing(undo),
+            };
+        }
+        match (found.readers_are_safe, again) {
+            (false, _) => State::RollingBack {
+                from: overrides.clone(),
+            },
+            (true, false) => State::Backoff,
+            (true, true) => State::Dropping(ApplyOutcome::Applied),
+        }
+    }
+
+    fn rolled_back(&self, found: &Verification) -> State {
+        match &found.overrides {
+            Some(overrides) if self.edits_back(overrides).is_empty() => {
+                State::Dropping(ApplyOutcome::RolledBack)
+            }
+            Some(overrides) => State::RollingBack {
+                from: overrides.clone(),
+            },
+            None => State::ConfirmingRollback,
+        }
+    }
+
+    /// The edits that take this change back, and nothing that others changed since: a key whose value is not
+    /// ours any more stays.
+    fn edits_back(&self, now: &Overrides) -> Vec<ConfigEdit> {
+        let mut back = self.undo();
+        back.retain(|edit| now.get(&edit.name) == self.note.after.get(&edit.name));
+        back
+    }
+}
+
+/// The edits that turn one set of overrides into another.
+pub fn edits(from: &Overrides, to: &Overrides) -> Vec<ConfigEdit> {
+    let set = to
+        .iter()
+        .filter(|(key, value)| from.get(*key) != Some(value))
+        .map(|(key, value)| ConfigEdit {
+            name: key.clone(),
+            operation: ConfigOperation::Set,
+            value: Some(value.clone()),
+        });
+    let unset = from
+        .keys()
+        .filter(|key| !to.contains_key(*key))
+        .map(|key| ConfigEdit {
+            name: key.clone(),
+            operation: ConfigOperation::Delete,
+            value: None,
+        });
+    set.chain(unset).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,75 @@
+//! How far a lowering can go without a reader losing a record (`onLoss: Clamp`).
+use std::sync::Arc;
+
+use futures::{StreamExt as _, TryStreamExt as _};
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::retention::counted_readers;
+use tidemark_protocol::error_code::ErrorCode;
+
+use super::bounds::{ReaderCheck, Unread};
+use super::error::PlanError;
+use super::lowering::Lowering;
+use super::settings::SettingsChange;
+use super::unread::unread;
+use crate::client::{ClusterClient, ClusterError, TopicPartition};
+use crate::observe::state::ClusterState;
+
+/// Partitions that are checked in one batch.
+const AT_ONCE: usize = 8;
+
+/// The least `retention.ms` under which the time rule leaves every reader its next record, up to a minute,
+/// ms: the age of the oldest one and the headroom.
+///
+/// One reader settles a partition: what the slowest one has not read, a quicker one has before it or still
+/// ahead.
+///
+/// # Errors
+/// When a broker that has to be asked does not answer.
+pub async fn least_retention_ms(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    topic: &Arc<str>,
+    policy: &ReadersPolicy,
+    now_ms: i64,
+) -> Result<i64, PlanError> {
+    let failed = |error| PlanError::Topic(topic.to_string(), error);
+    let unknown = || failed(ClusterError::from(ErrorCode::UnknownTopicOrPartition));
+    let metadata = state.topics.get(topic).ok_or_else(unknown)?;
+    let metadata = metadata.as_ref().map_err(|error| failed(error.clone()))?;
+    let settings = SettingsChange::read(client, topic, &metadata.brokers(), &[]).await?;
+    let check = ReaderCheck {
+        lowering: Lowering::DELETION,
+        now_ms,
+        headroom_ms: policy.headroom_ms.unwrap_or(settings.headroom_ms),
+    };
+    let readers = counted_readers(state.readers(topic), policy);
+    let numbers: Vec<i32> = metadata.partitions.keys().copied().collect();
+    let (readers, check, failed, unknown) = (&readers, &check, &failed, &unknown);
+    let partitions = futures::stream::iter(numbers).map(|partition| async move {
+        let key = TopicPartition {
+            topic: Arc::clone(topic),
+            partition,
+        };
+        let log = state.logs.get(&key).ok_or_else(unknown)?;
+        let log = log.as_ref().map_err(|error| failed(error.clone()))?;
+        let positions = readers
+            .iter()
+            .filter_map(|reader| reader.counted_position(partition, log.high_watermark));
+        let Some(slowest) = positions
+            .map(|position| position.next_offset(log.log_start))
+            .min()
+        else {
+            return Ok::<i64, PlanError>(0);
+        };
+        let unread = unread(client, &key, slowest, log.high_watermark, None).await;
+        Ok(match unread.map_err(failed)? {
+            Some(Unread::Data { max_timestamp, .. }) => check.least_retention_ms(max_timestamp),
+            Some(Unread::Nothing) => 0,
+            None => i64::MAX,
+        })
+    });
+    partitions
+        .buffered(AT_ONCE)
+        .try_fold(0, async |least: i64, needed| Ok(least.max(needed)))
+        .await
+}

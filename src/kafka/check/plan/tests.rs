@@ -1,0 +1,138 @@
+use std::sync::atomic::Ordering;
+
+use tidemark_core::contract::WhenNone;
+
+use super::*;
+use crate::fake_client::{FakeClient, FakeGroup, group, orders};
+
+const NOW: i64 = 1_700_000_000_000;
+const HOUR: i64 = 3_600_000;
+
+/// Ten records, one an hour, the last one an hour old.
+fn hourly() -> Vec<i64> {
+    (0..10).map(|offset| NOW - (10 - offset) * HOUR).collect()
+}
+
+async fn planned(client: &FakeClient, config: &[(&str, i64)]) -> Verdict {
+    let config = config
+        .iter()
+        .map(|(key, value)| ((*key).to_owned(), value.to_string()));
+    let mut desired = DesiredTopic {
+        config: config.collect(),
+        ..DesiredTopic::default()
+    };
+    desired.readers.when_none = WhenNone::Refuse;
+    let state = ClusterState::observe(client, None).await.unwrap();
+    plan(client, &state, &"orders".into(), &desired, NOW)
+        .await
+        .unwrap()
+}
+
+fn outcome(verdict: &Verdict) -> (Outcome, Reason) {
+    (verdict.verdict, verdict.reason)
+}
+
+#[tokio::test]
+async fn a_reader_behind_is_named_with_what_it_may_lose() {
+    let client = FakeClient::new(hourly(), vec![group("billing", 2), group("audit", 9)]);
+    let verdict = planned(&client, &[("retention.ms", 3 * HOUR)]).await;
+    assert_eq!(outcome(&verdict), (Outcome::Refused, Reason::SlowReader));
+    let expected = "orders: retention.ms 7d → 3h blocked: group billing, partition 0: committed offset 2, new log start at most 9, \
+        up to 7 unread records (2-8) may be deleted. ";
+    assert!(verdict.message.starts_with(expected), "{}", verdict.message);
+    assert!(verdict.message.ends_with(NOT_ATOMIC), "{}", verdict.message);
+    assert!(!verdict.partitions[0].exact && !verdict.readers_at_risk[0].certain);
+}
+
+#[tokio::test]
+async fn a_reader_that_keeps_up_lets_a_lowering_in() {
+    let client = FakeClient::new(hourly(), vec![group("audit", 9)]);
+    let verdict = planned(&client, &[("retention.ms", 3 * HOUR)]).await;
+    assert_eq!(outcome(&verdict), (Outcome::Applied, Reason::Applied));
+    assert_eq!(verdict.partitions[0].would_be_start, 9);
+}
+
+#[tokio::test]
+async fn bytes_are_counted_where_the_log_exceeds_the_limit() {
+    let client = FakeClient::new(hourly(), vec![group("audit", 6)]);
+    let at = async |limit| outcome(&planned(&client, &[("retention.bytes", limit)]).await).0;
+    assert_eq!(at(1_000).await, Outcome::Applied);
+    assert_eq!(
+        client.fetches.swap(0, Ordering::SeqCst),
+        0,
+        "the log fits, so no record is needed"
+    );
+    assert_eq!(at(400).await, Outcome::Applied);
+    assert_eq!(at(399).await, Outcome::Refused);
+}
+
+#[tokio::test]
+async fn a_raise_needs_no_reader_and_no_fetch() {
+    let mut client = FakeClient::new(hourly(), vec![group("billing", 2)]);
+    client.may_describe = false;
+    let verdict = planned(&client, &[("retention.ms", 1_000 * HOUR)]).await;
+    assert_eq!(outcome(&verdict), (Outcome::Applied, Reason::Applied));
+    let verdict = planned(&client, &[("retention.ms", 168 * HOUR)]).await;
+    assert_eq!(verdict.verdict, Outcome::Unchanged);
+    assert_eq!(client.fetches.load(Ordering::SeqCst), 0);
+    let verdict = planned(&client, &[("retention.ms", HOUR)]).await;
+    assert_eq!(outcome(&verdict), (Outcome::Refused, Reason::ReadersIncomplete));
+}
+
+#[tokio::test]
+async fn without_a_reader_a_lowering_that_takes_nothing_goes_in() {
+    let client = FakeClient::new(hourly(), Vec::new());
+    let at = async |hours| outcome(&planned(&client, &[("retention.ms", hours * HOUR)]).await);
+    assert_eq!(at(20).await, (Outcome::Applied, Reason::Applied));
+    assert_eq!(at(5).await, (Outcome::Refused, Reason::NoReadersKnown));
+}
+
+#[tokio::test]
+async fn markers_are_no_unread_data() {
+    let mut timestamps = hourly();
+    timestamps.push(-1);
+    let client = FakeClient::new(timestamps, vec![group("transactional", 10)]);
+    let verdict = planned(&client, &[("retention.ms", 0)]).await;
+    assert_eq!(outcome(&verdict), (Outcome::Applied, Reason::Applied));
+}
+
+#[tokio::test]
+async fn a_leader_that_changes_under_a_poll_has_it_made_again() {
+    let state = async |changes| {
+        let client = FakeClient::new(
+            hourly(),
+            vec![FakeGroup {
+                assigned: true,
+                ..group("billing", 2)
+            }],
+        );
+        client.leader_changes.store(changes, Ordering::SeqCst);
+        ClusterState::observe(&client, None)
+            .await
+            .unwrap()
+            .logs
+            .remove(&orders())
+            .unwrap()
+    };
+    assert!(state(2).await.is_ok());
+    let error = state(100).await.unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::NotLeaderOrFollower));
+}
+
+#[test]
+fn fewer_partitions_than_there_are_refuse_a_plan() {
+    let reason = |partitions| {
+        let mut verdict = Verdict::of(Outcome::Unchanged, Reason::Applied, String::new());
+        verdict.partition_count = 3;
+        as_applied(
+            verdict,
+            &DesiredTopic {
+                partitions,
+                ..DesiredTopic::default()
+            },
+        )
+        .reason
+    };
+    assert_eq!(reason(Some(2)), Reason::PartitionDecrease);
+    assert_eq!([None, Some(3), Some(4)].map(reason), [Reason::Applied; 3]);
+}

@@ -1,0 +1,148 @@
+//! Why a cluster gave no answer.
+use kafka_protocol::protocol::StrBytes;
+use thiserror::Error;
+use tidemark_core::telemetry::text::escaped;
+use tidemark_protocol::error_code;
+use tidemark_protocol::error_code::ErrorCode;
+
+use super::acl::NeededAcl;
+
+/// Why a call, or one partition, group or resource of it, has no answer. `broker` is `host:port`.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum ClusterError {
+    /// No connection, or it ended before the answer.
+    #[error("cannot reach the broker at {broker}: {problem}")]
+    Unreachable {
+        /// The address.
+        broker: String,
+        /// The network or TLS error.
+        problem: String,
+    },
+    /// No answer by the deadline.
+    #[error("the broker at {broker} did not answer {api} within {after_ms} ms")]
+    TimedOut {
+        /// The address.
+        broker: String,
+        /// The request.
+        api: &'static str,
+        /// The deadline of the call, ms.
+        after_ms: u64,
+    },
+    /// The broker refused the credentials.
+    #[error("the broker at {broker} refuses the credentials: {problem}")]
+    Authentication {
+        /// The address.
+        broker: String,
+        /// The broker's error message.
+        problem: String,
+    },
+    /// The broker is too old, or no Apache Kafka.
+    #[error("the broker at {broker} has {api} {}, and version {wanted} is needed; Apache Kafka 3.9 to 4.4 is supported", range(*known))]
+    Unsupported {
+        /// The address.
+        broker: String,
+        /// The request.
+        api: &'static str,
+        /// The version that is needed.
+        wanted: i16,
+        /// First and last version that it has, if any.
+        known: Option<(i16, i16)>,
+    },
+    /// An answer that is malformed, too large, or not to what was asked.
+    #[error("the broker at {broker} sent an invalid answer to {api}: {problem}")]
+    Answer {
+        /// The address.
+        broker: String,
+        /// The request.
+        api: &'static str,
+        /// Why it is invalid.
+        problem: String,
+    },
+    /// An answer larger than this client reads; ask for less at once.
+    #[error("the broker at {broker} answers {api} with {bytes} bytes, and at most {limit} are read")]
+    TooLarge {
+        /// The address.
+        broker: String,
+        /// The request.
+        api: &'static str,
+        /// The size of the answer.
+        bytes: u32,
+        /// The limit, bytes.
+        limit: usize,
+    },
+    /// The broker answered with an error.
+    #[error("{}{}", error_code::describe(*code), message.as_deref().map(|text| format!(": {text}")).unwrap_or_default())]
+    Kafka {
+        /// Kafka's error code.
+        code: i16,
+        /// The broker's error message.
+        message: Option<String>,
+    },
+}
+
+fn range(known: Option<(i16, i16)>) -> String {
+    known.map_or_else(
+        || "in no version".to_owned(),
+        |(first, last)| format!("in versions {first} to {last}"),
+    )
+}
+
+impl From<ErrorCode> for ClusterError {
+    fn from(code: ErrorCode) -> Self {
+        ClusterError::Kafka {
+            code: code.code(),
+            message: None,
+        }
+    }
+}
+
+impl ClusterError {
+    /// An error unless `code` is 0. The broker's message is truncated and made safe for a terminal.
+    pub(super) fn check(code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
+        const MOST: usize = 1000;
+        if code == 0 {
+            return Ok(());
+        }
+        let message = message.map(|text| escaped(&text.chars().take(MOST).collect::<String>()));
+        Err(ClusterError::Kafka { code, message })
+    }
+
+    /// Whether an ACL is missing.
+    pub fn is_denied(&self) -> bool {
+        matches!(
+            self.code(),
+            Some(
+                ErrorCode::TopicAuthorizationFailed
+                    | ErrorCode::ClusterAuthorizationFailed
+                    | ErrorCode::GroupAuthorizationFailed
+            )
+        )
+    }
+
+    /// The same error; a denial gets the command that grants `acl`.
+    #[must_use]
+    pub fn needing(self, acl: NeededAcl<'_>) -> Self {
+        match self {
+            Self::Kafka { code, .. } if self.is_denied() => Self::Kafka {
+                code,
+                message: Some(format!("a permission is missing; {acl}")),
+            },
+            other => other,
+        }
+    }
+
+    /// Whether the broker certainly did not do what was asked. What it gave up waiting for, or failed in, may
+    /// be in force.
+    pub fn is_refusal(&self) -> bool {
+        let unclear = [ErrorCode::RequestTimedOut, ErrorCode::UnknownServerError];
+        self.code().is_some_and(|code| !unclear.contains(&code))
+    }
+
+    /// The broker's error code, if it answered one that Kafka 4.4 has.
+    pub fn code(&self) -> Option<ErrorCode> {
+        match self {
+            ClusterError::Kafka { code, .. } => error_code::known(*code),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! Groups, their members and positions.
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use kafka_protocol::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup;
+use kafka_protocol::messages::list_groups_response::ListedGroup;
+use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
+use kafka_protocol::messages::{
+    consumer_group_describe_response as consumer, describe_groups_response as classic,
+    share_group_describe_response as share,
+};
+use tidemark_core::telemetry::text::escaped;
+use tidemark_protocol::error_code::ErrorCode;
+use tidemark_protocol::member_protocol::assigned_partitions;
+
+use super::{ClusterError, TopicPartition};
+
+/// The protocol that a group's members speak.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub enum GroupType {
+    /// Members agree among themselves; also groups that only ever committed, and Kafka Connect.
+    Classic,
+    /// The coordinator assigns (KIP-848).
+    Consumer,
+    /// Members share partitions (KIP-932).
+    Share,
+    /// Kafka Streams by KIP-1071.
+    Streams,
+}
+
+/// A group as its coordinator lists it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupListing {
+    /// Its id.
+    pub id: Arc<str>,
+    /// Its type; `None` for one that Kafka 4.4 does not have.
+    pub kind: Option<GroupType>,
+    /// Its state in Kafka's words, such as `Stable` or `Empty`.
+    pub state: String,
+    /// Whether it has or had members that subscribe to whole topics; else its clients only commit.
+    pub subscribes: bool,
+}
+
+/// A group with its members.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupDescription {
+    /// Its state in Kafka's words.
+    pub state: String,
+    /// Who reads in it.
+    pub members: Vec<GroupMember>,
+}
+
+/// A member of a group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupMember {
+    /// The client id it names itself by.
+    pub client_id: String,
+    /// The address it connects from.
+    pub host: String,
+    /// The partitions it reads.
+    pub assigned: BTreeSet<TopicPartition>,
+}
+
+/// Where a group is: the next offset it reads of each partition. `Ok(None)`: it has no position there.
+pub type Positions = BTreeMap<TopicPartition, Result<Option<i64>, ClusterError>>;
+
+impl GroupType {
+    fn named(name: &str) -> Option<Self> {
+        // Names are compared without regard to case, as Kafka does.
+        match name.to_ascii_lowercase().as_str() {
+            "classic" => Some(GroupType::Classic),
+            "consumer" => Some(GroupType::Consumer),
+            "share" => Some(GroupType::Share),
+            "streams" => Some(GroupType::Streams),
+            _ => None,
+        }
+    }
+}
+
+impl From<ListedGroup> for GroupListing {
+    fn from(group: ListedGroup) -> Self {
+        Self {
+            id: Arc::from(group.group_id.as_str()),
+            kind: GroupType::named(&group.group_type),
+            subscribes: !group.protocol_type.is_empty(),
+            state: group.group_state.to_string(),
+        }
+    }
+}
+
+/// Partitions by the name of their topic.
+fn partitions<'a>(topics: impl Iterator<Item = (&'a str, &'a [i32])>) -> BTreeSet<TopicPartition> {
+    let mut assigned = BTreeSet::new();
+    for (topic, partitions) in topics {
+        let topic: Arc<str> = Arc::from(topic);
+        assigned.extend(partitions.iter().map(|partition| TopicPartition {
+            topic: Arc::clone(&topic),
+            partition: *partition,
+        }));
+    }
+    assigned
+}
+
+impl GroupDescription {
+    /// A group of consumers that assign among themselves. The leader's assignment is opaque to the broker,
+    /// and only that of consumers names partitions.
+    pub(super) fn classic(group: classic::DescribedGroup) -> Result<Self, ClusterError> {
+        ClusterError::check(group.error_code, None)?;
+        if group.group_state.as_str() == "Dead" {
+            // How version 5 reports that there is no such group.
+            return Err(ErrorCode::GroupIdNotFound.into());
+        }
+        let of_consumers = group.protocol_type.as_str() == "consumer";
+        let members = group.members.into_iter().map(|member| {
+            let topics = match of_consumers {
+                true => {
+                    assigned_partitions(&member.member_assignment).ok_or_else(|| ClusterError::Kafka {
+                        code: ErrorCode::InconsistentGroupProtocol.code(),
+                        message: Some(format!(
+                            "the assignment of {} is malformed",
+                            escaped(&member.client_id)
+                        )),
+                    })?
+                }
+                false => Vec::new(),
+            };
+            let topics = topics
+                .iter()
+                .map(|(topic, partitions)| (topic.as_str(), partitions.as_slice()));
+            Ok(GroupMember {
+                client_id: member.client_id.to_string(),
+                host: member.client_host.to_string(),
+                assigned: partitions(topics),
+            })
+        });
+        Ok(Self {
+            state: group.group_state.to_string(),
+            members: members.collect::<Result<_, ClusterError>>()?,
+        })
+    }
+
+    /// A group of the protocol of KIP-848.
+    pub(super) fn consumer(group: consumer::DescribedGroup) -> Result<Self, ClusterError> {
+        ClusterError::check(group.error_code, group.error_message.as_ref())?;
+        let members = group.members.into_iter().map(|member| {
+            // A partition moves to its next member with the committed offset; both sides count.
+            let topics = [&member.assignment, &member.target_assignment].into_iter();
+            let topics = topics.flat_map(|assignment| &assignment.topic_partitions);
+            GroupMember {
+                client_id: member.client_id.to_string(),
+                host: member.client_host.to_string(),
+                assigned: partitions(
+                    topics.map(|topic| (topic.topic_name.as_str(), topic.partitions.as_slice())),
+                ),
+            }
+        });
+        Ok(Self {
+            state: group.group_state.to_string(),
+            members: members.collect(),
+        })
+    }
+
+    /// A share group.
+    pub(super) fn share(group: share::DescribedGroup) -> Result<Self, ClusterError> {
+        ClusterError::check(group.error_code, group.error_message.as_ref())?;
+        let members = group.members.into_iter().map(|member| {
+            let topics = member.assignment.topic_partitions.iter();
+            GroupMember {
+                client_id: member.client_id.to_string(),
+                host: member.client_host.to_string(),
+                assigned: partitions(
+                    topics.map(|topic| (topic.topic_name.as_str(), topic.partitions.as_slice())),
+                ),
+            }
+        });
+        Ok(Self {
+            state: group.group_state.to_string(),
+            members: members.collect(),
+        })
+    }
+}
+
+/// Committed offsets of a group.
+pub(super) fn committed(group: OffsetFetchResponseGroup) -> Result<Positions, ClusterError> {
+    ClusterError::check(group.error_code, None)?;
+    let mut positions = Positions::new();
+    for topic in group.topics {
+        let name: Arc<str> = Arc::from(topic.name.as_str());
+        positions.extend(topic.partitions.into_iter().map(|partition| {
+            // Only what was committed is in this answer, so a negative offset is a reader too.
+            let position =
+                ClusterError::check(partition.error_code, None).map(|()| Some(partition.committed_offset));
+            let key = TopicPartition {
+                topic: Arc::clone(&name),
+                partition: partition.partition_index,
+            };
+            (key, position)
+        }));
+    }
+    Ok(positions)
+}
+
+/// Start offsets of a share group.
+pub(super) fn shared(group: DescribeShareGroupOffsetsResponseGroup) -> Result<Positions, ClusterError> {
+    ClusterError::check(group.error_code, group.error_message.as_ref())?;
+    let mut positions = Positions::new();
+    for topic in group.topics {
+        let name: Arc<str> = Arc::from(topic.topic_name.as_str());
+        positions.extend(topic.partitions.into_iter().map(|partition| {
+            let position = ClusterError::check(partition.error_code, partition.error_message.as_ref())
+                .map(|()| (partition.start_offset >= 0).then_some(partition.start_offset));
+            let key = TopicPartition {
+                topic: Arc::clone(&name),
+                partition: partition.partition_index,
+            };
+            (key, position)
+        }));
+    }
+    Ok(positions)
+}

@@ -1,0 +1,163 @@
+//! What is asked of an Apache Kafka cluster, and of which broker.
+//!
+//! [`ClusterClient`] is the only way to a cluster; nothing above it knows connections, versions or messages.
+//! Brokers: Apache Kafka 3.9 to 4.4. No call joins a group, commits a position or deletes records.
+mod acl;
+mod broker;
+mod command_config;
+mod connection;
+mod error;
+mod groups;
+#[cfg(test)]
+mod hostile_tests;
+mod kafka_client;
+mod loaded;
+mod offsets;
+mod options;
+mod properties;
+mod requests;
+mod routing;
+mod sasl;
+mod settings;
+mod streams_groups;
+mod topics;
+mod traffic;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+use std::sync::Arc;
+
+pub use acl::NeededAcl;
+pub use command_config::{CommandConfig, CommandConfigError};
+pub use error::ClusterError;
+pub use groups::{GroupDescription, GroupListing, GroupMember, GroupType, Positions};
+pub use kafka_client::KafkaClient;
+pub use loaded::Coordinators;
+pub use offsets::{FetchedBatches, ListedOffset, OffsetAt, TopicPartition};
+pub use options::ConnectOptions;
+pub use requests::read_as_any_answer;
+pub use sasl::{Credentials, PasswordMechanism};
+pub use settings::{DEFAULTS_IN_OTHER_UNITS, Setting};
+pub use tidemark_net::secret::Secret;
+pub use tidemark_net::tls::client::{ClientCertificate, tls_connector};
+use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
+pub use topics::{BrokerEndpoint, ClusterDescription, PartitionMetadata, ReplicaOnDisk, TopicMetadata};
+pub use traffic::Traffic;
+use uuid::Uuid;
+
+/// An answer for each key that was asked for, or why there is none. A broker that cannot be reached fails
+/// only its own keys.
+pub type Answers<K, V> = BTreeMap<K, Result<V, ClusterError>>;
+
+/// One Apache Kafka cluster.
+///
+/// Every call ends by its deadline. Reads are repeated on another leader, coordinator or controller when
+/// theirs has moved; an error that is left after that is the caller's to read, per partition, group or
+/// resource. A write whose error is no [refusal](ClusterError::is_refusal) may still be in force: read back.
+/// Brokers learn of a change a moment after it was taken.
+pub trait ClusterClient: Debug + Send + Sync + 'static {
+    /// The cluster's id, controller and brokers, and whether this client may Describe the cluster.
+    fn describe_cluster(&self) -> impl Future<Output = Result<ClusterDescription, ClusterError>> + Send;
+
+    /// Topics by name with id, leaders and replicas; `None` for all that this client may Describe.
+    fn metadata(
+        &self,
+        topics: Option<&BTreeSet<Arc<str>>>,
+    ) -> impl Future<Output = Result<Answers<Arc<str>, TopicMetadata>, ClusterError>> + Send;
+
+    /// One offset of each partition, from its leader. `Ok(None)` is Kafka's −1: no record is at or after that
+    /// time. A leader that does not know its high watermark yet is an error, `OFFSET_NOT_AVAILABLE`.
+    fn list_offsets(
+        &self,
+        partitions: &BTreeMap<TopicPartition, OffsetAt>,
+    ) -> impl Future<Output = Answers<TopicPartition, Option<ListedOffset>>> + Send;
+
+    /// What a broker has on its disks of these topics, or of all with `None`. Keys are log directories; one
+    /// that is offline is an error. Needs Describe on the cluster.
+    fn log_directories(
+        &self,
+        broker: i32,
+        topics: Option<&BTreeMap<Arc<str>, Vec<i32>>>,
+    ) -> impl Future<Output = Result<Answers<String, Vec<ReplicaOnDisk>>, ClusterError>> + Send;
+
+    /// Settings as `broker` has them, in the order asked; defaults differ between brokers. No `keys`: all.
+    fn settings(
+        &self,
+        broker: i32,
+        resources: &[ConfigResource],
+        keys: &[&str],
+    ) -> impl Future<Output = Result<Vec<Result<Vec<Setting>, ClusterError>>, ClusterError>> + Send;
+
+    /// Groups of every type whose coordinator is `broker`. Kafka silently leaves out groups that this client
+    /// may not Describe.
+    fn list_groups(
+        &self,
+        broker: i32,
+    ) -> impl Future<Output = Result<Vec<GroupListing>, ClusterError>> + Send;
+
+    /// Whether these coordinators are known to have loaded their groups. Before that they list none, without
+    /// an error.
+    fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool;
+
+    /// Waits for a moment until they have. `listed` has the groups that were just listed, each with its
+    /// broker: their coordinators are not asked. Returns whether any other was, so that the list may be
+    /// outdated.
+    fn load_groups(
+        &self,
+        coordinators: &Coordinators,
+        listed: &[(i32, GroupListing)],
+    ) -> impl Future<Output = Result<bool, ClusterError>> + Send;
+
+    /// State and members of groups, with what each member is assigned.
+    fn describe_groups(
+        &self,
+        groups: &BTreeMap<Arc<str>, GroupType>,
+    ) -> impl Future<Output = Answers<Arc<str>, GroupDescription>> + Send;
+
+    /// Committed offsets of classic, consumer and streams groups on all topics, those of open transactions
+    /// left out (`require_stable=false`). A share group has none here, and no error either.
+    fn committed_offsets(
+        &self,
+        groups: &BTreeSet<Arc<str>>,
+    ) -> impl Future<Output = Answers<Arc<str>, Positions>> + Send;
+
+    /// Start offsets of share groups on all topics.
+    fn share_group_offsets(
+        &self,
+        groups: &BTreeSet<Arc<str>>,
+    ) -> impl Future<Output = Answers<Arc<str>, Positions>> + Send;
+
+    /// Whole batches from the one that holds `offset` on, up to `max_bytes`, but at least one. Kafka answers
+    /// from one segment only.
+    fn fetch(
+        &self,
+        partition: &TopicPartition,
+        offset: i64,
+        max_bytes: i32,
+    ) -> impl Future<Output = Result<FetchedBatches, ClusterError>> + Send;
+
+    /// Changes settings of a topic, all or none; with `validate_only` only asks whether the cluster would.
+    fn alter_topic(
+        &self,
+        topic: &str,
+        edits: &[ConfigEdit],
+        validate_only: bool,
+    ) -> impl Future<Output = Result<(), ClusterError>> + Send;
+
+    /// Creates a topic with `replicas` of each partition (`None`: the broker's default), and returns its id.
+    fn create_topic(
+        &self,
+        topic: &NewTopic,
+        replicas: Option<i16>,
+    ) -> impl Future<Output = Result<Uuid, ClusterError>> + Send;
+
+    /// Raises the number of partitions of a topic to `count`.
+    fn create_partitions(
+        &self,
+        topic: &str,
+        count: i32,
+    ) -> impl Future<Output = Result<(), ClusterError>> + Send;
+
+    /// Deletes the topic with this id, whatever its name is by now.
+    fn delete_topic(&self, id: Uuid) -> impl Future<Output = Result<(), ClusterError>> + Send;
+}

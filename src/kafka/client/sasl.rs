@@ -1,0 +1,138 @@
+//! Showing a broker who this client is (SASL, KIP-43, KIP-84, KIP-255).
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use tidemark_net::secret::{Secret, read_small};
+use tidemark_protocol::scram_client::ScramClient;
+
+/// How a password is shown to a broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PasswordMechanism {
+    /// As it is: only for TLS or loopback.
+    Plain,
+    /// SCRAM-SHA-256.
+    ScramSha256,
+    /// SCRAM-SHA-512.
+    ScramSha512,
+}
+
+impl PasswordMechanism {
+    /// The name it has in Kafka's settings and in the protocol.
+    pub const fn name(self) -> &'static str {
+        match self {
+            PasswordMechanism::Plain => "PLAIN",
+            PasswordMechanism::ScramSha256 => "SCRAM-SHA-256",
+            PasswordMechanism::ScramSha512 => "SCRAM-SHA-512",
+        }
+    }
+}
+
+/// Who this client is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Credentials {
+    /// A user with a password.
+    Password {
+        /// How the password is shown.
+        mechanism: PasswordMechanism,
+        /// The user's name.
+        username: String,
+        /// The user's password.
+        password: Secret,
+    },
+    /// OAUTHBEARER with a token from this file, which is read again each time.
+    TokenFile(PathBuf),
+}
+
+/// What is left to send.
+pub(super) enum Exchange {
+    Plain,
+    Bearer,
+    Scram(ScramClient),
+}
+
+impl Credentials {
+    pub(super) fn mechanism(&self) -> &'static str {
+        match self {
+            Credentials::Password { mechanism, .. } => mechanism.name(),
+            Credentials::TokenFile(_) => "OAUTHBEARER",
+        }
+    }
+
+    /// Whether others on the way to `peer` could read the password where there is no TLS.
+    pub(super) fn are_readable_on_the_way_to(&self, peer: IpAddr) -> bool {
+        let as_it_is = matches!(
+            self,
+            Credentials::Password {
+                mechanism: PasswordMechanism::Plain,
+                ..
+            }
+        );
+        as_it_is && !peer.to_canonical().is_loopback()
+    }
+
+    pub(super) fn start(&self) -> Result<(Exchange, Bytes), String> {
+        match self {
+            Credentials::Password {
+                mechanism: PasswordMechanism::Plain,
+                username,
+                password,
+            } => Ok((
+                Exchange::Plain,
+                format!("\0{username}\0{}", password.expose()).into(),
+            )),
+            Credentials::Password {
+                mechanism,
+                username,
+                password,
+            } => {
+                let (client, first) = ScramClient::start(mechanism.name(), username, password.expose())?;
+                Ok((Exchange::Scram(client), first.into()))
+            }
+            Credentials::TokenFile(file) => {
+                let token = read_small(file)?;
+                let message = [b"n,,\x01auth=Bearer ", token.trim_ascii(), b"\x01\x01"].concat();
+                Ok((Exchange::Bearer, message.into()))
+            }
+        }
+    }
+}
+
+impl Exchange {
+    /// What to send after this challenge; `None` when the broker has proved and accepted all.
+    pub(super) fn next(&mut self, challenge: &[u8]) -> Result<Option<Bytes>, String> {
+        match self {
+            Exchange::Plain => Ok(None),
+            // A challenge is the reason of a refusal; the broker sends the error itself after this (RFC 7628,
+            // 3.2.3).
+            Exchange::Bearer => Ok((!challenge.is_empty()).then(|| Bytes::from_static(b"\x01"))),
+            Exchange::Scram(client) => Ok(client.respond(challenge)?.map(Bytes::from)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_goes_as_it_is_to_this_machine_only() {
+        let is_readable = |mechanism, peer: &str| {
+            let credentials = Credentials::Password {
+                mechanism,
+                username: "tidemark".to_owned(),
+                password: Secret::new("secret"),
+            };
+            credentials.are_readable_on_the_way_to(peer.parse().unwrap())
+        };
+        for (peer, expected) in [
+            ("127.0.0.1", false),
+            ("::ffff:127.0.0.1", false),
+            ("10.0.0.7", true),
+            ("fd00::7", true),
+        ] {
+            assert_eq!(is_readable(PasswordMechanism::Plain, peer), expected, "{peer}");
+            assert!(!is_readable(PasswordMechanism::ScramSha512, peer));
+        }
+    }
+}

@@ -1,0 +1,27 @@
+//! The guard on an existing Apache Kafka cluster, over the Kafka protocol alone.
+//!
+//! Two things are weaker here than on the engine, because no disk and no lock are at hand: the would-be log
+//! start is an upper bound, and check and change are not atomic.
+pub mod apply;
+mod check;
+pub mod client;
+pub mod exporter;
+#[cfg(any(test, feature = "test-support"))]
+pub mod fake_client;
+pub mod observe;
+
+pub use apply::rollback::lost_since;
+pub use check::bounds::{
+    ClusterLog, Proof, ReaderCheck, ReaderVerdict, SizeProof, TimeProof, Unread, arrivals_bytes,
+};
+pub use check::clamp::least_retention_ms;
+pub use check::error::PlanError;
+pub use check::lowering::{Lowering, ReplicaSettings};
+pub use check::plan::{CheckedChange, as_applied, check, check_support, partition_decrease, plan};
+pub use check::settings::{CHECK_INTERVAL, DELETING_KEYS, LIMIT_KEYS};
+pub use exporter::lag::{LagPoller, Lags, ReaderLag};
+pub use exporter::limits::Lowered;
+pub use observe::declared::DeclaredByTopic;
+pub use observe::groups::{ClusterGroups, ReadersIncomplete};
+pub use observe::state::{ClusterState, LogOffsets};
+pub use observe::verdict_counts::VerdictCounts;

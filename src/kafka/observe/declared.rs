@@ -1,0 +1,132 @@
+//! Readers that a resource declares because they commit nowhere: Spark, Flink without commits, MirrorMaker's
+//! source side.
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tidemark_core::contract::{DeclaredReader, ReaderKind};
+use tidemark_core::retention::{Position, PositionState, Reader};
+use tidemark_protocol::error_code::ErrorCode;
+
+use super::state::ClusterState;
+use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
+
+/// Declared readers by topic.
+pub type DeclaredByTopic = BTreeMap<Arc<str>, Vec<DeclaredReader>>;
+
+impl ClusterState {
+    /// Finds out where the declared readers of these topics are.
+    pub async fn read_declared(
+        &mut self,
+        client: &impl ClusterClient,
+        declared: &DeclaredByTopic,
+        now_ms: i64,
+    ) {
+        self.declared = declared_readers(client, self, declared, now_ms).await;
+    }
+}
+
+/// Where they are: at the first record that is not older than `behindAtMost`, at the high watermark where
+/// there is none. One request a broker for each place in the lists, however many topics there are.
+pub async fn declared_readers(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    declared: &DeclaredByTopic,
+    now_ms: i64,
+) -> Answers<Arc<str>, Vec<Reader>> {
+    let mut readers: Answers<Arc<str>, Vec<Reader>> = declared
+        .keys()
+        .map(|topic| (Arc::clone(topic), Ok(Vec::new())))
+        .collect();
+    let longest = declared.values().map(Vec::len).max().unwrap_or(0);
+    for place in 0..longest {
+        let here = || {
+            declared
+                .iter()
+                .filter_map(move |(topic, readers)| Some((topic, readers.get(place)?)))
+        };
+        let asked = here().flat_map(|(topic, reader)| {
+            // Kafka takes times below 0 for other questions.
+            let since_ms = now_ms.saturating_sub(reader.behind_at_most_ms).max(0);
+            partitions(state, topic).map(move |partition| (partition, since_ms))
+        });
+        let asked = asked.collect();
+        let mut found = first_since(client, state, &asked).await;
+        for (topic, reader) in here() {
+            let positions = partitions(state, topic).map(|partition| {
+                let log = state.logs.get(&partition).cloned();
+                let log = log.unwrap_or_else(|| Err(ErrorCode::UnknownTopicOrPartition.into()))?;
+                let listed = found.remove(&partition).unwrap_or(Ok(None))?;
+                // Records that came after the logs were read are no part of the check.
+                let position = listed.map_or(log.high_watermark, |offset| offset.min(log.high_watermark));
+                Ok(Position::from(PositionState::At(position)))
+            });
+            let positions: Result<Vec<Position>, ClusterError> = positions.collect();
+            let Some(readers) = readers.get_mut(topic) else {
+                continue;
+            };
+            match (positions, &mut *readers) {
+                (Ok(positions), Ok(readers)) => readers.push(Reader {
+                    kind: ReaderKind::Declared,
+                    name: reader.name.as_str().into(),
+                    positions,
+                }),
+                (Err(error), _) => *readers = Err(error),
+                (Ok(_), Err(_)) => {}
+            }
+        }
+    }
+    readers
+}
+
+/// The first offset of each partition that may be stamped at or after its time, ms; `None` where all are
+/// older.
+///
+/// Kafka searches one segment only, and answers −1 as well where `DeleteRecords` took the young records of
+/// that one. So −1 is believed only if the largest timestamp of the log confirms it.
+async fn first_since(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    times: &BTreeMap<TopicPartition, i64>,
+) -> Answers<TopicPartition, Option<i64>> {
+    let asked = times
+        .iter()
+        .map(|(key, ms)| (key.clone(), OffsetAt::Time(*ms)))
+        .collect();
+    let mut found = Answers::new();
+    let mut doubted = BTreeMap::new();
+    for (partition, listed) in client.list_offsets(&asked).await {
+        let mut offset = listed.map(|listed| listed.map(|listed| listed.offset));
+        if let (Ok(None), Some(Ok(log))) = (&offset, state.logs.get(&partition))
+            && log.log_start < log.high_watermark
+        {
+            doubted.insert(partition.clone(), OffsetAt::MaxTimestamp);
+            offset = Ok(Some(log.log_start));
+        }
+        found.insert(partition, offset);
+    }
+    for (partition, newest) in client.list_offsets(&doubted).await {
+        let newest_ms = newest.ok().flatten().and_then(|newest| newest.timestamp_ms);
+        if newest_ms
+            .zip(times.get(&partition))
+            .is_some_and(|(newest_ms, since_ms)| newest_ms < *since_ms)
+        {
+            found.insert(partition, Ok(None));
+        }
+    }
+    found
+}
+
+/// The partitions of a topic in their order, which begins at 0.
+fn partitions<'a>(state: &'a ClusterState, topic: &'a Arc<str>) -> impl Iterator<Item = TopicPartition> + 'a {
+    let metadata = state
+        .topics
+        .get(topic)
+        .and_then(|metadata| metadata.as_ref().ok());
+    let numbers = metadata
+        .into_iter()
+        .flat_map(|metadata| metadata.partitions.keys());
+    numbers.map(|partition| TopicPartition {
+        topic: Arc::clone(topic),
+        partition: *partition,
+    })
+}

@@ -1,0 +1,307 @@
+//! The groups of a cluster with their positions, and whether any may be missing.
+//!
+//! Kafka leaves out silently what a client may not see, so a list is complete only where everything that
+//! could hide a group was checked. A lowering needs a complete list.
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+
+use futures::future::join_all;
+use tidemark_core::contract::ReaderKind;
+use tidemark_core::keys::shortened;
+use tidemark_core::retention::{Position, PositionState, Reader};
+use tidemark_protocol::error_code::ErrorCode;
+
+use crate::client::{
+    Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, GroupListing, GroupType,
+    NeededAcl, Positions, TopicMetadata, TopicPartition,
+};
+
+/// The topic whose partitions divide the groups among the brokers.
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+
+/// Why a group may be missing from the list, or its position from the group.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ReadersIncomplete {
+    /// `ListGroups` then leaves out groups without an error.
+    #[error(
+        "this client may not Describe the cluster, so groups can be hidden from it; {}",
+        NeededAcl::Cluster("Describe")
+    )]
+    MayNotDescribeCluster,
+    /// A group's positions are denied.
+    #[error("this client may not Describe group {}; {}", shortened(.0), NeededAcl::Groups("Describe"))]
+    MayNotDescribeGroup(Arc<str>),
+    /// A broker did not list its groups.
+    #[error("broker {broker} did not list its groups: {error}")]
+    Broker {
+        /// Its node id.
+        broker: i32,
+        /// Why.
+        error: ClusterError,
+    },
+    /// A group's positions or members cannot be read.
+    #[error("group {} cannot be read: {error}", shortened(.group))]
+    Group {
+        /// Its id.
+        group: Arc<str>,
+        /// Why.
+        error: ClusterError,
+    },
+    /// It is not known which broker has which groups, or one has not loaded them.
+    #[error("the coordinators of groups cannot be checked: {0}")]
+    Coordinators(ClusterError),
+    /// Groups moved to another broker while they were listed.
+    #[error("groups moved to another broker while they were listed")]
+    Moved,
+}
+
+impl ReadersIncomplete {
+    /// Whether an ACL is missing.
+    pub fn is_denied(&self) -> bool {
+        match self {
+            Self::MayNotDescribeCluster | Self::MayNotDescribeGroup(_) => true,
+            Self::Broker { error, .. } | Self::Group { error, .. } | Self::Coordinators(error) => {
+                error.is_denied()
+            }
+            Self::Moved => false,
+        }
+    }
+}
+
+/// The groups of a cluster, each with its positions on all topics.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClusterGroups {
+    by_topic: BTreeMap<Arc<str>, Vec<GroupPositions>>,
+    /// Why the list is not complete, if so: the first reason of each kind of request.
+    pub incomplete: Vec<ReadersIncomplete>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct GroupPositions {
+    kind: ReaderKind,
+    name: Arc<str>,
+    subscribes: bool,
+    /// By partition of one topic.
+    positions: BTreeMap<i32, PositionState>,
+}
+
+impl ClusterGroups {
+    /// Reads them: a number of requests that depends on the brokers, not on the topics. Whether groups moved
+    /// to another broker meanwhile is checked by [`check_coordinators`](Self::check_coordinators).
+    pub async fn observe(
+        client: &impl ClusterClient,
+        cluster: &ClusterDescription,
+        coordinators: &CoordinatorsOrError,
+    ) -> Self {
+        let (listings, mut incomplete) = list_loaded(client, cluster, coordinators).await;
+        if !cluster.may_describe {
+            incomplete.push(ReadersIncomplete::MayNotDescribeCluster);
+        }
+        let of_kind = |share: bool| -> BTreeSet<Arc<str>> {
+            let groups = listings.values();
+            let of_kind = groups.filter(|group| (group.kind == Some(GroupType::Share)) == share);
+            of_kind.map(|group| Arc::clone(&group.id)).collect()
+        };
+        let with_members = listings
+            .values()
+            .filter(|group| group.state != "Empty" && group.state != "Dead");
+        let with_members = with_members
+            .filter_map(|group| Some((Arc::clone(&group.id), group.kind?)))
+            .collect();
+        let (others, share) = (of_kind(false), of_kind(true));
+        let (members, committed, shared) = futures::join!(
+            client.describe_groups(&with_members),
+            answers_unless_empty(&others, client.committed_offsets(&others)),
+            answers_unless_empty(&share, client.share_group_offsets(&share)),
+        );
+        let mut groups: BTreeMap<Arc<str>, BTreeMap<TopicPartition, PositionState>> = BTreeMap::new();
+        for (group, positions) in committed.into_iter().chain(shared) {
+            match positions.and_then(known_positions) {
+                Ok(positions) => _ = groups.insert(group, positions),
+                Err(error) => incomplete.extend(unread(group, error)),
+            }
+        }
+        for (group, description) in members {
+            match description {
+                Ok(description) => {
+                    let positions = groups.entry(group).or_default();
+                    for partition in description.members.into_iter().flat_map(|member| member.assigned) {
+                        positions.entry(partition).or_insert(PositionState::Assigned);
+                    }
+                }
+                Err(error) => incomplete.extend(unread(group, error)),
+            }
+        }
+        // One missing ACL fails every group.
+        let mut kinds = HashSet::new();
+        incomplete.retain(|why| kinds.insert(std::mem::discriminant(why)));
+        Self {
+            by_topic: by_topic(groups, &listings),
+            incomplete,
+        }
+    }
+
+    /// Notes where a group may have been missed: `before` and `after` are the coordinators around the
+    /// listing.
+    pub fn check_coordinators(
+        &mut self,
+        cluster: &ClusterDescription,
+        before: &CoordinatorsOrError,
+        after: &CoordinatorsOrError,
+    ) {
+        let asked = |leader: i32| cluster.brokers.iter().any(|broker| broker.id == leader);
+        self.incomplete.extend(match (before, after) {
+            (Err(error), _) | (_, Err(error)) => Some(ReadersIncomplete::Coordinators(error.clone())),
+            (Ok(before), Ok(after)) => (before != after || after.values().any(|(leader, _)| !asked(*leader)))
+                .then_some(ReadersIncomplete::Moved),
+        });
+    }
+
+    /// Those with a position or an assignment on a topic that has `partitions` partitions.
+    pub fn readers(&self, topic: &Arc<str>, partitions: usize) -> Vec<Reader> {
+        let groups = self.by_topic.get(topic).into_iter().flatten();
+        groups.map(|group| group.reader(partitions)).collect()
+    }
+}
+
+impl GroupPositions {
+    fn reader(&self, partitions: usize) -> Reader {
+        // Kafka shows no assignment while a group is stopped or rebalances. It will get every partition
+        // again.
+        let without_commit = if self.subscribes {
+            PositionState::Assigned
+        } else {
+            PositionState::Absent
+        };
+        let known = |partition| self.positions.get(&partition).copied().unwrap_or(without_commit);
+        Reader {
+            kind: self.kind,
+            name: Arc::clone(&self.name),
+            positions: (0..).take(partitions).map(known).map(Position::from).collect(),
+        }
+    }
+}
+
+fn by_topic(
+    groups: BTreeMap<Arc<str>, BTreeMap<TopicPartition, PositionState>>,
+    listings: &BTreeMap<Arc<str>, GroupListing>,
+) -> BTreeMap<Arc<str>, Vec<GroupPositions>> {
+    let mut by_topic: BTreeMap<Arc<str>, Vec<GroupPositions>> = BTreeMap::new();
+    for (name, positions) in groups {
+        let listing = listings.get(&name);
+        let mut topics: BTreeMap<Arc<str>, BTreeMap<i32, PositionState>> = BTreeMap::new();
+        for (key, known) in positions {
+            topics.entry(key.topic).or_default().insert(key.partition, known);
+        }
+        for (topic, positions) in topics {
+            by_topic.entry(topic).or_default().push(GroupPositions {
+                kind: match listing.and_then(|listing| listing.kind) {
+                    Some(GroupType::Share) => ReaderKind::Share,
+                    _ => ReaderKind::Group,
+                },
+                name: Arc::clone(&name),
+                subscribes: listing.is_some_and(|listing| listing.subscribes),
+                positions,
+            });
+        }
+    }
+    by_topic
+}
+
+/// The leader and its epoch by partition of [`OFFSETS_TOPIC`], from its metadata: none where no group ever
+/// committed.
+pub type CoordinatorsOrError = Result<Coordinators, ClusterError>;
+
+/// Who coordinates the groups by the metadata of [`OFFSETS_TOPIC`].
+pub fn coordinators(offsets_topic: Option<Result<TopicMetadata, ClusterError>>) -> CoordinatorsOrError {
+    let metadata = match offsets_topic {
+        Some(Ok(metadata)) => metadata,
+        Some(Err(error)) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => return Err(error),
+        Some(Err(_)) | None => return Ok(BTreeMap::new()),
+    };
+    let leaders = metadata.partitions.into_iter();
+    leaders
+        .map(|(partition, metadata)| Ok((partition, (metadata.leader?, metadata.leader_epoch))))
+        .collect()
+}
+
+/// The groups by id, from coordinators that have loaded them.
+async fn list_loaded(
+    client: &impl ClusterClient,
+    cluster: &ClusterDescription,
+    coordinators: &CoordinatorsOrError,
+) -> (BTreeMap<Arc<str>, GroupListing>, Vec<ReadersIncomplete>) {
+    // Before the list: that they have loaded by its end would prove nothing.
+    let unconfirmed = coordinators
+        .as_ref()
+        .ok()
+        .filter(|all| !client.has_loaded_groups(all));
+    let (mut groups, mut incomplete) = list(client, cluster).await;
+    if let Some(coordinators) = unconfirmed {
+        match client.load_groups(coordinators, &groups).await {
+            Ok(true) => (groups, incomplete) = list(client, cluster).await,
+            Ok(false) => {}
+            Err(error) => incomplete.push(ReadersIncomplete::Coordinators(error)),
+        }
+    }
+    let by_id = groups
+        .into_iter()
+        .map(|(_, group)| (Arc::clone(&group.id), group));
+    (by_id.collect(), incomplete)
+}
+
+/// Each group with the broker that lists it.
+async fn list(
+    client: &impl ClusterClient,
+    cluster: &ClusterDescription,
+) -> (Vec<(i32, GroupListing)>, Vec<ReadersIncomplete>) {
+    let brokers = cluster.brokers.iter();
+    let listings =
+        join_all(brokers.map(async |broker| (broker.id, client.list_groups(broker.id).await))).await;
+    let (mut groups, mut incomplete) = (Vec::new(), Vec::new());
+    for (broker, listing) in listings {
+        match listing {
+            Ok(listing) => groups.extend(listing.into_iter().map(|group| (broker, group))),
+            Err(error) => incomplete.push(ReadersIncomplete::Broker { broker, error }),
+        }
+    }
+    (groups, incomplete)
+}
+
+async fn answers_unless_empty(
+    groups: &BTreeSet<Arc<str>>,
+    asked: impl Future<Output = Answers<Arc<str>, Positions>>,
+) -> Answers<Arc<str>, Positions> {
+    if groups.is_empty() {
+        return Answers::new();
+    }
+    asked.await
+}
+
+/// The positions of a group; an error on one partition is an error of the group, because it may read any
+/// topic.
+fn known_positions(positions: Positions) -> Result<BTreeMap<TopicPartition, PositionState>, ClusterError> {
+    let mut known = BTreeMap::new();
+    for (partition, position) in positions {
+        if let Some(offset) = position? {
+            known.insert(partition, PositionState::At(offset));
+        }
+    }
+    Ok(known)
+}
+
+/// Why a group cannot be read; nothing where it is gone since it was listed.
+fn unread(group: Arc<str>, error: ClusterError) -> Option<ReadersIncomplete> {
+    match error.code() {
+        Some(ErrorCode::GroupIdNotFound) => None,
+        Some(ErrorCode::GroupAuthorizationFailed) => Some(ReadersIncomplete::MayNotDescribeGroup(group)),
+        // Kafka describes a group only to those who may Describe every topic that it reads.
+        _ => Some(ReadersIncomplete::Group {
+            group,
+            error: error.needing(NeededAcl::Topic("Describe", "*")),
+        }),
+    }
+}
+
+#[cfg(test)]
+mod tests;

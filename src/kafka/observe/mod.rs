@@ -1,0 +1,6 @@
+//! What a poll finds on a Kafka cluster: logs, groups and declared readers.
+pub(crate) mod declared;
+pub(crate) mod groups;
+pub mod observed;
+pub(crate) mod state;
+pub(crate) mod verdict_counts;

@@ -1,0 +1,176 @@
+//! A topic of a cluster as the resource's status shows it.
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tidemark_core::contract::{
+    EffectiveConfig, EffectiveValue, Health, InForce, ObservedPartition, ObservedTopic, ReaderKind,
+    ReadersSummary, SlowestReader, ValueSource, Volume,
+};
+use tidemark_core::retention::counted_readers;
+use tidemark_core::settings::Overrides;
+use tidemark_log::fs::checkpoints::format_id;
+use tidemark_protocol::admin::{ConfigResource, ConfigSource};
+use tidemark_protocol::error_code::ErrorCode;
+
+use super::state::ClusterState;
+use crate::apply::change::overrides;
+use crate::apply::managed::ManagedTopic;
+use crate::client::{Answers, ClusterClient, ClusterError, Setting, TopicMetadata, TopicPartition};
+
+/// The topic with the settings in effect, read now, and readers as of `state`.
+///
+/// # Errors
+/// When no broker that has the topic answers.
+pub async fn observed(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    (topic, metadata): (&Arc<str>, &TopicMetadata),
+    managed: &ManagedTopic,
+) -> Result<ObservedTopic, ClusterError> {
+    let no_leader = || ClusterError::from(ErrorCode::LeaderNotAvailable);
+    let leader = metadata
+        .partitions
+        .values()
+        .find_map(|partition| partition.leader.as_ref().ok());
+    let leader = *leader.ok_or_else(no_leader)?;
+    let resource = [ConfigResource::Topic(topic.to_string())];
+    let settings = client.settings(leader, &resource, &[]).await?.pop();
+    let settings = settings.unwrap_or_else(|| Err(no_leader()))?;
+    let sizes = sizes(client, topic, metadata).await;
+    let partitions = metadata.partitions.keys().map(|partition| {
+        let key = TopicPartition {
+            topic: Arc::clone(topic),
+            partition: *partition,
+        };
+        let offsets = state.logs.get(&key);
+        let bounds = offsets.and_then(|offsets| offsets.as_ref().ok());
+        let (log_start, high_watermark) = bounds.map_or((0, 0), |log| (log.log_start, log.high_watermark));
+        let unknown = offsets.and_then(|offsets| offsets.as_ref().err());
+        ObservedPartition {
+            partition: *partition,
+            log_start,
+            high_watermark,
+            log_end: high_watermark,
+            size_bytes: sizes.get(partition).copied().unwrap_or(0),
+            segments: 0,
+            oldest_segment_ms: -1,
+            retention_blocked: None,
+            held_back_bytes: 0,
+            warnings: unknown
+                .map(|error| format!("its offsets are unknown: {error}"))
+                .into_iter()
+                .collect(),
+            unhealthy: None,
+        }
+    });
+    Ok(ObservedTopic {
+        name: topic.to_string(),
+        id: format_id(metadata.id),
+        owner: managed.owner.clone(),
+        retained_for: managed.retained_for.clone(),
+        readers_policy: managed.readers.clone(),
+        access: Vec::new(),
+        access_enforced: false,
+        deletion_policy: managed.deletion_policy,
+        paused: managed.paused,
+        in_force: InForce {
+            config: in_effect(&settings, managed),
+            partition_config: Vec::new(),
+        },
+        unmanaged: unmanaged(&settings, managed),
+        pending: managed.pending.clone(),
+        partitions: partitions.collect(),
+        readers: readers_summary(state, topic, managed),
+        health: Health::healthy(),
+        exposed_listeners: Vec::new(),
+        volume: Volume::default(),
+        last_applied_ms: managed.last_applied_ms.unwrap_or(-1),
+        next_pass_ms: 0,
+    })
+}
+
+/// Values in effect. An override that the resource did not make counts as the cluster's own, so that it is
+/// left alone.
+fn in_effect(settings: &[Setting], managed: &ManagedTopic) -> EffectiveConfig {
+    let values = settings.iter().filter_map(|setting| {
+        let source = match setting.source {
+            Some(ConfigSource::DynamicTopic) if managed.owned_keys.contains(&setting.name) => {
+                ValueSource::Topic
+            }
+            Some(ConfigSource::Default) | None => ValueSource::Default,
+            Some(_) => ValueSource::EngineDefault,
+        };
+        let value = setting.value.clone()?;
+        Some((setting.name.clone(), EffectiveValue { value, source }))
+    });
+    values.collect()
+}
+
+/// Overrides that the resource did not make.
+fn unmanaged(settings: &[Setting], managed: &ManagedTopic) -> Overrides {
+    let mut overrides = overrides(settings);
+    overrides.retain(|key, _| !managed.owned_keys.contains(key));
+    overrides
+}
+
+/// Bytes of each partition on its leader, where that may be asked.
+async fn sizes(
+    client: &impl ClusterClient,
+    topic: &Arc<str>,
+    metadata: &TopicMetadata,
+) -> BTreeMap<i32, i64> {
+    let mut led: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
+    for (partition, found) in &metadata.partitions {
+        if let Ok(leader) = found.leader {
+            led.entry(leader).or_default().push(*partition);
+        }
+    }
+    let mut sizes = BTreeMap::new();
+    for (broker, partitions) in led {
+        let asked = BTreeMap::from([(Arc::clone(topic), partitions)]);
+        let directories: Answers<String, Vec<_>> = client
+            .log_directories(broker, Some(&asked))
+            .await
+            .unwrap_or_default();
+        let replicas = directories
+            .into_values()
+            .flatten()
+            .flatten()
+            .filter(|replica| !replica.future);
+        sizes.extend(replicas.map(|replica| (replica.partition.partition, replica.bytes)));
+    }
+    sizes
+}
+
+/// Who reads a topic, as of `state`.
+pub fn readers_summary(state: &ClusterState, topic: &Arc<str>, managed: &ManagedTopic) -> ReadersSummary {
+    if !matches!(state.topics.get(topic), Some(Ok(_))) {
+        return ReadersSummary::default();
+    }
+    let counted = counted_readers(state.readers(topic), &managed.readers);
+    let logs = state.logs_of(topic);
+    let lags = counted.iter().map(|reader| {
+        let lags = logs.iter().filter_map(|&(partition, log)| {
+            let next = reader
+                .counted_position(partition, log.high_watermark)?
+                .next_offset(log.log_start);
+            Some(log.high_watermark.saturating_sub(next))
+        });
+        (
+            reader.reader.kind,
+            &reader.reader.name,
+            lags.fold(0_i64, i64::saturating_add),
+        )
+    });
+    let slowest: Option<(ReaderKind, &Arc<str>, i64)> =
+        lags.max_by_key(|(_, _, lag)| *lag).filter(|found| found.2 > 0);
+    ReadersSummary {
+        least_headroom_ms: None,
+        checked: u32::try_from(counted.len()).unwrap_or(u32::MAX),
+        slowest: slowest.map(|(kind, name, lag)| SlowestReader {
+            kind,
+            name: name.to_string(),
+            lag,
+        }),
+    }
+}

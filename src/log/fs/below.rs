@@ -1,0 +1,223 @@
+//! Files below one directory that are reached through no symbolic link.
+//!
+//! A link in a data directory could make the engine write to, and delete from, any other place. [`DiskFiles`]
+//! never follows the last component of a path; here no component below the root is followed. The kernel is
+//! asked to follow no link at all. Where that fails, each directory on the way is opened and the next one is
+//! opened relative to it. Either way nothing can be exchanged between a check and its use. The root itself
+//! may be a link: that is the owner's choice.
+use std::io;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+use rustix::fs::{Mode, OFlags, ResolveFlags};
+use rustix::io::Errno;
+
+use crate::fs::files::{
+    DirectoryEntry, DiskFile, DiskFiles, FileHandle, FileInfo, Files, NEW_FILE, OpenMode,
+};
+
+/// How a directory on the way is opened: only to open files in it.
+const PASS: OFlags = OFlags::PATH.union(OFlags::DIRECTORY).union(OFlags::CLOEXEC);
+
+/// The operating system's file system below one directory.
+#[derive(Debug, Clone)]
+pub struct FilesBelow {
+    root: PathBuf,
+}
+
+impl FilesBelow {
+    /// The files below `root`.
+    pub fn new(root: &Path) -> Self {
+        Self {
+            root: root.to_path_buf(),
+        }
+    }
+
+    /// The same, ready to be shared.
+    pub fn shared(root: &Path) -> Arc<dyn Files> {
+        Arc::new(Self::new(root))
+    }
+
+    /// The part of `path` below the root.
+    fn below<'a>(&self, path: &'a Path) -> io::Result<&'a Path> {
+        let descends = |below: &&Path| below.components().all(|one| matches!(one, Component::Normal(_)));
+        path.strip_prefix(&self.root)
+            .ok()
+            .filter(descends)
+            .ok_or_else(|| {
+                let what = format!("{} is not below {}", path.display(), self.root.display());
+                io::Error::new(io::ErrorKind::InvalidInput, what)
+            })
+    }
+
+    /// Opens with one system call instead of seven. `None` if that takes a [walk](Self::walk): the path has a
+    /// link, which may be the root, or the kernel lacks `openat2` (before Linux 5.6) or forbids it.
+    fn open_at_once(&self, path: &Path, flags: OFlags) -> io::Result<Option<OwnedFd>> {
+        self.below(path)?;
+        let mode = match flags.contains(OFlags::CREATE) {
+            true => NEW_FILE,
+            false => Mode::empty(),
+        };
+        match rustix::fs::openat2(rustix::fs::CWD, path, flags, mode, ResolveFlags::NO_SYMLINKS) {
+            Ok(opened) => Ok(Some(opened)),
+            Err(Errno::LOOP | Errno::NOSYS | Errno::PERM | Errno::INTR) => Ok(None),
+            Err(errno) => Err(errno.into()),
+        }
+    }
+
+    fn directory(&self, path: &Path) -> io::Result<Opened> {
+        let opened = self.open_at_once(path, PASS)?;
+        opened.map(Opened).map_or_else(|| self.walk(path), Ok)
+    }
+
+    /// Opens a directory by opening each one on the way.
+    fn walk(&self, path: &Path) -> io::Result<Opened> {
+        let mut directory = rustix::fs::open(&self.root, PASS, Mode::empty())?;
+        let mut passed = self.root.clone();
+        for name in self.below(path)? {
+            passed.push(name);
+            let next = rustix::fs::openat(&directory, name, PASS | OFlags::NOFOLLOW, Mode::empty());
+            directory = next.map_err(|errno| {
+                let linked = std::fs::symlink_metadata(&passed).is_ok_and(|found| found.is_symlink());
+                if linked {
+                    let what = format!(
+                        "{} is a symbolic link; links inside a data directory are not followed",
+                        passed.display()
+                    );
+                    io::Error::new(io::ErrorKind::NotADirectory, what)
+                } else {
+                    errno.into()
+                }
+            })?;
+        }
+        Ok(Opened(directory))
+    }
+
+    /// Calls `call` with a path of which only the last component is unresolved.
+    fn at<T>(&self, path: &Path, call: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
+        let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
+            return Err(io::ErrorKind::InvalidInput.into());
+        };
+        let parent = self.directory(parent)?;
+        call(&parent.path().join(name))
+    }
+}
+
+/// An open directory: it stays the same if its name changes.
+struct Opened(OwnedFd);
+
+impl Opened {
+    fn path(&self) -> PathBuf {
+        PathBuf::from(format!("/proc/self/fd/{}", self.0.as_raw_fd()))
+    }
+}
+
+impl Files for FilesBelow {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn FileHandle>> {
+        match self.open_at_once(path, mode.flags())? {
+            Some(file) => Ok(DiskFile::shared(file)),
+            None => self.at(path, |path| DiskFiles.open(path, mode)),
+        }
+    }
+
+    fn metadata(&self, path: &Path) -> io::Result<FileInfo> {
+        self.at(path, |path| DiskFiles.metadata(path))
+    }
+
+    fn list(&self, directory: &Path) -> io::Result<Vec<DirectoryEntry>> {
+        DiskFiles.list(&self.directory(directory)?.path())
+    }
+
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        self.at(path, |path| DiskFiles.create_dir(path))
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.at(from, |from| self.at(to, |to| DiskFiles.rename(from, to)))
+    }
+
+    fn unlink(&self, path: &Path) -> io::Result<()> {
+        self.at(path, |path| DiskFiles.unlink(path))
+    }
+
+    fn remove_dir(&self, path: &Path) -> io::Result<()> {
+        self.at(path, |path| DiskFiles.remove_dir(path))
+    }
+
+    fn sync_dir(&self, directory: &Path) -> io::Result<()> {
+        DiskFiles.sync_dir(&self.directory(directory)?.path())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fs::files;
+    use crate::fs::files::FileKind;
+
+    #[test]
+    fn what_lies_below_is_used_as_on_any_disk() {
+        let home = tempfile::tempdir().unwrap();
+        let (real, link) = (home.path().join("real"), home.path().join("link"));
+        std::fs::create_dir(&real).unwrap();
+        std::os::unix::fs::symlink(&real, &link).unwrap();
+        use_as_on_any_disk(&real);
+        use_as_on_any_disk(&link);
+    }
+
+    fn use_as_on_any_disk(root: &Path) {
+        let files = FilesBelow::new(root);
+        let directory = root.join("a");
+        files.create_dir(&directory).unwrap();
+        files::replace(&files, &directory.join("x"), b"text").unwrap();
+        files.rename(&directory.join("x"), &root.join("y")).unwrap();
+        let names = |path: &Path| -> Vec<String> {
+            let entries = files.list(path).unwrap();
+            entries.into_iter().map(|entry| entry.name).collect()
+        };
+        assert_eq!(names(root), ["a", "y"]);
+        assert_eq!(files.metadata(&root.join("y")).unwrap().len, 4);
+        files.unlink(&root.join("y")).unwrap();
+        files.remove_dir(&directory).unwrap();
+        assert_eq!(names(root), [""; 0]);
+        let missing = files.open(&directory.join("x"), OpenMode::Read).unwrap_err();
+        assert_eq!(missing.kind(), io::ErrorKind::NotFound);
+        for outside in [root.with_file_name("z"), root.join("../z")] {
+            assert!(files.open(&outside, OpenMode::Truncate).is_err());
+        }
+    }
+
+    #[test]
+    fn a_link_is_followed_at_no_level() {
+        let home = tempfile::tempdir().unwrap();
+        let (elsewhere, root) = (home.path().join("elsewhere"), home.path().join("root"));
+        std::fs::create_dir_all(elsewhere.join("inner")).unwrap();
+        std::fs::create_dir(&root).unwrap();
+        std::fs::write(elsewhere.join("inner/file"), b"theirs").unwrap();
+        std::os::unix::fs::symlink(&elsewhere, root.join("link")).unwrap();
+        let files = FilesBelow::new(&root);
+        for inner in [root.join("link"), root.join("link/inner")] {
+            let file = inner.join("file");
+            for mode in [OpenMode::Read, OpenMode::OpenOrCreate, OpenMode::Truncate] {
+                let error = files.open(&file, mode).unwrap_err();
+                assert!(error.to_string().contains("link is a symbolic link"), "{error}");
+            }
+            assert!(files.list(&inner).is_err());
+            assert!(files.sync_dir(&inner).is_err());
+            assert!(files.create_dir(&inner.join("new")).is_err());
+            assert!(files.unlink(&file).is_err());
+            assert!(files.rename(&file, &root.join("taken")).is_err());
+            assert!(files.remove_dir(&inner.join("inner")).is_err());
+        }
+        std::os::unix::fs::symlink(elsewhere.join("inner/file"), root.join("last")).unwrap();
+        std::os::unix::fs::symlink(elsewhere.join("new"), root.join("dangling")).unwrap();
+        for mode in [OpenMode::Read, OpenMode::CreateNew, OpenMode::Truncate] {
+            assert!(files.open(&root.join("last"), mode).is_err());
+            assert!(files.open(&root.join("dangling"), mode).is_err());
+        }
+        assert_eq!(files.metadata(&root.join("link")).unwrap().kind, FileKind::Other);
+        assert_eq!(std::fs::read(elsewhere.join("inner/file")).unwrap(), b"theirs");
+        assert_eq!(std::fs::read_dir(&elsewhere).unwrap().count(), 1);
+    }
+}

@@ -1,0 +1,172 @@
+//! The files of one partition: where they are, and how they are opened, created and fsynced.
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use tidemark_core::settings::TopicSettings;
+
+use crate::error::{LogError, PathContext};
+use crate::fs::files;
+use crate::fs::files::{FileHandle, Files, OpenMode};
+use crate::fs::handles::{HandleCache, HandleKey};
+use crate::fs::names::{SegmentFile, segment_path};
+use crate::open_log::OpenLog;
+use crate::segment::batch_file::WalkError;
+
+/// The files that every segment has. The log is created last: without it there is no segment.
+const SEGMENT_FILES: [SegmentFile; 3] = [SegmentFile::OffsetIndex, SegmentFile::TimeIndex, SegmentFile::Log];
+
+/// A partition's directory. Open files go through the cache that all partitions share.
+#[derive(Debug)]
+pub(crate) struct PartitionDirectory {
+    pub topic: String,
+    pub partition: i32,
+    pub path: PathBuf,
+    pub files: Arc<dyn Files>,
+    handles: Arc<HandleCache>,
+    /// The partition in the keys of the cache.
+    owner: u64,
+}
+
+impl PartitionDirectory {
+    pub fn new(open: &OpenLog) -> Self {
+        Self {
+            topic: open.topic.clone(),
+            partition: open.partition,
+            path: open.directory.clone(),
+            files: Arc::clone(&open.files),
+            handles: Arc::clone(&open.handles),
+            owner: open.handles.new_owner(),
+        }
+    }
+
+    pub fn segment_path(&self, base_offset: i64, file: SegmentFile) -> PathBuf {
+        segment_path(&self.path, base_offset, file)
+    }
+
+    /// An operating system error with the file it is about. `action` is a verb that fits "cannot ACTION
+    /// PATH".
+    pub fn error(
+        &self,
+        action: &'static str,
+        base_offset: i64,
+        file: SegmentFile,
+        source: io::Error,
+    ) -> LogError {
+        LogError::Io {
+            action,
+            path: self.segment_path(base_offset, file),
+            source,
+        }
+    }
+
+    /// As [`Self::error`], for a walk over a segment's batches.
+    pub fn walk_error(&self, base_offset: i64, error: WalkError) -> LogError {
+        match error {
+            WalkError::Io(source) => self.error("read", base_offset, SegmentFile::Log, source),
+            WalkError::Damaged { position, source } => LogError::Damaged {
+                path: self.segment_path(base_offset, SegmentFile::Log),
+                position,
+                source,
+            },
+        }
+    }
+
+    /// A segment's file for reading, through the cache.
+    pub fn reader(&self, base_offset: i64, file: SegmentFile) -> Result<Arc<dyn FileHandle>, LogError> {
+        self.cached(base_offset, file, OpenMode::Read)
+    }
+
+    /// A file of the active segment for writing, through the cache. A missing index is created, because the
+    /// log can fill it again.
+    pub fn writer(&self, base_offset: i64, file: SegmentFile) -> Result<Arc<dyn FileHandle>, LogError> {
+        let mode = match file {
+            SegmentFile::Log => OpenMode::ReadWrite,
+            _ => OpenMode::OpenOrCreate,
+        };
+        self.cached(base_offset, file, mode)
+    }
+
+    fn cached(
+        &self,
+        base_offset: i64,
+        file: SegmentFile,
+        mode: OpenMode,
+    ) -> Result<Arc<dyn FileHandle>, LogError> {
+        let key = HandleKey {
+            owner: self.owner,
+            base_offset,
+            file,
+        };
+        let open = || self.files.open(&self.segment_path(base_offset, file), mode);
+        let opened = self.handles.get(key, mode != OpenMode::Read, open);
+        opened.map_err(|error| self.error("open", base_offset, file, error))
+    }
+
+    /// Opens a segment's file past the cache: a start opens more files than the cache holds, and each once.
+    pub fn open(
+        &self,
+        base_offset: i64,
+        file: SegmentFile,
+        mode: OpenMode,
+    ) -> Result<Arc<dyn FileHandle>, LogError> {
+        let path = self.segment_path(base_offset, file);
+        let action = match mode {
+            OpenMode::Truncate => "create",
+            _ => "open",
+        };
+        self.files.open(&path, mode).at(action, &path)
+    }
+
+    /// Creates the files of an empty segment. Files of these names are leftovers and are emptied.
+    pub fn create_segment(&self, base_offset: i64, settings: &TopicSettings) -> Result<(), LogError> {
+        for file in SEGMENT_FILES {
+            let handle = self.open(base_offset, file, OpenMode::Truncate)?;
+            if file == SegmentFile::Log && settings.preallocate {
+                let preallocated = handle.set_len(settings.segment_bytes.unsigned_abs());
+                preallocated.map_err(|error| self.error("preallocate", base_offset, file, error))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes what [`Self::create_segment`] created, as far as possible: the next roll empties what is left.
+    pub fn remove_segment(&self, base_offset: i64) {
+        self.close_segment(base_offset);
+        for file in SEGMENT_FILES {
+            let path = self.segment_path(base_offset, file);
+            if let Err(error) = files::unlink_if_present(self.files.as_ref(), &path) {
+                tracing::warn!(path = %path.display(), %error, "cannot remove the file of a segment whose creation failed");
+            }
+        }
+    }
+
+    /// Takes the files of a segment out of the cache, because they are renamed or replaced. Their readers
+    /// keep them open.
+    pub fn close_segment(&self, base_offset: i64) {
+        self.handles.forget(self.owner, base_offset);
+    }
+
+    /// Takes all files of the partition out of the cache.
+    pub fn close(&self) {
+        self.handles.forget_owner(self.owner);
+    }
+
+    /// Fsyncs one file of a segment. A missing one is no error: retention deleted it, or it never existed (a
+    /// producer snapshot). A log that is missing for another reason is found by its readers.
+    pub fn sync_segment(&self, base_offset: i64, file: SegmentFile) -> Result<(), LogError> {
+        match self.reader(base_offset, file) {
+            Ok(handle) => {
+                let synced = handle.sync_data();
+                synced.map_err(|error| self.error("fsync", base_offset, file, error))
+            }
+            Err(error) if error.is_not_found() => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Makes creations, renames and removals durable.
+    pub fn sync(&self) -> Result<(), LogError> {
+        self.files.sync_dir(&self.path).at("fsync", &self.path)
+    }
+}

@@ -1,0 +1,38 @@
+//! One partition's log on disk, in Kafka's own format in both directions.
+//!
+//! From the bytes up: [`files`] is the only access to the file system; [`batch`], [`records`] and [`record`]
+//! know what a record batch is; checkpoints, leader epochs, producers and transactions each have a file
+//! format of their own.
+//! [`partition::PartitionLog`] puts the components of one partition's log together:
+//!
+//! | component | what it owns |
+//! |---|---|
+//! | `LocalLog` | the segments: their files and their `LogState`, the flushes, the files of deleted segments |
+//! | `LogWriter` | producers' states and leader epochs |
+//! | `LogReader`, `TimestampLookup`, `DataSearch` | nothing: they find records |
+//! | `RetentionPass` | nothing: it deletes what [`retention`](tidemark_core::retention) plans |
+//! | `LogLoader` | what opening a directory finds |
+pub mod append;
+mod arrival_rate;
+pub mod delete;
+pub mod error;
+mod flush_state;
+pub mod fs;
+pub mod index;
+pub mod inspect;
+pub mod leader_epochs;
+mod local_log;
+pub mod log_state;
+mod log_writer;
+pub mod open_log;
+pub mod partition;
+pub mod phase;
+pub mod producer;
+pub mod read;
+pub mod record;
+pub mod recovery;
+pub mod retain;
+mod retention_pass;
+pub mod segment;
+pub mod store;
+pub mod waiters;

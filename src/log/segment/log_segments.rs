@@ -1,0 +1,77 @@
+//! The segments of one partition in memory, as Kafka's `LogSegments`.
+//!
+//! Invariants: base offsets rise strictly; the last segment of the profile is the active one; `log_end` is
+//! the offset after its last record.
+use tidemark_core::retention::SegmentProfile;
+
+use crate::record::batch::BatchHeader;
+use crate::segment::active_segment::ActiveSegment;
+use crate::segment::damage::Damage;
+use crate::segment::segment_view::SegmentView;
+
+/// All segments, and what is known of them beyond their files.
+#[derive(Debug)]
+pub(crate) struct LogSegments {
+    pub profile: SegmentProfile,
+    pub active: ActiveSegment,
+    pub log_end: i64,
+    pub damage: Damage,
+    /// Base offsets of segments that have a transaction index, rising.
+    pub txn_indexes: Vec<i64>,
+}
+
+impl LogSegments {
+    /// Base offset of the oldest segment.
+    pub fn first_base(&self) -> i64 {
+        self.profile
+            .get(0)
+            .map_or(self.active.base_offset, |first| first.base_offset)
+    }
+
+    /// The segment that holds `offset`, or would, prepared for a search for `wanted`.
+    pub fn view(&self, offset: i64, wanted: i64) -> Option<SegmentView> {
+        self.view_at(self.profile.position_of(offset)?, wanted)
+    }
+
+    /// The same for the segment at `index`.
+    pub fn view_at(&self, index: usize, wanted: i64) -> Option<SegmentView> {
+        let facts = self.profile.get(index)?;
+        let active = facts.base_offset == self.active.base_offset;
+        Some(SegmentView {
+            base_offset: facts.base_offset,
+            end_offset: self.end_of(index),
+            size: facts.size_bytes.unsigned_abs(),
+            active,
+            searched: active.then(|| self.active.offset_index.search(wanted)),
+            damage: self.damage.of_segment(facts.base_offset).copied().collect(),
+        })
+    }
+
+    /// The offset after the segment at `index`: the next one's base, or the log end.
+    pub fn end_of(&self, index: usize) -> i64 {
+        let next = self.profile.get(index.saturating_add(1));
+        next.map_or(self.log_end, |next| next.base_offset)
+    }
+
+    /// Adds a batch that was written to the active segment.
+    pub fn append(&mut self, batch: &BatchHeader, now_ms: i64) {
+        self.active.append(batch, now_ms);
+        self.profile.set_active(self.active.facts());
+        self.log_end = batch.next_offset();
+    }
+
+    /// Makes `active` the active segment. It replaces one with the same base offset, which is empty then.
+    pub fn begin(&mut self, active: ActiveSegment) {
+        self.profile.set_active(self.active.facts());
+        self.profile.push(active.facts());
+        self.active = active;
+    }
+
+    /// Removes the `count` oldest segments.
+    pub fn remove_oldest(&mut self, count: usize) {
+        self.profile.pop_front(count);
+        let first = self.first_base();
+        self.damage.forget_below(first);
+        self.txn_indexes.retain(|base| *base >= first);
+    }
+}

@@ -1,0 +1,436 @@
+//! [`Storage`] over the control API of an engine: HTTP/1.1 and JSON.
+//!
+//! Every call has a deadline and a bound on the size of the answer. The token is read from its file for each
+//! call, so a rotated one is picked up without a restart. Nothing is retried here: the reconcile loop does
+//! that, with back-off.
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::stream::{self, BoxStream, Stream, StreamExt as _, TryStreamExt as _};
+use http::{Method, Request, StatusCode, Uri, header};
+use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::body::Incoming;
+use parking_lot::Mutex;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tidemark_core::contract::{
+    DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, OwnedTopic, Problem, ProblemCode, Verdict,
+};
+use tidemark_net::http_client::{HttpClient, http_client};
+use tokio_util::codec::{FramedRead, LinesCodec};
+use tokio_util::io::StreamReader;
+
+use super::storage::{Storage, StorageError};
+
+/// The longest that a call may take.
+pub const DEADLINE: Duration = Duration::from_secs(10);
+/// The longest that observing a topic may take, which the engine does from memory: it hangs if it does not.
+const OBSERVED_WITHIN: Duration = Duration::from_secs(5);
+/// The same for the one call that finds out whether an engine that was silent answers again.
+const PROBED_WITHIN: Duration = Duration::from_secs(2);
+/// How long its failure counts for every other topic, so that however many there are, each status is put
+/// right within seconds.
+const HANGS_FOR: Duration = Duration::from_secs(2);
+/// The longest until the event stream begins.
+const LISTENED_WITHIN: Duration = Duration::from_secs(2);
+/// The longest silence on the event stream before it counts as dead; the engine sends a comment every 2 s.
+pub const SILENCE: Duration = Duration::from_secs(5);
+/// The largest answer that is read.
+const MOST_BYTES: usize = 64 << 20;
+/// The longest line of the event stream.
+const LONGEST_LINE: usize = 1 << 20;
+/// What is escaped in a path segment; `.` too, because `..` would be another path.
+const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+
+#[derive(Debug, Clone)]
+pub struct ControlClient {
+    base: String,
+    token_file: Option<PathBuf>,
+    deadline: Duration,
+    observed_within: Duration,
+    listened_within: Duration,
+    hang: Arc<Hang>,
+    http: HttpClient,
+}
+
+/// The URL that paths are appended to, of `HOST:PORT` or of an HTTP or HTTPS URL.
+///
+/// # Errors
+/// It is none of them.
+pub fn base_url(address: &str) -> Result<String, String> {
+    let base = match address.contains("://") {
+        true => address.to_owned(),
+        false => format!("http://{address}"),
+    };
+    let has_host = base.parse::<Uri>().is_ok_and(|uri| uri.authority().is_some());
+    if !has_host || !(base.starts_with("http://") || base.starts_with("https://")) {
+        return Err(format!(
+            "control address {address:?} must be http://HOST:PORT or https://HOST:PORT"
+        ));
+    }
+    Ok(base.trim_end_matches('/').to_owned())
+}
+
+/// Whether the engine answers in time.
+#[derive(Debug, Default)]
+struct Hang {
+    state: Mutex<Responsiveness>,
+    /// Held by the one call that finds out.
+    probe: tokio::sync::Mutex<()>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+enum Responsiveness {
+    #[default]
+    InTime,
+    /// The event stream did not begin: the engine may hang.
+    Unclear,
+    /// Not the last time that a topic was observed, which was then.
+    Late(Instant),
+}
+
+impl ControlClient {
+    /// A client for the control API at `address`: `127.0.0.1:9097`, or an HTTP or HTTPS URL.
+    ///
+    /// # Errors
+    /// An address that is no HTTP URL.
+    pub fn new(address: &str, token_file: Option<PathBuf>) -> Result<Self, StorageError> {
+        Self::trusting(address, token_file, None).map_err(StorageError::InvalidAnswer)
+    }
+
+    /// The same, trusting the PEM certificates of `roots` instead of those of the system.
+    ///
+    /// # Errors
+    /// An invalid address; no usable certificate; `roots` for an address without TLS.
+    pub fn trusting(
+        address: &str,
+        token_file: Option<PathBuf>,
+        roots: Option<&[u8]>,
+    ) -> Result<Self, String> {
+        let base = base_url(address)?;
+        if roots.is_some() && !base.starts_with("https://") {
+            return Err(format!("{base} does not use TLS; write https://"));
+        }
+        let url = base.parse::<Uri>().map_err(|error| error.to_string())?;
+        let http = http_client(&url, roots)?;
+        Ok(Self {
+            base,
+            token_file,
+            deadline: DEADLINE,
+            observed_within: OBSERVED_WITHIN,
+            listened_within: LISTENED_WITHIN,
+            hang: Arc::default(),
+            http,
+        })
+    }
+
+    pub fn url(&self) -> &str {
+        &self.base
+    }
+
+    /// The same with another deadline for each call.
+    #[must_use]
+    pub fn with_deadline(mut self, deadline: Duration) -> Self {
+        self.deadline = deadline;
+        self.observed_within = deadline;
+        self.listened_within = deadline;
+        self
+    }
+
+    /// `GET`s a path of the control API and reads the answer.
+    ///
+    /// # Errors
+    /// As every call.
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, StorageError> {
+        self.call(Method::GET, path, None::<&()>).await
+    }
+
+    /// `GET`s a path of the control API and gives the text of a good answer.
+    ///
+    /// # Errors
+    /// As every call.
+    pub async fn text(&self, path: &str) -> Result<String, StorageError> {
+        let body = self
+            .in_time(self.exchange(Method::GET, path, None::<&()>))
+            .await?;
+        Ok(String::from_utf8_lossy(&body).into_owned())
+    }
+
+    /// `GET`s a path of the control API and gives the body of a good answer as it comes, of any length.
+    ///
+    /// # Errors
+    /// As every call, until the body begins.
+    pub async fn stream(&self, path: &str, accept: &'static str) -> Result<Incoming, StorageError> {
+        let late = || StorageError::Unreachable(format!("no answer within {} s", self.deadline.as_secs()));
+        let response = tokio::time::timeout(self.deadline, self.send(Method::GET, path, None::<&()>, accept))
+            .await
+            .unwrap_or_else(|_| Err(late()))?;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response.into_body());
+        }
+        let body = Limited::new(response.into_body(), LONGEST_LINE).collect().await;
+        Err(refusal(
+            status,
+            &body.map(|body| body.to_bytes()).unwrap_or_default(),
+        ))
+    }
+
+    /// `POST`s to a path of the control API and reads the answer.
+    ///
+    /// # Errors
+    /// As every call.
+    pub async fn post<B: Serialize + Sync, T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: Option<&B>,
+    ) -> Result<T, StorageError> {
+        self.call(Method::POST, path, body).await
+    }
+
+    async fn call<B: Serialize + Sync, T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&B>,
+    ) -> Result<T, StorageError> {
+        self.in_time(self.ask(method, path, body)).await
+    }
+
+    async fn in_time<T>(
+        &self,
+        call: impl Future<Output = Result<T, StorageError>>,
+    ) -> Result<T, StorageError> {
+        let late = || StorageError::Unreachable(format!("no answer within {} s", self.deadline.as_secs()));
+        tokio::time::timeout(self.deadline, call)
+            .await
+            .unwrap_or_else(|_| Err(late()))
+    }
+
+    /// [`Self::call`] without a deadline.
+    async fn ask<B: Serialize + Sync, T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&B>,
+    ) -> Result<T, StorageError> {
+        let body = self.exchange(method, path, body).await?;
+        serde_json::from_slice(&body).map_err(|error| StorageError::InvalidAnswer(error.to_string()))
+    }
+
+    /// The body of a successful response.
+    async fn exchange<B: Serialize + Sync>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&B>,
+    ) -> Result<Bytes, StorageError> {
+        let response = self.send(method, path, body, "application/json").await?;
+        let status = response.status();
+        let body = Limited::new(response.into_body(), MOST_BYTES)
+            .collect()
+            .await
+            .map_err(|error| StorageError::Unreachable(error.to_string()))?
+            .to_bytes();
+        if status.is_success() {
+            Ok(body)
+        } else {
+            Err(refusal(status, &body))
+        }
+    }
+
+    async fn send<B: Serialize + Sync>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&B>,
+        accept: &'static str,
+    ) -> Result<http::Response<Incoming>, StorageError> {
+        let body = match body {
+            Some(body) => {
+                serde_json::to_vec(body).map_err(|error| StorageError::InvalidAnswer(error.to_string()))?
+            }
+            None => Vec::new(),
+        };
+        self.relay(method, path, body.into(), accept).await
+    }
+
+    /// Sends a request whose body is JSON already, and returns the answer whatever it is, before its body has
+    /// arrived.
+    ///
+    /// # Errors
+    /// The engine cannot be reached.
+    pub async fn relay(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+        accept: &'static str,
+    ) -> Result<http::Response<Incoming>, StorageError> {
+        let mut request = Request::builder()
+            .method(method)
+            .uri(format!("{}{path}", self.base))
+            .header(header::ACCEPT, accept);
+        if let Some(token) = self.token()? {
+            request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
+        }
+        if !body.is_empty() {
+            request = request.header(header::CONTENT_TYPE, "application/json");
+        }
+        let request = request
+            .body(Full::new(body))
+            .map_err(|error| StorageError::InvalidAnswer(error.to_string()))?;
+        self.http
+            .request(request)
+            .await
+            .map_err(|error| StorageError::Unreachable(format!("{:#}", anyhow::Error::new(error))))
+    }
+
+    fn token(&self) -> Result<Option<String>, StorageError> {
+        let Some(path) = &self.token_file else {
+            return Ok(None);
+        };
+        match std::fs::read_to_string(path) {
+            Ok(token) => Ok(Some(token.trim().to_owned())),
+            Err(error) => Err(StorageError::Unreachable(format!(
+                "control token {}: {error}",
+                path.display()
+            ))),
+        }
+    }
+}
+
+impl Hang {
+    fn state(&self) -> Responsiveness {
+        *self.state.lock()
+    }
+
+    fn set(&self, state: Responsiveness) {
+        *self.state.lock() = state;
+    }
+
+    fn suspect(&self) {
+        let mut state = self.state.lock();
+        if *state == Responsiveness::InTime {
+            *state = Responsiveness::Unclear;
+        }
+    }
+}
+
+/// A problem document, or whatever a proxy in between has answered.
+fn refusal(status: StatusCode, body: &[u8]) -> StorageError {
+    match serde_json::from_slice::<Problem>(body) {
+        Ok(problem) => StorageError::Refused(Box::new(problem)),
+        Err(_) if status == StatusCode::UNAUTHORIZED || status == StatusCode::FORBIDDEN => {
+            StorageError::Unreachable(format!("the control token is refused ({status})"))
+        }
+        Err(_) => {
+            let text: String = String::from_utf8_lossy(body).chars().take(200).collect();
+            StorageError::Unreachable(format!("{status}: {text}"))
+        }
+    }
+}
+
+/// A topic name as a path segment.
+pub fn segment(topic: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(topic, SEGMENT)
+}
+
+impl Storage for ControlClient {
+    async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
+        // In the same words for every topic and time, else each repetition would change a status.
+        let late = || {
+            let within = self.observed_within.as_secs();
+            Err(StorageError::Unreachable(format!("no answer within {within} s")))
+        };
+        let _probe = match self.hang.state() {
+            Responsiveness::InTime => None,
+            Responsiveness::Unclear | Responsiveness::Late(_) => Some(self.hang.probe.lock().await),
+        };
+        let within = match self.hang.state() {
+            Responsiveness::InTime => self.observed_within,
+            Responsiveness::Late(at) if at.elapsed() < HANGS_FOR => return late(),
+            Responsiveness::Unclear | Responsiveness::Late(_) => PROBED_WITHIN.min(self.observed_within),
+        };
+        let path = format!("/v1/topics/{}", segment(topic));
+        let answer = tokio::time::timeout(within, self.ask(Method::GET, &path, None::<&()>)).await;
+        self.hang.set(match &answer {
+            Ok(_) => Responsiveness::InTime,
+            Err(_) => Responsiveness::Late(Instant::now()),
+        });
+        let Ok(answer) = answer else { return late() };
+        match answer {
+            Ok(observed) => Ok(Some(observed)),
+            Err(error) if error.code() == Some(ProblemCode::TopicNotFound) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
+        self.post(&format!("/v1/topics/{}/plan", segment(topic)), Some(desired))
+            .await
+    }
+
+    async fn apply(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
+        self.call(
+            Method::PUT,
+            &format!("/v1/topics/{}", segment(topic)),
+            Some(desired),
+        )
+        .await
+    }
+
+    async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
+        let query = serde_urlencoded::to_string(request)
+            .map_err(|error| StorageError::InvalidAnswer(error.to_string()))?;
+        let path = format!("/v1/topics/{}?{query}", segment(topic));
+        self.call(Method::DELETE, &path, None::<&()>).await
+    }
+
+    async fn owned_topics(&self) -> Result<Vec<OwnedTopic>, StorageError> {
+        self.get("/v1/owners").await
+    }
+
+    async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {
+        let asked = self.send(Method::GET, "/v1/events", None::<&()>, "text/event-stream");
+        let Ok(response) = tokio::time::timeout(self.listened_within, asked).await else {
+            self.hang.suspect();
+            return Err(StorageError::Unreachable("no event stream in time".to_owned()));
+        };
+        self.hang.set(Responsiveness::InTime);
+        let response = response?;
+        if !response.status().is_success() {
+            let status = response.status();
+            return Err(StorageError::Unreachable(format!("event stream: {status}")));
+        }
+        Ok(events(response.into_body()).boxed())
+    }
+}
+
+/// Reads server-sent events. The engine writes each as one `data:` line; comments and other fields are
+/// skipped. An error ends the stream.
+fn events(body: Incoming) -> impl Stream<Item = Result<EngineEvent, StorageError>> + Send + 'static {
+    let bytes = StreamReader::new(body.into_data_stream().map_err(io::Error::other));
+    let lines = FramedRead::new(bytes, LinesCodec::new_with_max_length(LONGEST_LINE));
+    stream::try_unfold(lines, |mut lines| async move {
+        loop {
+            let line = tokio::time::timeout(SILENCE, lines.next())
+                .await
+                .map_err(|_| StorageError::Unreachable("the event stream is silent".to_owned()))?;
+            let Some(line) = line else { return Ok(None) };
+            let line = line.map_err(|error| StorageError::Unreachable(format!("event stream: {error}")))?;
+            if let Some(event) = line.strip_prefix("data:") {
+                let event = serde_json::from_str(event)
+                    .map_err(|error| StorageError::InvalidAnswer(error.to_string()))?;
+                return Ok(Some((event, lines)));
+            }
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,164 @@
+//! The read-only view of a storage, for the console: none of its calls changes anything.
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::sync::{Arc, Weak};
+
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use parking_lot::Mutex;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tidemark_core::contract::{
+    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, PlanQuery, PositionQuery, Problem,
+    ProblemCode, ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicOverviews,
+    TopicQuery, Verdict,
+};
+use tokio_util::sync::CancellationToken;
+
+use super::engine::{ControlClient, segment};
+use super::storage::{Storage, StorageError};
+
+/// The answer to a call of [`InspectStorage`].
+pub type Inspected<'a, T> = BoxFuture<'a, Result<T, StorageError>>;
+
+/// The reading half of [`Storage`], with lists of topics, readers, segments and events.
+pub trait InspectStorage: Debug + Send + Sync + 'static {
+    /// Whether segments are known. Without them, log starts and headroom are bounds.
+    fn is_exact(&self) -> bool;
+
+    /// A page of all topics.
+    fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews>;
+
+    /// As [`Storage::observe`].
+    fn topic<'a>(&'a self, topic: &'a str) -> Inspected<'a, Option<ObservedTopic>>;
+
+    /// The readers of a topic, with their positions on one partition.
+    fn readers<'a>(&'a self, topic: &'a str, partition: i32) -> Inspected<'a, ReaderList>;
+
+    /// A page of the readers of all topics.
+    fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews>;
+
+    /// The segments of a partition; none where they are not known.
+    fn segments<'a>(
+        &'a self,
+        topic: &'a str,
+        partition: i32,
+        query: &'a SegmentQuery,
+    ) -> Inspected<'a, SegmentList>;
+
+    /// Past events.
+    fn events<'a>(&'a self, query: &'a EventQuery) -> Inspected<'a, EventList>;
+
+    /// As [`Storage::plan`], at a time that may be later than now.
+    fn what_if<'a>(
+        &'a self,
+        topic: &'a str,
+        desired: &'a DesiredTopic,
+        query: PlanQuery,
+    ) -> Inspected<'a, Verdict>;
+
+    /// As [`Storage::watch`].
+    fn changes(&self) -> Inspected<'_, BoxStream<'static, Result<EngineEvent, StorageError>>>;
+}
+
+/// A storage, and what ends its registration.
+type RegisteredStorage = (Weak<dyn InspectStorage>, CancellationToken);
+
+/// The storages of a process by name. The main one has the empty name, a KafkaCluster `namespace/name`.
+#[derive(Debug, Clone, Default)]
+pub struct Storages(Arc<Mutex<BTreeMap<String, RegisteredStorage>>>);
+
+impl Storages {
+    /// Registers a storage until `stop`, or until it is dropped or replaced.
+    pub fn insert<S: InspectStorage>(&self, name: &str, storage: &Arc<S>, stop: &CancellationToken) {
+        let storage: Weak<S> = Arc::downgrade(storage);
+        let mut storages = self.0.lock();
+        storages.retain(|_, registration| registered(registration).is_some());
+        storages.insert(name.to_owned(), (storage, stop.clone()));
+    }
+
+    /// The storage of this name.
+    pub fn get(&self, name: &str) -> Option<Arc<dyn InspectStorage>> {
+        self.0.lock().get(name).and_then(registered)
+    }
+
+    /// The names of all, sorted.
+    pub fn names(&self) -> Vec<String> {
+        let storages = self.0.lock();
+        let present = storages.iter().filter(|(_, one)| registered(one).is_some());
+        present.map(|(name, _)| name.clone()).collect()
+    }
+}
+
+fn registered((storage, stop): &RegisteredStorage) -> Option<Arc<dyn InspectStorage>> {
+    storage.upgrade().filter(|_| !stop.is_cancelled())
+}
+
+fn with_query(path: &str, query: impl Serialize) -> Result<String, StorageError> {
+    let query = serde_urlencoded::to_string(query).map_err(|error| {
+        let detail = format!("cannot encode the query of {path}: {error}");
+        StorageError::Refused(Box::new(Problem::new(ProblemCode::Internal, detail)))
+    })?;
+    Ok(format!("{path}?{query}"))
+}
+
+fn get<T: DeserializeOwned>(client: &ControlClient, path: Result<String, StorageError>) -> Inspected<'_, T> {
+    Box::pin(async move {
+        let path = path?;
+        let text = client.text(&path).await?;
+        serde_json::from_slice(text.as_bytes())
+            .map_err(|error| StorageError::InvalidAnswer(error.to_string()))
+    })
+}
+
+impl InspectStorage for ControlClient {
+    fn is_exact(&self) -> bool {
+        true
+    }
+
+    fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews> {
+        get(self, with_query("/v1/overview", query))
+    }
+
+    fn topic<'a>(&'a self, topic: &'a str) -> Inspected<'a, Option<ObservedTopic>> {
+        Box::pin(self.observe(topic))
+    }
+
+    fn readers<'a>(&'a self, topic: &'a str, partition: i32) -> Inspected<'a, ReaderList> {
+        let path = format!("/v1/topics/{}/readers", segment(topic));
+        let partition = Some(partition);
+        get(self, with_query(&path, PositionQuery { partition }))
+    }
+
+    fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews> {
+        get(self, with_query("/v1/readers", query))
+    }
+
+    fn segments<'a>(
+        &'a self,
+        topic: &'a str,
+        partition: i32,
+        query: &'a SegmentQuery,
+    ) -> Inspected<'a, SegmentList> {
+        let path = format!("/v1/topics/{}/partitions/{partition}/segments", segment(topic));
+        get(self, with_query(&path, query))
+    }
+
+    fn events<'a>(&'a self, query: &'a EventQuery) -> Inspected<'a, EventList> {
+        get(self, with_query("/v1/events/history", query))
+    }
+
+    fn what_if<'a>(
+        &'a self,
+        topic: &'a str,
+        desired: &'a DesiredTopic,
+        query: PlanQuery,
+    ) -> Inspected<'a, Verdict> {
+        let path = with_query(&format!("/v1/topics/{}/plan", segment(topic)), query);
+        Box::pin(async move { self.post(&path?, Some(desired)).await })
+    }
+
+    fn changes(&self) -> Inspected<'_, BoxStream<'static, Result<EngineEvent, StorageError>>> {
+        Box::pin(self.watch())
+    }
+}

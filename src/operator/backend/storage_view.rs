@@ -1,0 +1,39 @@
+//! A topic of a storage in the form of the Topic that owns it, for those who reach the storage and no
+//! resources.
+use tidemark_core::contract::{ObservedTopic, ValueSource};
+
+use crate::plan::{Observation, ReconcilePlan};
+use crate::resource::topic::{ConfigValue, Topic, TopicSpec};
+use crate::status;
+use crate::status::Facts;
+
+/// The Topic with its status. Its spec is what is in force, because a storage does not know what was written.
+pub fn topic(found: ObservedTopic) -> Topic {
+    let own = found.in_force.config.iter();
+    let own = own.filter(|(_, value)| value.source == ValueSource::Topic);
+    let config = own.map(|(key, value)| (key.clone(), ConfigValue::Text(value.value.clone())));
+    let spec = TopicSpec {
+        topic_name: Some(found.name.clone()),
+        partitions: Some(found.partition_count()),
+        config: Some(config.collect()),
+        access: Some(found.access.clone()).filter(|rules| !rules.is_empty()),
+        deletion_policy: Some(found.deletion_policy),
+        ..TopicSpec::default()
+    };
+    let owner = found.owner.clone();
+    let mut topic = Topic::new(owner.as_ref().map_or(&found.name, |owner| &owner.name), spec);
+    topic.metadata.namespace = owner.map(|owner| owner.namespace);
+    let changed_ms = match &found.pending {
+        Some(pending) => pending.since_ms,
+        None => found.last_applied_ms.max(0),
+    };
+    let status = status::status(&Facts {
+        topic: &topic,
+        plan: &ReconcilePlan::default(),
+        after: &Observation::Found(Box::new(found)),
+        answer: None,
+        now_ms: changed_ms,
+    });
+    topic.status = Some(status);
+    topic
+}

@@ -1,0 +1,21 @@
+//! Reconciles Topics: observe, plan, act, report.
+//!
+//! Level-triggered: each reconciliation depends only on the resource and on the state of storage, not on the
+//! event that caused it. The same code serves a cluster and a directory of manifests; storage is reached
+//! through [`storage::Storage`] only.
+pub mod admission;
+pub mod backend;
+pub mod backoff;
+pub mod events;
+mod figures;
+pub mod lease;
+pub mod metrics;
+mod notes;
+pub mod plan;
+pub mod preview;
+pub mod probes;
+pub mod read_api;
+pub mod reconcile;
+pub mod resource;
+pub mod source;
+pub mod status;

@@ -1,0 +1,136 @@
+//! What a Topic reports is so: who blocks a change, what is in force, and why.
+use tidemark_core::contract::{EffectiveValue, PartitionInForce, ValueSource};
+
+use super::*;
+
+/// What a client raised in the engine is lowered again, past the guard like any lowering; the Topic reports
+/// why it is one.
+#[tokio::test]
+async fn drift_that_a_reader_blocks_is_reported_as_drift() {
+    let mut scene = Scene::new("{config: {retention.ms: 7d}}");
+    scene.settle().await;
+    scene.storage().behaviour.lock().reader_at = Some(40);
+    {
+        let mut topics = scene.storage().topics.lock();
+        let topic = topics.get_mut("orders").expect("a topic");
+        let value = topic.in_force.config.get_mut("retention.ms").expect("a value");
+        value.value = "2592000000".to_owned();
+    }
+    let refused = scene.reconcile().await.events.remove(0);
+    let drift = "Drift: retention.ms is 30d, declared 7d. ";
+    assert_eq!(refused.reason, "Refused");
+    assert!(refused.note.starts_with(drift), "{}", refused.note);
+    scene.settle().await;
+    let status = scene.topic.status.as_ref().expect("a status");
+    let ready = status.condition("Ready").expect("a condition");
+    assert_eq!(ready.reason, "SlowReader");
+    assert!(ready.message.starts_with(drift), "{}", ready.message);
+}
+
+#[tokio::test]
+async fn a_topic_is_reported_as_taken_over_although_its_limit_is_refused() {
+    let mut scene = Scene::new("{config: {retention.ms: 7d}}");
+    scene.settle().await;
+    scene.topic.metadata.uid = Some("u9".to_owned());
+    scene.topic.status = None;
+    scene.events.clear();
+    scene.storage().behaviour.lock().reader_at = Some(40);
+    scene.edit("{config: {retention.ms: 1d}}");
+    scene.settle().await;
+    assert_eq!(scene.condition("Ready"), "False/SlowReader");
+    assert_eq!(scene.events, ["ExistingData", "Refused"]);
+}
+
+/// A status reports which readers block a change now, and is not written for each of their commits.
+#[tokio::test]
+async fn a_blocked_change_follows_its_readers_and_figures_wait_for_their_turn() {
+    let mut scene = Scene::new("{config: {retention.ms: 7d}}");
+    scene.settle().await;
+    scene.storage().behaviour.lock().reader_at = Some(40);
+    scene.edit("{config: {retention.ms: 1d}}");
+    scene.settle().await;
+    let readers = |scene: &Scene| {
+        let plan = scene.topic.status.as_ref().and_then(|status| status.plan.clone());
+        let listed = plan.expect("a plan").readers_at_risk.into_iter();
+        listed
+            .map(|reader| (reader.name, reader.position))
+            .collect::<Vec<_>>()
+    };
+    let change = |scene: &Scene, name: &str, position: i64| {
+        let mut topics = scene.storage().topics.lock();
+        let pending = topics.get_mut("orders").and_then(|topic| topic.pending.as_mut());
+        let verdict = &mut pending.expect("a change").verdict;
+        verdict.message = format!("{name} is at {position}");
+        verdict.readers_at_risk[0].name = name.to_owned();
+        verdict.readers_at_risk[0].position = Some(position);
+    };
+    scene.figures_after = Duration::from_secs(7);
+    change(&scene, "billing", 50);
+    let reconciliation = scene.reconcile().await;
+    assert_eq!(
+        (reconciliation.status, reconciliation.next),
+        (None, Next::After(scene.figures_after))
+    );
+    assert_eq!(readers(&scene), [("billing".to_owned(), Some(40))]);
+    change(&scene, "audit", 60);
+    scene.reconcile().await;
+    assert_eq!(readers(&scene), [("audit".to_owned(), Some(60))], "at once");
+    let status = scene.topic.status.as_ref().expect("a status");
+    let message = &status.condition("Stalled").expect("a condition").message;
+    assert_eq!(message, "audit is at 60");
+    scene.figures_after = Duration::ZERO;
+    change(&scene, "audit", 70);
+    scene.reconcile().await;
+    assert_eq!(readers(&scene), [("audit".to_owned(), Some(70))]);
+}
+
+/// Under a clamp what is declared is not in force on every partition.
+#[tokio::test]
+async fn the_columns_show_limits_in_force_and_not_those_declared() {
+    let mut scene = Scene::new("{partitions: 2, config: {retention.ms: 7d, retention.bytes: 2Gi}}");
+    scene.settle().await;
+    let clamp = |partition: i32, key: &str, value: &str| {
+        let mut topics = scene.storage().topics.lock();
+        let topic = topics.get_mut("orders").expect("a topic");
+        let own = EffectiveValue {
+            value: value.to_owned(),
+            source: ValueSource::Partition,
+        };
+        topic.in_force.partition_config.push(PartitionInForce {
+            partition,
+            config: [(key.to_owned(), own)].into(),
+        });
+    };
+    clamp(1, "retention.ms", "777600123");
+    clamp(0, "retention.bytes", "-1");
+    scene.storage().behaviour.lock().lies = true;
+    scene.reconcile().await;
+    let status = scene.topic.status.clone().expect("a status");
+    assert_eq!(status.retention.as_deref(), Some("7d to ~9d"));
+    assert_eq!(status.retention_size.as_deref(), Some("2Gi to unlimited"));
+}
+
+#[tokio::test]
+async fn what_may_surprise_is_warned_of_as_long_as_it_is_declared() {
+    let mut scene = Scene::new("{readers: {ignored: [{group: '*'}]}}");
+    let message = |scene: &Scene| {
+        let status = scene.topic.status.as_ref().expect("a status");
+        status.condition("Ready").expect("a condition").message.clone()
+    };
+    scene.settle().await;
+    assert_eq!(scene.condition("Ready"), "True/Applied");
+    let reported = message(&scene);
+    assert!(reported.contains("excludes every consumer group"), "{reported}");
+    scene.edit("{readers: {required: [billing], ignored: [{group: '*'}]}}");
+    scene.settle().await;
+    assert!(!message(&scene).contains("Note:"), "{}", message(&scene));
+    scene.edit("{config: {min.insync.replicas: 2}}");
+    scene.settle().await;
+    scene.settle().await;
+    assert_eq!(
+        message(&scene).matches("one copy").count(),
+        1,
+        "{}",
+        message(&scene)
+    );
+}

@@ -1,0 +1,257 @@
+//! Validates a manifest by the resource's schema, as an API server does.
+//!
+//! The schema is the one that `tidemark crd` prints: a field, a bound or a choice is written once. Settings
+//! are left to [`desired`](super::desired), which reads their units.
+use std::collections::HashSet;
+use std::sync::LazyLock;
+
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
+    JSONSchemaProps, JSONSchemaPropsOrArray,
+};
+use serde_json::{Map, Value as Json};
+use tidemark_core::suggestions;
+
+use super::crd;
+use super::desired::{Path, Violation, Violations};
+use super::document::{MapEntry, Node, Value};
+
+/// The schema of `spec`.
+static SPEC: LazyLock<JSONSchemaProps> = LazyLock::new(|| {
+    let schemas = crd::definition().spec.versions.into_iter();
+    schemas
+        .filter_map(|version| version.schema?.open_api_v3_schema?.properties?.remove("spec"))
+        .next()
+        .unwrap_or_default()
+});
+
+/// The valid part of a spec; each invalid field is left out and reported.
+pub fn spec(node: &Node, violations: &mut Violations) -> Json {
+    value(node, &SPEC, &Path::of(&["spec"]), violations).unwrap_or_else(|| Json::Object(Map::new()))
+}
+
+/// A map of text, as labels and annotations are.
+pub fn string_map(node: &Node, path: &Path, violations: &mut Violations) -> Json {
+    let text = JSONSchemaProps {
+        type_: Some("string".to_owned()),
+        ..JSONSchemaProps::default()
+    };
+    let Value::Map(fields) = &node.value else {
+        if !node.is_null() {
+            violations.add(|| Violation {
+                path: path.clone(),
+                value: displayed(node),
+                message: "must be a map of fields".to_owned(),
+            });
+        }
+        return Json::Null;
+    };
+    let mut texts = Map::new();
+    for field in without_duplicates(fields, path, violations) {
+        if let Some(read) = value(&field.node, &text, &path.key(&field.name), violations) {
+            texts.insert(field.name.clone(), read);
+        }
+    }
+    Json::Object(texts)
+}
+
+fn value(node: &Node, schema: &JSONSchemaProps, path: &Path, violations: &mut Violations) -> Option<Json> {
+    let refuse = |message: String| Violation {
+        path: path.clone(),
+        value: displayed(node),
+        message,
+    };
+    if node.is_null() && schema.nullable != Some(true) {
+        violations.add(|| refuse("has no value: write one, or remove the line".to_owned()));
+        return None;
+    }
+    if node.is_null() {
+        return None;
+    }
+    match (schema.type_.as_deref(), &node.value) {
+        (Some("object"), Value::Map(fields)) => Some(object(fields, node.line, schema, path, violations)),
+        (Some("array"), Value::List(items)) => list(items, schema, path, violations),
+        (Some("string"), Value::Scalar { text, quoted })
+            if *quoted || matches!(node.json(), Json::String(_)) =>
+        {
+            match wrong_text(text, schema) {
+                None => Some(text.clone().into()),
+                Some(message) => {
+                    violations.add(|| refuse(message));
+                    None
+                }
+            }
+        }
+        (Some("integer"), Value::Scalar { .. }) => {
+            let (least, most) = (
+                schema.minimum.unwrap_or(f64::MIN),
+                schema.maximum.unwrap_or(f64::MAX),
+            );
+            let number = node.json();
+            if number.as_i64().is_some()
+                && number
+                    .as_f64()
+                    .is_some_and(|number| (least..=most).contains(&number))
+            {
+                return Some(number);
+            }
+            violations.add(|| refuse(format!("must be a whole number from {least} to {most}")));
+            None
+        }
+        (Some("boolean"), Value::Scalar { quoted: false, .. }) if node.json().is_boolean() => {
+            Some(node.json())
+        }
+        (Some(kind), _) => {
+            violations.add(|| refuse(format!("must be {}", kind_in_words(kind))));
+            None
+        }
+        // A setting, whose value is read with its unit.
+        (None, _) => Some(node.json()),
+    }
+}
+
+fn kind_in_words(kind: &str) -> &'static str {
+    match kind {
+        "object" => "a map of fields",
+        "array" => "a list",
+        "string" => "text: put it in quotes",
+        "boolean" => "true or false",
+        _ => "a whole number",
+    }
+}
+
+fn wrong_text(text: &str, schema: &JSONSchemaProps) -> Option<String> {
+    let length = i64::try_from(text.chars().count()).unwrap_or(i64::MAX);
+    if let Some(choices) = &schema.enum_ {
+        let known: Vec<&str> = choices.iter().filter_map(|choice| choice.0.as_str()).collect();
+        let meant = suggestions::meant(text, known.iter().copied());
+        let hint = meant.map_or_else(String::new, |meant| format!("; did you mean {meant}?"));
+        return (!known.contains(&text)).then(|| format!("must be one of {}{hint}", known.join(", ")));
+    }
+    if length < schema.min_length.unwrap_or(0) {
+        return Some("must not be empty".to_owned());
+    }
+    let most = schema.max_length.unwrap_or(i64::MAX);
+    (length > most).then(|| format!("is {length} characters long; at most {most} are allowed"))
+}
+
+fn object(
+    fields: &[MapEntry],
+    line: usize,
+    schema: &JSONSchemaProps,
+    path: &Path,
+    violations: &mut Violations,
+) -> Json {
+    let settings = schema.x_kubernetes_preserve_unknown_fields == Some(true);
+    let known = schema.properties.as_ref();
+    let mut object = Map::new();
+    for field in without_duplicates(fields, path, violations) {
+        let path = path.key(&field.name);
+        if settings {
+            object.insert(field.name.clone(), field.node.json());
+        } else if let Some(schema) = known.and_then(|known| known.get(&field.name)) {
+            if let Some(read) = value(&field.node, schema, &path, violations) {
+                object.insert(field.name.clone(), read);
+            }
+        } else {
+            let known = || {
+                known
+                    .into_iter()
+                    .flat_map(|known| known.keys().map(String::as_str))
+            };
+            violations.add(|| not_a_field(path, &field.name, known().collect()));
+        }
+    }
+    for required in schema.required.iter().flatten() {
+        if !fields.iter().any(|field| field.name == *required) {
+            violations.add(|| {
+                Violation::of(
+                    path.key(required),
+                    format!("is required in the map at line {line}"),
+                )
+            });
+        }
+    }
+    Json::Object(object)
+}
+
+/// An unknown field, with a suggestion.
+pub fn not_a_field(path: Path, name: &str, known: Vec<&str>) -> Violation {
+    let hint = suggestions::meant(name, known.iter().copied()).map_or_else(
+        || format!("valid fields are {}", known.join(", ")),
+        |meant| format!("did you mean {meant}?"),
+    );
+    Violation::of(path, format!("is not a field: {hint}"))
+}
+
+/// The fields of a map. A duplicate is an error, because the intended value is unknown.
+fn without_duplicates<'a>(
+    fields: &'a [MapEntry],
+    path: &Path,
+    violations: &mut Violations,
+) -> Vec<&'a MapEntry> {
+    let mut names = HashSet::new();
+    let mut once = Vec::with_capacity(fields.len());
+    for field in fields {
+        if names.insert(field.name.as_str()) {
+            once.push(field);
+        } else {
+            violations.add(|| {
+                Violation::of(
+                    path.key(&field.name),
+                    format!("is given twice, again in line {}; remove one", field.line),
+                )
+            });
+        }
+    }
+    once
+}
+
+fn list(items: &[Node], schema: &JSONSchemaProps, path: &Path, violations: &mut Violations) -> Option<Json> {
+    let most = usize::try_from(schema.max_items.unwrap_or(i64::MAX)).unwrap_or(usize::MAX);
+    if items.len() > most {
+        violations.add(|| {
+            Violation::of(
+                path.clone(),
+                format!("has {} entries; at most {most} are allowed", items.len()),
+            )
+        });
+        return None;
+    }
+    let Some(JSONSchemaPropsOrArray::Schema(entry)) = &schema.items else {
+        return Some(items.iter().map(Node::json).collect());
+    };
+    let key = schema.x_kubernetes_list_map_keys.iter().flatten().next();
+    let mut seen = HashSet::new();
+    let mut read = Vec::with_capacity(items.len());
+    for (index, item) in items.iter().enumerate() {
+        let place = path.index(index);
+        let Some(item) = value(item, entry, &place, violations) else {
+            continue;
+        };
+        let identity = match key {
+            Some(key) => item.get(key),
+            None => Some(&item).filter(|_| schema.x_kubernetes_list_type.as_deref() == Some("set")),
+        };
+        if let Some(identity) = identity
+            && !seen.insert(identity.to_string())
+        {
+            violations.add(|| Violation {
+                path: key.map_or_else(|| place.clone(), |key| place.key(key)),
+                value: identity.to_string(),
+                message: "is listed twice".to_owned(),
+            });
+        }
+        read.push(item);
+    }
+    // Without one of them the others would be named by wrong numbers.
+    (read.len() == items.len()).then_some(Json::Array(read))
+}
+
+/// A value in a message; empty for a map or a list.
+fn displayed(node: &Node) -> String {
+    match &node.value {
+        _ if node.is_null() => String::new(),
+        Value::Scalar { .. } => tidemark_core::keys::shortened(&node.json().to_string()),
+        _ => String::new(),
+    }
+}

@@ -1,0 +1,322 @@
+//! Converts a Topic to the desired state of the control API.
+//!
+//! Every value is checked here by the same table and parser as the schema's rules were made from, so a Topic
+//! that comes from a directory, or through an API server with an older schema, is checked by the same rules.
+//! All errors are reported, not the first only.
+use std::fmt;
+
+use tidemark_core::contract::{
+    DeclaredReader, DesiredTopic, IgnoredReader, Owner, PartitionConfig, ReadersPolicy, WhenNone,
+};
+use tidemark_core::keys::{InvalidValue, Unit};
+use tidemark_core::settings::Overrides;
+use tidemark_core::{keys, names, settings};
+
+use super::schema;
+use super::topic::{ConfigValue, Readers, Topic};
+
+/// One step of the way to a field.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PathStep {
+    Key(String),
+    Index(usize),
+}
+
+/// The way to a field, as `kubectl` shows it: `spec.partitionConfig[0].config.retention.ms`.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Path(pub Vec<PathStep>);
+
+impl Path {
+    pub fn of(keys: &[&str]) -> Self {
+        Self(keys.iter().map(|key| PathStep::Key((*key).to_owned())).collect())
+    }
+
+    pub fn key(&self, key: &str) -> Self {
+        let mut path = self.clone();
+        path.0.push(PathStep::Key(key.to_owned()));
+        path
+    }
+
+    /// The path one element further.
+    pub fn index(&self, index: usize) -> Self {
+        let mut path = self.clone();
+        path.0.push(PathStep::Index(index));
+        path
+    }
+}
+
+impl fmt::Display for Path {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (position, step) in self.0.iter().enumerate() {
+            match step {
+                PathStep::Key(key) => {
+                    let dot = if position == 0 { "" } else { "." };
+                    write!(formatter, "{dot}{}", keys::shortened(key))?;
+                }
+                PathStep::Index(index) => write!(formatter, "[{index}]")?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A field that cannot stay as it is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Violation {
+    pub path: Path,
+    /// Its value as written; empty where the field itself is the error.
+    pub value: String,
+    /// The rule that it breaks, with the bound.
+    pub message: String,
+}
+
+impl Violation {
+    /// A violation by the field itself, not by its value.
+    pub fn of(path: Path, message: impl Into<String>) -> Self {
+        Self {
+            path,
+            value: String::new(),
+            message: message.into(),
+        }
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.value.as_str() {
+            "" => write!(formatter, "{}: {}", self.path, self.message),
+            value => write!(formatter, "{}: {value}: {}", self.path, self.message),
+        }
+    }
+}
+
+/// What is invalid in a Topic. Only the first are kept: a manifest can hold a hundred thousand errors.
+#[derive(Debug, Default)]
+pub struct Violations {
+    pub listed: Vec<Violation>,
+    pub omitted: usize,
+}
+
+impl Violations {
+    /// The most that are listed of one Topic.
+    const MOST: usize = 50;
+
+    /// Adds one; it is only made if it is kept, because a hint costs more than finding the error.
+    pub fn add(&mut self, violation: impl FnOnce() -> Violation) {
+        if self.listed.len() < Self::MOST {
+            self.listed.push(violation());
+        } else {
+            self.omitted += 1;
+        }
+    }
+
+    pub fn count(&self) -> usize {
+        self.listed.len().saturating_add(self.omitted)
+    }
+
+    /// All in one list, whose end counts those that are not listed.
+    pub fn into_list(mut self) -> Vec<Violation> {
+        if self.omitted > 0 {
+            self.listed.push(Violation::of(
+                Path::of(&["spec"]),
+                format!("has {} more validation errors", self.omitted),
+            ));
+        }
+        self.listed
+    }
+}
+
+/// The state that a Topic declares, without a request id.
+///
+/// # Errors
+/// Every field that is out of its range or not what it should be.
+pub fn desired(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Vec<Violation>> {
+    checked(topic, owner).map_err(Violations::into_list)
+}
+
+/// As [`desired`], for callers that add violations of their own.
+///
+/// # Errors
+/// As [`desired`].
+pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> {
+    let mut errors = Violations::default();
+    let spec = Path::of(&["spec"]);
+    if let Err(error) = names::check(topic.topic_name()) {
+        let path = match topic.spec.topic_name {
+            Some(_) => spec.key("topicName"),
+            None => Path::of(&["metadata", "name"]),
+        };
+        errors.add(|| Violation::of(path, error.to_string()));
+    }
+    if names::is_internal(topic.topic_name()) {
+        let message = names::InvalidName::Internal(topic.topic_name().to_owned()).to_string();
+        errors.add(|| Violation::of(spec.key("topicName"), message));
+    }
+    if let Some(count) = topic.spec.partitions
+        && !(1..=schema::MOST_PARTITIONS).contains(&i64::from(count))
+    {
+        errors.add(|| Violation {
+            path: spec.key("partitions"),
+            value: count.to_string(),
+            message: format!("must be from 1 to {}", schema::MOST_PARTITIONS),
+        });
+    }
+    let config = overrides(topic.spec.config.as_ref(), &spec.key("config"), &mut errors);
+    let partition_config = partition_overrides(topic, &spec.key("partitionConfig"), &mut errors);
+    let mut readers = readers(topic.spec.readers.as_ref(), &spec.key("readers"), &mut errors);
+    let access = topic.spec.access.clone().unwrap_or_default();
+    for (index, rule) in access.iter().enumerate() {
+        if let Err(invalid) = rule.check() {
+            errors.add(|| {
+                Violation::of(
+                    spec.key("access").index(index).key(invalid.field),
+                    invalid.message,
+                )
+            });
+        }
+    }
+    if errors.count() > 0 {
+        return Err(errors);
+    }
+    if topic.spec.cluster_ref.is_some() {
+        // Readers of a cluster can be invisible, so there may be some although none is known.
+        let declared = topic.spec.readers.as_ref().and_then(|readers| readers.when_none);
+        readers.when_none = declared.unwrap_or(WhenNone::Refuse);
+    }
+    Ok(DesiredTopic {
+        owner: Some(owner),
+        partitions: topic.spec.partitions,
+        replicas: topic.spec.replicas.and_then(|count| i16::try_from(count).ok()),
+        config,
+        partition_config,
+        readers,
+        access,
+        deletion_policy: topic.deletion_policy(),
+        ..DesiredTopic::default()
+    })
+}
+
+fn overrides(
+    config: Option<&std::collections::BTreeMap<String, ConfigValue>>,
+    path: &Path,
+    errors: &mut Violations,
+) -> Overrides {
+    let mut overrides = Overrides::new();
+    let before = errors.count();
+    for (name, value) in config.into_iter().flatten() {
+        let refuse = |value: String, message: String| Violation {
+            path: path.key(name),
+            value,
+            message,
+        };
+        let Some(key) = keys::topic_key(name) else {
+            errors.add(|| refuse(String::new(), unknown_setting(name)));
+            continue;
+        };
+        let read = value.scalar().and_then(|text| {
+            key.parse_with_units(&text).map_err(|error| match error {
+                InvalidValue::Value { bound, .. } => {
+                    bound.strip_prefix("Value ").unwrap_or(&bound).to_owned()
+                }
+                other => other.to_string(),
+            })
+        });
+        match read {
+            Ok(text) => _ = overrides.insert(name.clone(), text),
+            Err(message) => errors.add(|| refuse(value.to_string(), message)),
+        }
+    }
+    if errors.count() == before
+        && let Err(error) = settings::canonical(&overrides)
+    {
+        errors.add(|| Violation::of(path.clone(), error.to_string()));
+    }
+    overrides
+}
+
+fn unknown_setting(name: &str) -> String {
+    let hint = keys::hint(name).map_or_else(String::new, |hint| format!(": {hint}"));
+    let odd = names::odd_letter(name).map_or_else(String::new, |odd| format!(" ({odd})"));
+    format!("is not a topic setting{odd}{hint}")
+}
+
+fn partition_overrides(topic: &Topic, path: &Path, errors: &mut Violations) -> Vec<PartitionConfig> {
+    let mut all: Vec<PartitionConfig> = Vec::new();
+    let listed = topic.spec.partition_config.iter().flatten();
+    for (index, entry) in listed.enumerate() {
+        let path = path.index(index);
+        let refuse = |message: String| Violation {
+            path: path.key("partition"),
+            value: entry.partition.to_string(),
+            message,
+        };
+        if entry.partition < 0 {
+            errors.add(|| refuse("must be at least 0".to_owned()));
+        } else if topic
+            .spec
+            .partitions
+            .is_some_and(|count| entry.partition >= count)
+        {
+            let count = topic.spec.partitions.unwrap_or_default();
+            errors.add(|| {
+                refuse(format!(
+                    "must be below spec.partitions, which is {count}; partitions are counted from 0"
+                ))
+            });
+        } else if all.iter().any(|other| other.partition == entry.partition) {
+            errors.add(|| refuse("is listed twice".to_owned()));
+        }
+        let config = overrides(entry.config.as_ref(), &path.key("config"), errors);
+        all.push(PartitionConfig {
+            partition: entry.partition,
+            config,
+        });
+    }
+    all.retain(|entry| !entry.config.is_empty());
+    all.sort_by_key(|entry| entry.partition);
+    all
+}
+
+fn readers(readers: Option<&Readers>, path: &Path, errors: &mut Violations) -> ReadersPolicy {
+    let Some(readers) = readers else {
+        return ReadersPolicy::default();
+    };
+    let mut duration_ms = |value: &ConfigValue, range, path: Path| {
+        let read = value.scalar();
+        let read = read.and_then(|text| schema::parse_number(&text, Unit::Ms, range));
+        read.map_err(|message| {
+            errors.add(|| Violation {
+                path,
+                value: value.to_string(),
+                message,
+            });
+        })
+        .ok()
+    };
+    let headroom = readers.headroom.as_ref();
+    let headroom_ms = headroom.and_then(|value| duration_ms(value, (0, i64::MAX), path.key("headroom")));
+    let declared = readers.declared.iter().flatten().enumerate();
+    let declared = declared.filter_map(|(index, reader)| {
+        let path = path.key("declared").index(index).key("behindAtMost");
+        Some(DeclaredReader {
+            name: reader.name.clone(),
+            behind_at_most_ms: duration_ms(&reader.behind_at_most, schema::BEHIND_AT_MOST, path)?,
+        })
+    });
+    let declared = declared.collect();
+    let ignored = readers.ignored.iter().flatten().map(|ignored| IgnoredReader {
+        group: ignored.group.clone(),
+        reason: ignored.reason.clone().unwrap_or_default(),
+    });
+    ReadersPolicy {
+        on_loss: readers.on_loss.unwrap_or_default(),
+        headroom_ms,
+        when_none: readers.when_none.unwrap_or_default(),
+        required: readers.required.clone().unwrap_or_default(),
+        ignored: ignored.collect(),
+        declared,
+    }
+}
+
+#[cfg(test)]
+mod tests;

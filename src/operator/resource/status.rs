@@ -1,0 +1,250 @@
+//! The status of a Topic.
+//!
+//! Its size is bounded for any number of partitions and readers: each list has at most [`MOST_LISTED`]
+//! entries and a count of the others.
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tidemark_core::contract::{ReaderKind, SettingChange};
+pub use tidemark_core::note::{Note, NotedLog};
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::EffectiveValue;
+
+use super::schema;
+
+/// The most readers, partitions and overrides that a status lists.
+pub const MOST_LISTED: usize = 10;
+
+/// Settings in force and the pending change, as observed in the engine.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(extend("default" = {"observedGeneration": -1}))]
+pub struct TopicStatus {
+    /// Generation of the resource that this status is about; -1 before the first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// Name of the topic in the engine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic_name: Option<String>,
+    /// Id of the topic; another id is another topic, even under the same name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic_id: Option<String>,
+    /// Number of partitions that the topic has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partitions: Option<i32>,
+    /// retention.ms in force, for people: 7d, or unlimited.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention: Option<String>,
+    /// retention.bytes in force of each partition, for people: 2Gi, or unlimited.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention_size: Option<String>,
+    /// segment.ms in force, for people.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub segment: Option<String>,
+    /// Who may do what, for people; it says so where the engine does not enforce spec.access.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access: Option<String>,
+    /// Settings in force and where each comes from: those that do not have Kafka's default, and the retention
+    /// settings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub in_force: Option<StatusInForce>,
+    /// On a Kafka cluster, overrides of the topic that this Topic did not make. They stay as they are.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unmanaged_config: BTreeMap<String, String>,
+    /// On a Kafka cluster, the settings that this Topic made: one that leaves the spec is reset.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    #[schemars(schema_with = "schema::owned_keys")]
+    pub owned_keys: BTreeSet<String>,
+    /// On a Kafka cluster, limits from before a clamped change: none is raised beyond them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clamped_from: Option<BTreeMap<String, String>>,
+    /// On a Kafka cluster, a change that is being verified. A restart of the operator goes on with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<Note>,
+    /// The pending change, and who would lose records by it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<StatusPlan>,
+    /// Readers of the topic. Updated together with the rest of the status; for live figures see the metrics.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readers: Option<StatusReaders>,
+    /// The most bytes that the topic can take, and the size of the volume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capacity: Option<StatusCapacity>,
+    /// When settings last came into force.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::date_time")]
+    pub last_applied_time: Option<String>,
+    /// Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling,
+    /// Stalled, Paused and Exposed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::conditions")]
+    pub conditions: Option<Vec<Condition>>,
+}
+
+/// Settings in force.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusInForce {
+    /// Settings of the topic by Kafka's names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub config: BTreeMap<String, EffectiveValue>,
+    /// Partitions with other settings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 10))]
+    pub partitions: Vec<StatusPartitionValues>,
+    /// How many more partitions differ.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub partitions_omitted: i32,
+}
+
+/// Settings of a partition that differs from its topic.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusPartitionValues {
+    /// The partition.
+    pub partition: i32,
+    /// What differs.
+    pub config: BTreeMap<String, String>,
+}
+
+/// A pending change.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusPlan {
+    /// Since when.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::date_time")]
+    pub since: Option<String>,
+    /// What would change: the settings that differ.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 10))]
+    pub changes: Vec<SettingChange>,
+    /// How many more settings would change.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub changes_omitted: i32,
+    /// Where each log would start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 10))]
+    pub partitions: Vec<StatusPlanPartition>,
+    /// How many more logs would start later.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub partitions_omitted: i32,
+    /// Who would lose records, the worst first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 10))]
+    pub readers_at_risk: Vec<StatusReaderAtRisk>,
+    /// How many more readers would lose records.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub readers_at_risk_omitted: i32,
+}
+
+/// Where a partition's log would start.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusPlanPartition {
+    /// The partition.
+    pub partition: i32,
+    /// First offset now.
+    pub log_start: i64,
+    /// First offset under the requested settings.
+    pub would_be_start: i64,
+    /// Bytes that would be deleted.
+    pub bytes_freed: i64,
+}
+
+/// A reader that would lose records.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusReaderAtRisk {
+    /// Group, Required or Fetcher.
+    #[schemars(with = "String")]
+    pub kind: ReaderKind,
+    /// Name of the group, or of the client that reads without one.
+    pub name: String,
+    /// The partition.
+    pub partition: i32,
+    /// Offset that it reads next; absent if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub position: Option<i64>,
+    /// Records that it would lose, at most.
+    pub records_at_risk: i64,
+    /// Why the position does not count, if it does not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
+}
+
+/// Summary of the readers.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusReaders {
+    /// How many readers count.
+    pub checked: i32,
+    /// The one that is furthest behind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slowest: Option<String>,
+}
+
+/// The most bytes that the topic can take, and the size of the volume.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusCapacity {
+    /// Sum over partitions of retention.bytes + segment.bytes; absent where a partition has no size limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worst_case_bytes: Option<i64>,
+    /// Size of the file system, as it says itself.
+    pub volume_bytes: i64,
+}
+
+/// One condition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Condition {
+    /// Its type.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// True, False or Unknown.
+    pub status: String,
+    /// Generation of the resource that it is about.
+    #[serde(default)]
+    pub observed_generation: i64,
+    /// When the status last changed.
+    pub last_transition_time: String,
+    /// Why, in one word.
+    pub reason: String,
+    /// Why, in a sentence.
+    #[serde(default)]
+    pub message: String,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "the form that serde asks for")]
+fn is_zero(value: &i32) -> bool {
+    *value == 0
+}
+
+impl Condition {
+    /// Why, as far as this version knows the reason.
+    pub fn known_reason(&self) -> Reason {
+        Reason::named(&self.reason)
+    }
+}
+
+impl TopicStatus {
+    /// What a reconciliation writes: the rest is written when a change of a Kafka cluster is made.
+    pub fn reported(&self) -> Self {
+        Self {
+            owned_keys: BTreeSet::new(),
+            clamped_from: None,
+            note: None,
+            ..self.clone()
+        }
+    }
+
+    /// The condition of this type.
+    pub fn condition(&self, kind: &str) -> Option<&Condition> {
+        self.conditions
+            .iter()
+            .flatten()
+            .find(|condition| condition.kind == kind)
+    }
+}

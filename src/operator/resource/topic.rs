@@ -1,0 +1,257 @@
+//! The `Topic` resource.
+//!
+//! The descriptions of the fields are what `kubectl explain` shows. The types keep a manifest as it was
+//! written (an integer stays an integer, `7d` stays `7d`), because nothing here may ever rewrite a spec.
+use std::collections::BTreeMap;
+
+use kube::{CustomResource, KubeSchema};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tidemark_core::access;
+use tidemark_core::access::AccessRule;
+pub use tidemark_core::contract::{DeletionPolicy, OnLoss, WhenNone};
+
+use super::schema;
+use super::status::Condition;
+pub use super::status::TopicStatus;
+pub use super::value::ConfigValue;
+
+/// API group of the resource.
+pub const GROUP: &str = "tidemark.dev";
+/// Kind of the resource.
+pub const KIND: &str = "Topic";
+/// `GROUP/VERSION`.
+pub const API_VERSION: &str = "tidemark.dev/v1alpha1";
+/// Annotation that, set to `"true"`, keeps the operator's hands off a Topic.
+pub const PAUSED_ANNOTATION: &str = "tidemark.dev/paused";
+/// The finalizer that a Topic with `deletionPolicy: Delete` carries.
+pub const FINALIZER: &str = "tidemark.dev/topic-data";
+
+/// A Kafka topic, and how long and how much each of its partitions keeps.
+#[derive(CustomResource, KubeSchema, Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[kube(
+    group = "tidemark.dev",
+    version = "v1alpha1",
+    kind = "Topic",
+    plural = "topics",
+    singular = "topic",
+    namespaced,
+    doc = "Topic is a Kafka topic. A change that would delete records before their readers have read them is blocked, and `status` lists those readers. The guarantee and its exceptions: docs/explanation/guarantee.md.",
+    status = "TopicStatus",
+    shortname = "tpc",
+    category = "tidemark",
+    derive = "PartialEq",
+    derive = "Default",
+    selectable = ".spec.topicName",
+    printcolumn(name = "Partitions", type_ = "integer", json_path = ".status.partitions", description = "Partitions that the topic has"),
+    printcolumn(name = "Retention", type_ = "string", json_path = ".status.retention", description = "Age limit in force"),
+    printcolumn(name = "Size", type_ = "string", json_path = ".status.retentionSize", description = "Size limit of each partition in force"),
+    printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].status", description = "Whether everything declared is in force"),
+    printcolumn(name = "Reason", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].reason", description = "Why, or why not"),
+    printcolumn(name = "Slowest reader", type_ = "string", json_path = ".status.readers.slowest", description = "The reader that is furthest behind"),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(name = "Topic", type_ = "string", json_path = ".status.topicName", description = "Name that Kafka clients use", priority = 1),
+    printcolumn(name = "Rolls after", type_ = "string", json_path = ".status.segment", description = "Age at which a segment is closed and the next begun, in force", priority = 1),
+    printcolumn(name = "Access", type_ = "string", json_path = ".status.access", description = "Who may do what", priority = 1),
+    printcolumn(name = "Message", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].message", priority = 1),
+    validation = Rule::new("(has(self.spec.topicName) ? self.spec.topicName : self.metadata.name) == (has(oldSelf.spec.topicName) ? oldSelf.spec.topicName : oldSelf.metadata.name)")
+        .message("spec.topicName is immutable (absent, it is metadata.name): a topic is not renamed, create another one"),
+    validation = Rule::new("has(self.spec.clusterRef) == has(oldSelf.spec.clusterRef) && (!has(self.spec.clusterRef) || self.spec.clusterRef == oldSelf.spec.clusterRef)")
+        .message("spec.clusterRef is immutable: a topic is not moved, create another one"),
+    validation = Rule::new("has(self.spec.topicName) || self.metadata.name.size() <= 249")
+        .message("metadata.name is the topic's name and longer than the 249 characters that Kafka allows: set spec.topicName")
+)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(
+    validation = Rule::new("!has(self.partitions) || !has(self.partitionConfig) || self.partitionConfig.all(p, p.partition < self.partitions)")
+        .message("spec.partitionConfig names a partition that is not below spec.partitions; partitions are counted from 0"),
+    validation = Rule::new("!has(self.partitionConfig) || !has(self.clusterRef)")
+        .message("spec.partitionConfig is not possible on a Kafka cluster: its topics have one setting for all partitions"),
+    validation = Rule::new("!has(self.access) || !has(self.clusterRef)")
+        .message("spec.access is not possible on a Kafka cluster: its own ACLs say who may do what"),
+    validation = Rule::new("!has(self.replicas) || has(self.clusterRef)")
+        .message("spec.replicas is for topics of a Kafka cluster (spec.clusterRef): the engine keeps one copy")
+)]
+pub struct TopicSpec {
+    /// Name that Kafka clients use. Absent, it is metadata.name. Up to 249 ASCII letters, digits, '.', '_'
+    /// and '-'; a name that differs from another topic's only in '.' and '_' is refused. It cannot be
+    /// changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::topic_name")]
+    pub topic_name: Option<String>,
+
+    /// The KafkaCluster that has the topic. Absent, it is in Tidemark's own engine. It cannot be changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_ref: Option<ClusterRef>,
+
+    /// Number of partitions. It can grow, never shrink. Absent, an existing topic keeps its count and a new
+    /// one gets 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::partitions")]
+    pub partitions: Option<i32>,
+
+    /// Number of replicas of each partition, on a Kafka cluster, when the topic is created; later edits have
+    /// no effect. Absent, the cluster has a default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 1000))]
+    pub replicas: Option<i32>,
+
+    /// Settings of the topic by Kafka's own names. A number is written as an integer or, where it counts
+    /// milliseconds or bytes, as a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit.
+    /// A key that is absent has the default that is named here, unless the engine was started with another.
+    /// An unknown key is kept in the resource, and the condition Ready reports it with reason Invalid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::config")]
+    pub config: Option<BTreeMap<String, ConfigValue>>,
+
+    /// Settings of single partitions, over those of the topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::partition_config")]
+    pub partition_config: Option<Vec<PartitionOverrides>>,
+
+    /// The guard: which readers count, and what happens to a change that would delete records they have not
+    /// read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readers: Option<Readers>,
+
+    /// Who may do what with the topic and its consumer groups. It is enforced by an engine that runs with
+    /// --authorization declared: there, without a rule only super users may use the topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = access::MOST_RULES))]
+    pub access: Option<Vec<AccessRule>>,
+
+    /// Whether to take over a topic that was kept with its data when the Topic that declared it was deleted.
+    /// By default only a Topic of the same namespace and name does. A topic that another Topic declares is
+    /// never taken over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub adopt: Option<bool>,
+
+    /// What happens to the data when this resource is deleted. Retain (the default) keeps the topic and its
+    /// data in the engine; Delete removes both, once no reader is behind or readers.onLoss is Allow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deletion_policy: Option<DeletionPolicy>,
+}
+
+/// The KafkaCluster of a topic.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterRef {
+    /// Name of the KafkaCluster.
+    #[schemars(length(min = 1, max = 253))]
+    pub name: String,
+    /// Its namespace, if that is not the Topic's own. The cluster must admit Topics of this namespace
+    /// (spec.topicsFrom).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63))]
+    pub namespace: Option<String>,
+}
+
+/// Settings of one partition.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PartitionOverrides {
+    /// The partition, counted from 0.
+    pub partition: i32,
+    /// Settings by Kafka's names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub config: Option<BTreeMap<String, ConfigValue>>,
+}
+
+/// The guard: which readers count, and what happens to a change that would delete records they have not read.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Readers {
+    /// What happens to a change by which a reader would lose records. Refuse (the default) blocks it until no
+    /// reader would; Clamp applies the lowest safe settings, and lower ones as readers advance; Allow applies
+    /// it and reports the records that readers lose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on_loss: Option<OnLoss>,
+
+    /// No record that is unread when a change is checked is deleted within this time after it; in
+    /// milliseconds or with a unit: 10m. The default is the engine's check interval.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::headroom")]
+    pub headroom: Option<ConfigValue>,
+
+    /// What happens to a lowering when no reader is known at all: Allow or Refuse. The default is Allow, and
+    /// Refuse on a Kafka cluster, where readers can be invisible.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when_none: Option<WhenNone>,
+
+    /// Consumer groups that must have a known position on every partition with data. Until they do, every
+    /// lowering is blocked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::required_readers")]
+    pub required: Option<Vec<String>>,
+
+    /// Consumer groups that do not count, by name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::ignored_readers")]
+    pub ignored: Option<Vec<IgnoredGroup>>,
+
+    /// Readers that commit no offsets, such as Spark, with how far each is behind at most. Topics of a Kafka
+    /// cluster only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::declared_readers")]
+    pub declared: Option<Vec<ReaderDeclaration>>,
+}
+
+/// Groups that do not count.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct IgnoredGroup {
+    /// Name of a consumer group; * stands for any characters.
+    pub group: String,
+    /// Why, for those who read it later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}
+
+/// A reader that commits no offsets.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ReaderDeclaration {
+    /// Name of the reader in messages.
+    pub name: String,
+    /// It has read every record that is older than this.
+    pub behind_at_most: ConfigValue,
+}
+
+impl Topic {
+    /// The name that Kafka clients use.
+    pub fn topic_name(&self) -> &str {
+        self.spec
+            .topic_name
+            .as_deref()
+            .or(self.metadata.name.as_deref())
+            .unwrap_or_default()
+    }
+
+    /// Namespace and name of the KafkaCluster that has the topic; `None` for the engine.
+    pub fn cluster(&self) -> Option<(String, String)> {
+        let reference = self.spec.cluster_ref.as_ref()?;
+        let own = || self.metadata.namespace.clone().unwrap_or_default();
+        let namespace = reference.namespace.clone().unwrap_or_else(own);
+        Some((namespace, reference.name.clone()))
+    }
+
+    /// The condition of this type, if the status has it.
+    pub fn condition(&self, kind: &str) -> Option<&Condition> {
+        self.status.as_ref()?.condition(kind)
+    }
+
+    /// Whether the pause annotation is set.
+    pub fn is_paused(&self) -> bool {
+        let annotation = self
+            .metadata
+            .annotations
+            .as_ref()
+            .and_then(|all| all.get(PAUSED_ANNOTATION));
+        annotation.is_some_and(|value| value == "true")
+    }
+
+    /// What becomes of the data when the resource is deleted.
+    pub fn deletion_policy(&self) -> DeletionPolicy {
+        self.spec.deletion_policy.unwrap_or_default()
+    }
+}

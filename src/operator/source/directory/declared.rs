@@ -1,0 +1,45 @@
+//! The resources of a directory as owners of topics.
+use std::collections::BTreeSet;
+
+use tidemark_core::contract::Owner;
+
+use super::scan::Key;
+use crate::reconcile::{Existence, Owners, Removal};
+
+/// The uid of a Topic from a directory: the same in every run.
+pub fn uid(key: &Key) -> String {
+    format!("directory/{}/{}", key.0, key.1)
+}
+
+/// What is declared at present.
+#[derive(Debug)]
+pub struct DeclaredTopics<'a> {
+    /// Every Topic that some file declares.
+    pub named: &'a BTreeSet<Key>,
+    /// Every Topic that is kept, also while its manifest is missing.
+    pub kept: BTreeSet<Key>,
+    /// Whether all of the directory could be read.
+    pub listed: bool,
+}
+
+impl Owners for DeclaredTopics<'_> {
+    async fn exists(&self, owner: &Owner) -> Existence {
+        let key = (owner.namespace.clone(), owner.name.clone());
+        // A resource of a cluster that this data was in before: it can only be adopted.
+        if owner.uid != uid(&key) {
+            return Existence::Gone;
+        }
+        if self.named.contains(&key) || self.kept.contains(&key) {
+            return Existence::Exists;
+        }
+        if self.listed {
+            Existence::Gone
+        } else {
+            Existence::Unknown("the directory cannot be read".to_owned())
+        }
+    }
+
+    async fn removal(&self, _: &Owner) -> Removal {
+        Removal::Requested
+    }
+}

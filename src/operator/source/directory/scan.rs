@@ -1,0 +1,278 @@
+//! One reading of a directory of manifests.
+//!
+//! A folder that cannot be listed, or a file that cannot be read, proves no absence of a Topic.
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::fs;
+use std::io::{self, Read as _};
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::OFlags;
+use tidemark_core::telemetry::text;
+
+pub use crate::resource::manifest::Key;
+use crate::resource::manifest::{self, Manifests, ValidationError};
+use crate::resource::topic::Topic;
+
+/// Device and inode of a directory: another one is another place, whatever its path.
+pub type DirectoryId = (u64, u64);
+
+/// The most files and folders that are listed.
+const MOST_ENTRIES: usize = 100_000;
+/// The deepest folder in a folder that is listed.
+const DEEPEST: usize = 16;
+
+/// What a directory holds.
+#[derive(Debug, Default)]
+pub struct Scan {
+    pub place: DirectoryId,
+    /// For each Topic the files that declare it.
+    pub declared: BTreeMap<Key, BTreeMap<String, Declaration>>,
+    /// Validation errors by file.
+    pub errors: BTreeMap<String, Vec<ValidationError>>,
+    /// Files and folders that may declare unknown Topics.
+    pub unreadable: BTreeSet<String>,
+}
+
+/// How a file declares a Topic.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Declaration {
+    /// First line of its document; 0 where it has an error.
+    pub line: usize,
+    pub topic: Option<Topic>,
+}
+
+/// Reads every `*.yaml`, `*.yml` and `*.json` in `directory` and its folders, or the one file that it is.
+///
+/// # Errors
+/// When the directory cannot be listed.
+pub fn scan(directory: &Path, namespace: &str) -> io::Result<Scan> {
+    fs::metadata(directory)?;
+    let metadata = fs::metadata(folder(directory))?;
+    let listing = list(directory)?;
+    let mut scan = Scan {
+        place: (metadata.dev(), metadata.ino()),
+        ..Scan::default()
+    };
+    for (folder, error) in listing.unreadable {
+        scan.cannot_read(&folder, error);
+    }
+    for (name, path) in listing.files {
+        match read(&path) {
+            Ok(Some(text)) => scan.take(&name, manifest::read(&text, namespace)),
+            Ok(None) => {}
+            Err(error) => scan.cannot_read(&name, format!("cannot be read: {error}")),
+        }
+    }
+    Ok(scan)
+}
+
+/// The directory itself, or the one that the only file is in: an editor puts another file in its place.
+pub fn folder(manifests: &Path) -> &Path {
+    if manifests.is_dir() {
+        return manifests;
+    }
+    match manifests.parent() {
+        Some(folder) if !folder.as_os_str().is_empty() => folder,
+        _ => Path::new("."),
+    }
+}
+
+/// The manifests of a directory, by their names relative to it, and the folders that could not be listed,
+/// with the reason.
+#[derive(Debug, Default)]
+pub struct Listing {
+    /// Names and paths, in the order of names.
+    pub files: BTreeMap<String, PathBuf>,
+    /// Folders that cannot be listed, with the reason.
+    pub unreadable: BTreeMap<String, String>,
+    entries: usize,
+    folders: HashSet<DirectoryId>,
+}
+
+/// Lists the manifests of a directory and its folders. What is hidden, as editors and Kubernetes' mounts
+/// leave it (`..data`), passes by; links are followed, because in such a mount every file is one.
+///
+/// # Errors
+/// When the directory itself cannot be listed.
+pub fn list(directory: &Path) -> io::Result<Listing> {
+    let mut listing = Listing::default();
+    if directory.is_dir() {
+        listing.folder(directory, "", 0)?;
+    } else {
+        let name = directory.file_name().map(shown).unwrap_or_default();
+        listing.files.insert(name, directory.to_owned());
+    }
+    Ok(listing)
+}
+
+impl Listing {
+    fn folder(&mut self, folder: &Path, prefix: &str, depth: usize) -> io::Result<()> {
+        let metadata = fs::metadata(folder)?;
+        if !self.folders.insert((metadata.dev(), metadata.ino())) {
+            return Ok(());
+        }
+        if depth > DEEPEST {
+            return Err(io::Error::other(format!(
+                "it is more than {DEEPEST} folders deep"
+            )));
+        }
+        for entry in fs::read_dir(folder)? {
+            let path = entry?.path();
+            let name = path.file_name().map(shown).unwrap_or_default();
+            self.entries += 1;
+            if self.entries > MOST_ENTRIES {
+                return Err(io::Error::other(format!(
+                    "there are more than {MOST_ENTRIES} files"
+                )));
+            }
+            if name.starts_with('.') {
+                continue;
+            }
+            let extension = path.extension().unwrap_or_default();
+            let name = format!("{prefix}{name}");
+            if fs::metadata(&path).is_ok_and(|metadata| metadata.is_dir()) {
+                if let Err(error) = self.folder(&path, &format!("{name}/"), depth + 1) {
+                    self.unreadable.insert(name, format!("cannot be listed: {error}"));
+                }
+            } else if extension == "yaml" || extension == "yml" || extension == "json" {
+                self.files.insert(name, path);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A name of a file as text that does nothing to a terminal.
+fn shown(name: &std::ffi::OsStr) -> String {
+    text::escaped(&name.to_string_lossy())
+}
+
+/// The text of a manifest in a directory; `None` if it is gone meanwhile. Only regular files are read: a pipe
+/// would block until a writer opens it, and a device may never end.
+///
+/// # Errors
+/// When it is no regular file, too large or no text, and those of the file system. A link to nowhere is not
+/// gone.
+pub fn read(path: &Path) -> io::Result<Option<String>> {
+    let gone =
+        |error: &io::Error| error.kind() == io::ErrorKind::NotFound && fs::symlink_metadata(path).is_err();
+    let regular = |metadata: &fs::Metadata| match metadata.file_type() {
+        kind if kind.is_file() => Ok(()),
+        kind if kind.is_fifo() => Err(io::Error::other("it is a pipe, not a regular file")),
+        _ => Err(io::Error::other("it is not a regular file")),
+    };
+    match fs::metadata(path) {
+        Ok(metadata) => regular(&metadata)?,
+        Err(error) if gone(&error) => return Ok(None),
+        Err(error) => return Err(error),
+    }
+    // It may have become something else since; opened like this, a pipe does not wait either.
+    let flags = i32::try_from(OFlags::NONBLOCK.bits()).unwrap_or(0);
+    let file = match fs::OpenOptions::new().read(true).custom_flags(flags).open(path) {
+        Ok(file) => file,
+        Err(error) if gone(&error) => return Ok(None),
+        Err(error) => return Err(error),
+    };
+    regular(&file.metadata()?)?;
+    text(file).map(Some)
+}
+
+/// The text of a manifest, never more than [`manifest::MOST_BYTES`] of it.
+///
+/// # Errors
+/// When it is larger or no text, and those of the source.
+pub fn text(source: impl io::Read) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    source.take(manifest::MOST_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > manifest::MOST_BYTES {
+        let most = manifest::MOST_BYTES >> 20;
+        return Err(io::Error::other(format!(
+            "it is larger than {most} MiB; split it"
+        )));
+    }
+    String::from_utf8(bytes).map_err(|error| {
+        let at = error.utf8_error().valid_up_to();
+        io::Error::other(format!("it is not UTF-8 text (byte {at}); save it as UTF-8"))
+    })
+}
+
+impl Scan {
+    fn cannot_read(&mut self, name: &str, why: String) {
+        self.unreadable.insert(name.to_owned());
+        self.error(name, ValidationError::of_file(why));
+    }
+
+    fn error(&mut self, file: &str, error: ValidationError) {
+        self.errors.entry(file.to_owned()).or_default().push(error);
+    }
+
+    fn take(&mut self, file: &str, manifests: Manifests) {
+        if manifests.resources == 0 && manifests.errors.is_empty() {
+            // The file may be half written, or was when the disk became full or the power failed.
+            let message = "declares nothing; to remove the Topics that it declared, remove the file";
+            self.cannot_read(file, message.to_owned());
+            return;
+        }
+        for key in manifests.named {
+            let declaration = Declaration { line: 0, topic: None };
+            self.declared
+                .entry(key)
+                .or_default()
+                .insert(file.to_owned(), declaration);
+        }
+        for located in manifests.topics {
+            let metadata = &located.topic.metadata;
+            let key = (
+                metadata.namespace.clone().unwrap_or_default(),
+                metadata.name.clone().unwrap_or_default(),
+            );
+            let files = self.declared.entry(key.clone()).or_default();
+            let line = located.line;
+            if let Some(first) = files.get(file).filter(|first| first.topic.is_some()) {
+                let first = first.line;
+                let error = declared(
+                    &key,
+                    line,
+                    format!("is declared in line {first} already, which takes precedence"),
+                );
+                self.error(file, error);
+                continue;
+            }
+            let topic = Some(located.topic);
+            files.insert(file.to_owned(), Declaration { line, topic });
+        }
+        if manifests.hidden {
+            self.unreadable.insert(file.to_owned());
+        }
+        for error in manifests.errors {
+            self.error(file, error);
+        }
+    }
+}
+
+/// The error of a Topic whose declaration does not count, because another one does.
+pub fn declared(key: &Key, line: usize, message: String) -> ValidationError {
+    ValidationError {
+        line,
+        field: "metadata.name".to_owned(),
+        value: key.1.clone(),
+        message,
+        topic: Some(format!("{}/{}", key.0, key.1)),
+    }
+}
+
+/// The error of a Topic whose topic is on a Kafka cluster: an engine must not create it.
+pub fn needs_a_cluster((namespace, name): &Key, topic: &Topic) -> Option<ValidationError> {
+    topic.spec.cluster_ref.as_ref()?;
+    Some(ValidationError {
+        field: "spec.clusterRef".to_owned(),
+        topic: Some(format!("{namespace}/{name}")),
+        ..ValidationError::of_file(
+            "names a KafkaCluster, which only the operator on Kubernetes has; `tidemark run --kafka HOST:PORT` applies Topics to a cluster",
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests;

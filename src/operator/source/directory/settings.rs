@@ -1,0 +1,47 @@
+//! Where a directory of manifests is, and how often it is read.
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tidemark_core::contract::WhenNone;
+
+use crate::metrics::OperatorMetrics;
+use crate::reconcile::FIGURES_EVERY;
+
+#[derive(Debug, Clone)]
+pub struct DirectorySettings {
+    /// The directory of manifests, or one file.
+    pub manifests: PathBuf,
+    /// Where records are kept: `DATA/status`.
+    pub records: PathBuf,
+    /// Namespace of Topics that name none.
+    pub namespace: String,
+    /// What applies where `spec.readers.whenNone` is left out; the default of the resource when `None`.
+    pub when_none: Option<WhenNone>,
+    /// How long a directory must not change before it is read.
+    pub quiet: Duration,
+    /// How long a Topic must be missing before it counts as removed.
+    pub removal_after: Duration,
+    /// How often each Topic is reconciled without an event.
+    pub resync: Duration,
+    /// How often a status is written for live figures alone, at most.
+    pub figures_every: Duration,
+    /// What counts the reconciliations.
+    pub metrics: OperatorMetrics,
+}
+
+impl DirectorySettings {
+    /// The usual times.
+    pub fn new(manifests: PathBuf, records: PathBuf) -> Self {
+        Self {
+            manifests,
+            records,
+            namespace: "default".to_owned(),
+            when_none: None,
+            quiet: Duration::from_millis(150),
+            removal_after: Duration::from_secs(30),
+            resync: Duration::from_secs(300),
+            figures_every: FIGURES_EVERY,
+            metrics: OperatorMetrics::new(),
+        }
+    }
+}

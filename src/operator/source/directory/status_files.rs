@@ -1,0 +1,190 @@
+//! Topics of a directory with their statuses, as files: what an API server would store.
+//!
+//! A file holds what a manifest does not: generation, deletion mark, finalizer and status. It is replaced
+//! atomically by a rename. Nothing is written or removed through a link.
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use super::scan::Key;
+use crate::backend::engine::ControlClient;
+use crate::resource::manifest::ValidationError;
+use crate::resource::topic::Topic;
+
+/// The validation errors of manifests, beside the records: an object of lists, by the name of the file.
+pub const VALIDATION_ERRORS: &str = "faults.json";
+
+/// Annotation of a record: the file that declares the Topic. It keeps priority over copies.
+pub const MANIFEST_ANNOTATION: &str = "tidemark.dev/manifest";
+
+/// The file with the URL of the process that writes the records.
+pub const CONTROL: &str = "control";
+
+/// The records of a data directory: `DATA/status/<namespace>/<name>.yaml`.
+#[derive(Debug)]
+pub struct StatusFiles {
+    root: PathBuf,
+}
+
+impl StatusFiles {
+    /// Records under `root`.
+    pub fn new(root: PathBuf) -> Self {
+        Self { root }
+    }
+
+    /// Every record that can be read. An unreadable one is skipped, because a status can be computed again.
+    pub fn load(&self) -> BTreeMap<Key, Topic> {
+        let mut records = BTreeMap::new();
+        for namespace in entries(&self.root) {
+            for path in entries(&namespace) {
+                if path.extension().is_none_or(|extension| extension != "yaml") {
+                    continue;
+                }
+                let Some(topic) = read(&path) else {
+                    tracing::warn!(path = %path.display(), "cannot read status file; the status is computed again");
+                    continue;
+                };
+                if let (Some(namespace), Some(name)) =
+                    (topic.metadata.namespace.clone(), topic.metadata.name.clone())
+                {
+                    records.insert((namespace, name), topic);
+                }
+            }
+        }
+        records
+    }
+
+    /// One record, if there is one that can be read.
+    pub fn read(&self, key: &Key) -> Option<Topic> {
+        read(&self.path(key))
+    }
+
+    fn path(&self, key: &Key) -> PathBuf {
+        self.root.join(&key.0).join(format!("{}.yaml", key.1))
+    }
+
+    /// Replaces a record.
+    ///
+    /// # Errors
+    /// Those of the file system; the old record stays.
+    pub fn write(&self, key: &Key, topic: &Topic) -> io::Result<()> {
+        let text = serde_yaml::to_string(topic).map_err(io::Error::other)?;
+        self.replace(&self.path(key), text.as_bytes())
+    }
+
+    /// Replaces the list of validation errors; without errors there is no file.
+    ///
+    /// # Errors
+    /// Those of the file system; the old list stays.
+    pub fn write_errors(&self, errors: &BTreeMap<String, Vec<ValidationError>>) -> io::Result<()> {
+        let path = self.root.join(VALIDATION_ERRORS);
+        if errors.is_empty() {
+            return remove_if_there(&path);
+        }
+        self.replace(&path, &serde_json::to_vec_pretty(errors)?)
+    }
+
+    /// Writes the URL of the process that writes these records.
+    ///
+    /// # Errors
+    /// Those of the file system.
+    pub fn write_control(&self, client: &ControlClient) -> io::Result<()> {
+        self.replace(&self.root.join(CONTROL), client.url().as_bytes())
+    }
+
+    /// Removes a record; one that is not there is removed.
+    ///
+    /// # Errors
+    /// Those of the file system.
+    pub fn remove(&self, key: &Key) -> io::Result<()> {
+        let path = self.path(key);
+        for folder in [Some(self.root.as_path()), path.parent()].into_iter().flatten() {
+            if !is_folder(folder)? {
+                return Ok(());
+            }
+        }
+        remove_if_there(&path)
+    }
+
+    /// Readers find the old content or the new, whole, also after a power loss.
+    fn replace(&self, path: &Path, content: &[u8]) -> io::Result<()> {
+        if let Some(data) = self.root.parent() {
+            fs::create_dir_all(data)?;
+        }
+        for folder in [Some(self.root.as_path()), path.parent()].into_iter().flatten() {
+            if !is_folder(folder)? {
+                fs::create_dir(folder)?;
+            }
+        }
+        let temporary = path.with_extension("tmp");
+        remove_if_there(&temporary)?;
+        let mut file = fs::File::create_new(&temporary)?;
+        file.write_all(content)?;
+        file.sync_data()?;
+        drop(file);
+        fs::rename(temporary, path)
+    }
+}
+
+/// Whether a folder is there; a link or a file in its place is an error.
+fn is_folder(path: &Path) -> io::Result<bool> {
+    match fs::symlink_metadata(path) {
+        Ok(found) if found.is_dir() => Ok(true),
+        Ok(_) => Err(io::Error::new(
+            io::ErrorKind::NotADirectory,
+            format!(
+                "{} is not a directory; links inside a data directory are not followed",
+                path.display()
+            ),
+        )),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+fn remove_if_there(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}
+
+fn read(path: &Path) -> Option<Topic> {
+    serde_yaml::from_str(&fs::read_to_string(path).ok()?).ok()
+}
+
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let Ok(listing) = fs::read_dir(folder) else {
+        return Vec::new();
+    };
+    let mut paths: Vec<PathBuf> = listing.filter_map(|entry| Some(entry.ok()?.path())).collect();
+    paths.sort();
+    paths
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_record_is_written_or_removed_through_a_link() {
+        let home = tempfile::tempdir().unwrap();
+        let (data, elsewhere) = (home.path().join("data"), home.path().join("elsewhere"));
+        fs::create_dir_all(data.join("status")).unwrap();
+        fs::create_dir(&elsewhere).unwrap();
+        fs::write(elsewhere.join("orders.yaml"), "theirs").unwrap();
+        std::os::unix::fs::symlink(&elsewhere, data.join("status/shop")).unwrap();
+        let records = StatusFiles::new(data.join("status"));
+        let key = ("shop".to_owned(), "orders".to_owned());
+        assert!(records.replace(&records.path(&key), b"ours").is_err());
+        assert!(records.remove(&key).is_err());
+        assert_eq!(fs::read(elsewhere.join("orders.yaml")).unwrap(), b"theirs");
+        assert_eq!(fs::read_dir(&elsewhere).unwrap().count(), 1);
+        let own = ("own".to_owned(), "orders".to_owned());
+        records.replace(&records.path(&own), b"ours").unwrap();
+        assert_eq!(fs::read(records.path(&own)).unwrap(), b"ours");
+        records.remove(&own).unwrap();
+        assert!(!records.path(&own).exists());
+    }
+}

@@ -1,0 +1,536 @@
+//! Topics from a Kubernetes API server.
+//!
+//! The operator writes the status (server-side apply, under its own field manager), its finalizer where the
+//! deletion policy needs one, and events; never the spec. A reconciliation that fails is repeated with
+//! backoff for each Topic. Topics of the engine and of each Kafka cluster are reconciled side by side:
+//! whatever waits for one of them waits alone.
+mod listen;
+mod orphans;
+mod owners;
+mod settings;
+mod topic_index;
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
+use futures::{StreamExt as _, TryStreamExt as _, future};
+use k8s_openapi::api::coordination::v1::Lease;
+use kube::api::Api;
+use kube::runtime::controller::{Action, Config as ControllerConfig};
+use kube::runtime::events::Reporter;
+use kube::runtime::reflector::{self, ObjectRef, Store};
+use kube::runtime::{Controller, WatchStreamExt as _, predicates, watcher};
+use kube::{Client, ResourceExt as _};
+use parking_lot::Mutex;
+use tidemark_core::contract::Owner;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::telemetry::failpoints::fail_point;
+use tokio::sync::{Notify, Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+
+use self::listen::{listen, listen_to_clusters, wake_blocked};
+pub use self::settings::ClusterSettings;
+use self::topic_index::TopicIndex;
+use super::kafka_clusters::{KafkaClusters, Place, Shared};
+use super::publisher::EventPublisher;
+use super::watch_backoff::WatchBackoff;
+use super::writes;
+use crate::backend::storage::{NoStorage, Storage};
+use crate::backoff::{Backoff, spread};
+use crate::events::TopicEvent;
+use crate::lease::{Elector, LeaseRole};
+use crate::metrics::OperatorMetrics;
+use crate::probes::Readiness;
+use crate::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler};
+use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::status::TopicStatus;
+use crate::resource::topic::Topic;
+
+/// What every reconciliation shares.
+struct Context<S> {
+    client: Client,
+    reconciler: Reconciler<S>,
+    clock: Arc<dyn Clock>,
+    /// Bounds the concurrent reconciliations of the engine's Topics.
+    permits: Semaphore,
+    clusters: Arc<KafkaClusters>,
+    /// The Topics that are watched.
+    topics: OnceLock<Vec<Store<Topic>>>,
+    index: TopicIndex,
+    stop: CancellationToken,
+    settings: ClusterSettings,
+    backoff: Backoff<ObjectRef<Topic>>,
+    events: EventPublisher,
+    metrics: OperatorMetrics,
+    last_writes: Mutex<HashMap<String, LastWrite>>,
+    wake: UnboundedSender<ObjectRef<Topic>>,
+    /// A Topic may have been deleted.
+    deleted: Notify,
+}
+
+impl<S: Storage> Context<S> {
+    fn new(
+        storage: Arc<S>,
+        shared: Shared,
+        settings: &ClusterSettings,
+        wake: UnboundedSender<ObjectRef<Topic>>,
+        stop: CancellationToken,
+    ) -> Self {
+        let (client, clock) = (shared.client.clone(), Arc::clone(&shared.clock));
+        let reporter = Reporter {
+            controller: writes::MANAGER.to_owned(),
+            instance: Some(settings.identity.clone()),
+        };
+        Self {
+            events: EventPublisher::new(client.clone(), reporter),
+            reconciler: Reconciler::new(storage, Arc::clone(&clock)),
+            clock,
+            permits: Semaphore::new(settings.concurrency.into()),
+            clusters: settings.clusters.begin(shared),
+            topics: OnceLock::new(),
+            index: TopicIndex::default(),
+            stop,
+            backoff: Backoff::new(Duration::from_millis(300), Duration::from_secs(30)),
+            metrics: settings.metrics.clone(),
+            last_writes: Mutex::new(HashMap::new()),
+            client,
+            settings: settings.clone(),
+            wake,
+            deleted: Notify::new(),
+        }
+    }
+}
+
+impl<S> Context<S> {
+    /// Whether a Topic is among those that the watch has.
+    fn is_cached(&self, owner: &Owner) -> bool {
+        self.cached(owner).is_some()
+    }
+
+    fn cached(&self, owner: &Owner) -> Option<Arc<Topic>> {
+        let reference = ObjectRef::new(&owner.name).within(&owner.namespace);
+        let topic = topic_index::find(&reference, self.topics.get()?);
+        topic.filter(|topic| topic.metadata.uid.as_ref() == Some(&owner.uid))
+    }
+}
+
+/// The last write of a Topic, by its uid: the watch may still return the version before it.
+#[derive(Debug, Clone)]
+struct LastWrite {
+    /// The version that the watch returned before the write.
+    replaced: Option<String>,
+    /// The version after it.
+    version: Option<String>,
+    finalizers: Option<Vec<String>>,
+    status: Option<TopicStatus>,
+    /// When a status was last written.
+    at: Option<Instant>,
+}
+
+/// Runs the operator until `stop`. It reconciles only while it holds the lease.
+pub async fn run<S: Storage>(
+    client: Client,
+    storage: Arc<S>,
+    clock: Arc<dyn Clock>,
+    settings: ClusterSettings,
+    stop: CancellationToken,
+) {
+    let ClusterSettings {
+        metrics, readiness, ..
+    } = &settings;
+    let leases: Api<Lease> = Api::namespaced(client.clone(), &settings.lease_namespace);
+    let (lease, mut role) = watch::channel(LeaseRole::Unknown);
+    let stopped = CancellationToken::new();
+    let elector = Elector {
+        api: leases,
+        name: settings.lease_name.clone(),
+        identity: settings.identity.clone(),
+        times: settings.lease_times,
+        metrics: metrics.clone(),
+        clock: Arc::clone(&clock),
+        observed: None,
+    };
+    let election = tokio::spawn(elector.run(lease, stop.clone(), stopped.clone()));
+    while !stop.is_cancelled() {
+        tokio::select! {
+            () = stop.cancelled() => break,
+            leads = wait_for_lease(&mut role, readiness) => if !leads { break },
+        }
+        readiness.set_ready(false);
+        settings.leading.send_replace(true);
+        let lost = stop.child_token();
+        let until = {
+            let lost = lost.clone();
+            let mut role = role.clone();
+            async move {
+                let _closed = role.wait_for(|now| *now != LeaseRole::Leader).await;
+                lost.cancel();
+            }
+        };
+        let work = lead(
+            client.clone(),
+            Arc::clone(&storage),
+            Arc::clone(&clock),
+            settings.clone(),
+            lost.clone(),
+        );
+        tokio::pin!(until);
+        tokio::pin!(work);
+        match future::select(work, until).await {
+            future::Either::Left(_) => {}
+            // Running reconciliations are finished, no new ones begin.
+            future::Either::Right(((), work)) => work.await,
+        }
+        lost.cancel();
+        settings.leading.send_replace(false);
+    }
+    stopped.cancel();
+    if let Err(error) = election.await {
+        tracing::warn!(%error, "leader election ended with an error");
+    }
+}
+
+/// Waits until this process leads; `false` if the election has ended. Until then it is ready if it is a
+/// standby, which can take over; not before it has read the lease, because most often it leads a moment later
+/// and has listed no Topic yet.
+async fn wait_for_lease(role: &mut watch::Receiver<LeaseRole>, readiness: &Readiness) -> bool {
+    loop {
+        let now = *role.borrow_and_update();
+        readiness.set_ready(now == LeaseRole::Standby);
+        if now == LeaseRole::Leader {
+            return true;
+        }
+        if role.changed().await.is_err() {
+            return false;
+        }
+    }
+}
+
+/// Reconciles Topics until `stop`.
+async fn lead<S: Storage>(
+    client: Client,
+    storage: Arc<S>,
+    clock: Arc<dyn Clock>,
+    settings: ClusterSettings,
+    stop: CancellationToken,
+) {
+    let (wake, woken) = unbounded();
+    let (events, cluster_events) = unbounded();
+    let shared = Shared {
+        client: client.clone(),
+        namespaces: settings.watched_namespaces(),
+        collector: settings.clusters.collector.clone(),
+        clock,
+        metrics: settings.metrics.clone(),
+        events,
+        storages: settings.storages.clone(),
+    };
+    let context = Arc::new(Context::new(storage, shared, &settings, wake, stop.clone()));
+    let mut stores = Vec::new();
+    let mut controllers = Vec::new();
+    let mut routes = BTreeMap::new();
+    for (namespace, api) in settings
+        .watched_namespaces()
+        .into_iter()
+        .zip(settings.apis(&client))
+    {
+        let (route, routed) = unbounded();
+        let (store, running) = controller(api, Arc::clone(&context), routed, stop.clone());
+        stores.push(store);
+        controllers.push(running);
+        routes.insert(namespace, route);
+    }
+    let _first = context.topics.set(stores.clone());
+    let listed = async {
+        future::join_all(stores.iter().map(Store::wait_until_ready)).await;
+        settings.readiness.set_ready(true);
+        future::join3(
+            orphans::release_after_deletions(&context),
+            count(&stores, &context, stop.clone()),
+            watch_clusters(&stores, &context),
+        )
+        .await;
+    };
+    let listening = future::join(
+        listen(Arc::clone(&context), stores.clone()),
+        listen_to_clusters(Arc::clone(&context), stores.clone(), cluster_events),
+    );
+    let helpers = future::join3(dispatch(woken, routes), listed, listening);
+    let reconciliations = future::join_all(controllers);
+    tokio::pin!(helpers);
+    tokio::pin!(reconciliations);
+    future::select(reconciliations, helpers).await;
+    context.clusters.stop().await;
+}
+
+/// Passes each woken Topic to the controller of its namespace, or to that of all namespaces.
+async fn dispatch(
+    mut woken: UnboundedReceiver<ObjectRef<Topic>>,
+    routes: BTreeMap<Option<String>, UnboundedSender<ObjectRef<Topic>>>,
+) {
+    while let Some(topic) = woken.next().await {
+        let route = routes.get(&topic.namespace).or_else(|| routes.get(&None));
+        if let Some(route) = route {
+            // A controller that has ended needs no waking.
+            let _ended = route.unbounded_send(topic);
+        }
+    }
+}
+
+/// Serves the KafkaClusters of the same namespaces and labels as the Topics, once those are known.
+async fn watch_clusters<S: Storage>(stores: &[Store<Topic>], context: &Context<S>) {
+    let mut clusters: Vec<Store<KafkaCluster>> = Vec::new();
+    let mut changes = Vec::new();
+    for api in context.settings.apis::<KafkaCluster>(&context.client) {
+        let (store, writer) = reflector::store();
+        clusters.push(store);
+        let watched = watcher(api, context.settings.watched())
+            .backoff(WatchBackoff::default())
+            .reflect(writer);
+        changes.push(watched.boxed());
+    }
+    let mut changes = futures::stream::select_all(changes);
+    while let Some(change) = changes.next().await {
+        match change {
+            Ok(watcher::Event::Apply(_) | watcher::Event::Delete(_) | watcher::Event::InitDone) => {}
+            Ok(_) => continue,
+            // Without the definition, or the right to list them, there are none.
+            Err(watcher::Error::InitialListFailed(kube::Error::Api(answer)))
+                if [403, 404].contains(&answer.code) =>
+            {
+                tracing::debug!(error = answer.message, "KafkaClusters cannot be listed");
+            }
+            Err(error) => {
+                tracing::warn!(%error, "watch on KafkaClusters failed");
+                continue;
+            }
+        }
+        context
+            .clusters
+            .keep(clusters.iter().flat_map(Store::state).collect(), stores);
+    }
+}
+
+/// A controller for one namespace, or all.
+fn controller<S: Storage>(
+    api: Api<Topic>,
+    context: Arc<Context<S>>,
+    woken: UnboundedReceiver<ObjectRef<Topic>>,
+    stop: CancellationToken,
+) -> (Store<Topic>, impl Future<Output = ()>) {
+    let (store, writer) = reflector::store();
+    let shared = Arc::clone(&context);
+    let known = store.clone();
+    let changes = watcher(api, context.settings.watched())
+        .backoff(WatchBackoff::default())
+        .inspect_err(|error| tracing::warn!(%error, "watch on Topics failed"))
+        .modify(|topic| {
+            topic.metadata.managed_fields = None;
+            topic
+                .annotations_mut()
+                .remove("kubectl.kubernetes.io/last-applied-configuration");
+        })
+        .reflect(writer)
+        .inspect_ok(move |event| match event {
+            watcher::Event::Init => {
+                shared.metrics.relists.inc();
+                shared.metrics.request("list", true);
+            }
+            watcher::Event::Delete(_) => wake_blocked(&shared, &known),
+            _ => shared.index.update(event, &known),
+        })
+        .inspect_ok(orphans::on_deletions(Arc::clone(&context)))
+        .applied_objects()
+        // The operator's own status writes change none of these.
+        .predicate_filter(
+            kube::runtime::utils::Predicate::combine(
+                kube::runtime::utils::Predicate::combine(predicates::generation, predicates::annotations),
+                predicates::finalizers,
+            ),
+            kube::runtime::utils::PredicateConfig::default(),
+        )
+        // Errors are logged above. The controller would stop handling requests for reconciliation at one.
+        .filter_map(|change| future::ready(change.ok().map(Ok)));
+    let running = Controller::for_stream(changes, store.clone())
+        // Unbounded here: each storage has permits of its own.
+        .with_config(ControllerConfig::default().concurrency(0))
+        .reconcile_on(woken)
+        .graceful_shutdown_on(stop.cancelled_owned())
+        .run(
+            reconcile,
+            |_, _: &kube::Error, _| Action::requeue(Duration::from_secs(5)),
+            context,
+        )
+        .for_each(|result| {
+            if let Err(error) = result {
+                tracing::debug!(%error, "controller skips a reconciliation");
+            }
+            future::ready(())
+        });
+    (store, running)
+}
+
+/// Reconciles a Topic with the storage that has its topic, and returns when to do it again.
+async fn reconcile<S: Storage>(topic: Arc<Topic>, context: Arc<Context<S>>) -> Result<Action, kube::Error> {
+    match context.clusters.place(&topic) {
+        Place::Engine => in_turn(&topic, &context, &context.reconciler, &context.permits).await,
+        Place::Cluster(cluster) => {
+            cluster.claim(&topic, &owner(&topic), |other| context.is_cached(other));
+            in_turn(&topic, &context, &cluster.reconciler, &cluster.permits).await
+        }
+        Place::Nowhere(blocked) => {
+            let nowhere = Reconciler::new(Arc::new(NoStorage(blocked)), Arc::clone(&context.clock));
+            in_turn(&topic, &context, &nowhere, &context.permits).await
+        }
+        // It is woken when that is known.
+        Place::Unknown => Ok(Action::requeue(Duration::from_secs(5))),
+    }
+}
+
+/// Reconciles a Topic when it has a permit. What waits for one is small, however many there are.
+async fn in_turn<S: Storage, T: Storage>(
+    topic: &Topic,
+    context: &Context<S>,
+    reconciler: &Reconciler<T>,
+    permits: &Semaphore,
+) -> Result<Action, kube::Error> {
+    match context.stop.run_until_cancelled(permits.acquire()).await {
+        Some(_permit) => Box::pin(reconcile_now(topic, context, reconciler)).await,
+        None => Ok(Action::await_change()),
+    }
+}
+
+async fn reconcile_now<S: Storage, T: Storage>(
+    topic: &Topic,
+    context: &Context<S>,
+    reconciler: &Reconciler<T>,
+) -> Result<Action, kube::Error> {
+    let began = Instant::now();
+    context.metrics.reconcile_began();
+    let reference = ObjectRef::from_obj(topic);
+    let (result, action) = match reconcile_topic(topic, context, reconciler).await {
+        Ok((result, next)) => {
+            let wait = match next {
+                Next::Settled => spread(context.settings.resync),
+                Next::After(wait) => wait,
+                Next::Retry => context.backoff.failed(&reference),
+            };
+            if next != Next::Retry {
+                context.backoff.succeeded(&reference);
+            }
+            (result, Action::requeue(wait))
+        }
+        Err(error) => {
+            tracing::warn!(topic = %reference, %error, "reconciliation failed; retrying");
+            ("error", Action::requeue(context.backoff.failed(&reference)))
+        }
+    };
+    context.metrics.reconcile_ended(result, began.elapsed());
+    Ok(action)
+}
+
+/// A Topic as the owner of a topic.
+fn owner(topic: &Topic) -> Owner {
+    Owner {
+        uid: topic.uid().unwrap_or_default(),
+        namespace: topic.namespace().unwrap_or_default(),
+        name: topic.name_any(),
+    }
+}
+
+async fn reconcile_topic<S: Storage, T: Storage>(
+    topic: &Topic,
+    context: &Context<S>,
+    reconciler: &Reconciler<T>,
+) -> Result<(&'static str, Next), kube::Error> {
+    let us = owner(topic);
+    let uid = us.uid.clone();
+    let replaced = topic.metadata.resource_version.clone();
+    let last = context.last_writes.lock().get(&uid).cloned();
+    let mut topic = topic.clone();
+    let mut written = last.as_ref().and_then(|last| last.at);
+    if let Some(last) = last.filter(|last| last.replaced == replaced) {
+        // The watch has not returned the last write yet.
+        topic.status = last.status;
+        topic.metadata.finalizers = last.finalizers;
+        topic.metadata.resource_version = last.version;
+    }
+    let figures_after = written.map_or(Duration::ZERO, |at| FIGURES_EVERY.saturating_sub(at.elapsed()));
+    fail_point("reconcile::began");
+    let mut reconciliation = reconciler.reconcile(&topic, &us, context, figures_after).await;
+    let api: Api<Topic> = Api::namespaced(context.client.clone(), &us.namespace);
+    let remember = |topic: &Topic, at| {
+        let last = LastWrite {
+            replaced: replaced.clone(),
+            version: topic.metadata.resource_version.clone(),
+            finalizers: topic.metadata.finalizers.clone(),
+            status: topic.status.clone(),
+            at,
+        };
+        context.last_writes.lock().insert(uid.clone(), last);
+    };
+    if let Some(finalizer) = reconciliation.finalizer {
+        let changed = writes::finalizer(&api, &topic, finalizer, &context.metrics).await?;
+        fail_point("reconcile::finalizer-changed");
+        let leaves = finalizer == Finalizer::Remove && topic.metadata.deletion_timestamp.is_some();
+        let Some(changed) = changed.filter(|_| !leaves) else {
+            context.last_writes.lock().remove(&uid);
+            publish(context, &topic, &reconciliation.events).await;
+            return Ok((reconciliation.result, Next::Settled));
+        };
+        topic.metadata.finalizers = changed.finalizers;
+        topic.metadata.resource_version = changed.resource_version;
+        remember(&topic, written);
+        if finalizer == Finalizer::Add {
+            // The watch may be late: continue with the answer of the API server.
+            reconciliation = reconciler.reconcile(&topic, &us, context, figures_after).await;
+        }
+    }
+    if let Some(status) = reconciliation.status.take() {
+        if let Some(version) = writes::status(&api, &topic, &status.reported(), &context.metrics).await? {
+            written = Some(Instant::now());
+            topic.metadata.resource_version = Some(version);
+            topic.status = Some(status);
+            remember(&topic, written);
+        }
+        fail_point("reconcile::status-written");
+    }
+    publish(context, &topic, &reconciliation.events).await;
+    Ok((reconciliation.result, reconciliation.next))
+}
+
+async fn publish<S: Storage>(context: &Context<S>, topic: &Topic, events: &[TopicEvent]) {
+    for event in events {
+        context.events.publish(topic, event, &context.metrics).await;
+        fail_point("reconcile::event-published");
+    }
+}
+
+/// Counts Topics by state and drops what is kept of deleted ones: a watch that was interrupted may have
+/// missed their deletion.
+async fn count<S: Storage>(stores: &[Store<Topic>], context: &Context<S>, stop: CancellationToken) {
+    loop {
+        let topics: Vec<Arc<Topic>> = stores.iter().flat_map(Store::state).collect();
+        context.metrics.topics(topics.iter().map(AsRef::as_ref));
+        let uids: std::collections::HashSet<&str> = topics
+            .iter()
+            .filter_map(|topic| topic.metadata.uid.as_deref())
+            .collect();
+        context
+            .last_writes
+            .lock()
+            .retain(|uid, _| uids.contains(uid.as_str()));
+        let references: std::collections::HashSet<ObjectRef<Topic>> =
+            topics.iter().map(|topic| ObjectRef::from_obj(&**topic)).collect();
+        context.backoff.keep(|reference| references.contains(reference));
+        context.index.prune(stores);
+        context.events.forget_old();
+        context.clusters.forget_missing(|owner| context.is_cached(owner));
+        tokio::select! {
+            () = stop.cancelled() => return,
+            () = tokio::time::sleep(Duration::from_secs(15)) => {}
+        }
+    }
+}

@@ -1,0 +1,215 @@
+//! Many Topics: what one costs the API server until it is ready, and that a settled operator costs it
+//! nothing.
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+use super::proxy::Proxy;
+use super::running::{NAMESPACE, Operator, install, kubectl, manifest};
+use super::stub::Stub;
+use crate::kube::KubeApi;
+use crate::wait::until;
+
+/// Topics on a page of a list, as the operator asks for them.
+const PAGE: usize = 500;
+
+/// For anything that happens to all of them.
+const FLEET_TIMEOUT: Duration = Duration::from_secs(1_200);
+
+/// Ended in this order.
+pub struct Fleet {
+    operator: Operator,
+    proxy: Proxy,
+    stub: Stub,
+    kube: KubeApi,
+    topics: usize,
+}
+
+/// What was observed.
+#[derive(Debug)]
+pub struct Figures {
+    pub topics: usize,
+    /// Requests to the API server for each Topic from apply to Ready, lists and the lease aside.
+    pub requests_per_topic: f64,
+    /// Resident memory of the operator when all are settled, bytes.
+    pub resident_bytes: u64,
+    /// Time on a processor while settled, in so much time.
+    pub settled_cpu: (Duration, Duration),
+    /// Pages of the list that the next process starts with.
+    pub pages: usize,
+}
+
+impl std::fmt::Display for Figures {
+    #[expect(clippy::cast_precision_loss, reason = "mebibytes to one digit")]
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            formatter,
+            "{} Topics: {:.2} requests each, {:.1} MiB resident, {} ms CPU in {} s when settled, {} pages",
+            self.topics,
+            self.requests_per_topic,
+            self.resident_bytes as f64 / f64::from(1 << 20),
+            self.settled_cpu.0.as_millis(),
+            self.settled_cpu.1.as_secs(),
+            self.pages
+        )
+    }
+}
+
+/// Creates the Topics of these numbers with one command.
+#[track_caller]
+pub fn create(kube: &KubeApi, numbers: Range<usize>) {
+    let spec = "{partitions: 3, config: {retention.ms: 7d, retention.bytes: 1Gi}}";
+    let documents: Vec<String> = numbers
+        .map(|number| manifest(&format!("topic-{number}"), spec))
+        .collect();
+    kube.kubectl(["create", "-f", "-"])
+        .run_with(documents.join("---\n").as_bytes());
+}
+
+impl Fleet {
+    pub fn start() -> Self {
+        let kube = KubeApi::start();
+        install(&kube);
+        let stub = Stub::start();
+        let rights = kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
+        let mut proxy = Proxy::start(&kube, &rights);
+        let kubeconfig = proxy.kubeconfig(&kube);
+        let operator = Operator::start_with(&kube, &stub.control(), kubeconfig, "fleet", &["--resync", "1h"]);
+        Self {
+            operator,
+            proxy,
+            stub,
+            kube,
+            topics: 0,
+        }
+    }
+
+    /// So many Topics in all, from apply to settled, and the operator restarted over them.
+    #[track_caller]
+    pub fn grow_to(&mut self, topics: usize, watch_for: Duration) -> Figures {
+        let more = topics - self.topics;
+        let before = self.proxy.requests();
+        create(&self.kube, self.topics..topics);
+        self.topics = topics;
+        self.all_ready();
+        let requests = self.proxy.requests() - before;
+        self.silent_when_reconciled();
+        let (cpu, settled) = (self.cpu(), Instant::now());
+        std::thread::sleep(watch_for);
+        let settled_cpu = (self.cpu().saturating_sub(cpu), settled.elapsed());
+        let resident_bytes = self.resident_bytes();
+
+        // The next process finds them all, in pages, and has nothing to write.
+        let (writes, lists) = (self.proxy.writes().len(), self.proxy.lists());
+        self.operator.stop();
+        self.operator.start_again();
+        self.all_ready();
+        let pages = self.proxy.lists() - lists;
+        assert_eq!(pages, topics.div_ceil(PAGE), "pages of {PAGE}");
+        assert_eq!(
+            self.proxy.writes().len(),
+            writes,
+            "a new process writes nothing for what is settled"
+        );
+        #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
+        let requests_per_topic = requests as f64 / more as f64;
+        Figures {
+            topics,
+            requests_per_topic,
+            resident_bytes,
+            settled_cpu,
+            pages,
+        }
+    }
+
+    /// One reconciliation for one wake-up: neither what a reconciliation writes nor anything else wakes a
+    /// Topic, and none of them changes.
+    #[track_caller]
+    pub fn wakes_only_when_notified(&self) {
+        let versions = || {
+            let each = "jsonpath={range .items[*]}{.metadata.name}={.metadata.resourceVersion} {end}";
+            kubectl(&self.kube, ["get", "topics", "-o", each]).run()
+        };
+        let before = versions();
+        until("the operator to listen", FLEET_TIMEOUT, || {
+            self.stub.has_listener()
+        });
+        // The reconciliations of the start may still be running in a first attempt.
+        let is_exact = |_| {
+            #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
+            let wanted = self.operator.rounds() + self.topics as f64 + 1.0;
+            self.silent_when_reconciled();
+            self.stub.emit("TopicChanged", "topic-0");
+            until("the last round", FLEET_TIMEOUT, || {
+                self.operator.rounds() >= wanted
+            });
+            std::thread::sleep(Duration::from_millis(500));
+            (self.operator.rounds() - wanted).abs() < f64::EPSILON
+        };
+        assert!((0..5).any(is_exact), "reconciled without an event");
+        assert_eq!(versions(), before);
+    }
+
+    /// The time from an engine's hanging to the moment when every Topic reports it. Afterwards it answers
+    /// again.
+    #[track_caller]
+    pub fn hang_is_reported_after(&self) -> Duration {
+        let hanging = self.stub.engine();
+        let since = Instant::now();
+        let reported = "tidemark_operator_topics{ready=\"Unknown\",reason=\"EngineUnreachable\"}";
+        #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
+        until("every Topic to report it", FLEET_TIMEOUT, || {
+            self.operator.metric(reported) >= self.topics as f64
+        });
+        let took = since.elapsed();
+        drop(hanging);
+        self.all_ready();
+        took
+    }
+
+    #[track_caller]
+    fn all_ready(&self) {
+        let ready = "tidemark_operator_topics{ready=\"True\",reason=\"Applied\"}";
+        #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
+        until("all Topics to be ready", FLEET_TIMEOUT, || {
+            self.operator.metric(ready) >= self.topics as f64
+                && self.operator.metric("tidemark_operator_reconciles_running") < 1.0
+        });
+    }
+
+    /// Every Topic is reconciled once more, and nothing is asked of the API server.
+    #[track_caller]
+    fn silent_when_reconciled(&self) {
+        let (rounds, requests) = (self.operator.rounds(), self.proxy.requests());
+        self.stub.emit("TopicChanged", "");
+        #[expect(clippy::cast_precision_loss, reason = "counts of thousands")]
+        until("a round for each", FLEET_TIMEOUT, || {
+            self.operator.rounds() >= rounds + self.topics as f64
+        });
+        assert_eq!(self.proxy.requests(), requests, "a settled operator asks nothing");
+    }
+
+    fn cpu(&self) -> Duration {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.operator.pid())).expect("it runs");
+        // Behind the name, which may hold anything: utime and stime are the 14th and 15th fields of all.
+        let fields: Vec<&str> = stat
+            .rsplit(')')
+            .next()
+            .unwrap_or_default()
+            .split_whitespace()
+            .collect();
+        let ticks: u64 = [11, 12]
+            .iter()
+            .map(|at| fields[*at].parse::<u64>().expect("ticks"))
+            .sum();
+        // Linux tells these in hundredths of a second, whatever its own tick is.
+        Duration::from_millis(ticks * 10)
+    }
+
+    fn resident_bytes(&self) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.operator.pid()));
+        let status = status.expect("it runs");
+        let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+        let kib = resident.and_then(|line| line.trim().strip_suffix(" kB"));
+        kib.expect("a field").parse::<u64>().expect("a number") * 1_024
+    }
+}
