@@ -425,12 +425,12 @@ fn the_server_is_away(scene: &mut Scene) {
     scene.stub.engine().topics.get_mut("orders").expect("a topic")["inForce"]["config"]["retention.ms"]["value"] =
         "7".into();
     scene.stub.emit("TopicChanged", "orders");
-    // A full minute: longer than the lease lasts, and than any watch or connection is waited for.
+    // Longer than the lease lasts (15 s), and than any backoff or wait for a connection (30 s).
     let since = std::time::Instant::now();
     until("the lease to be given up", TIMEOUT, || {
         scene.operator.metric("tidemark_operator_leader") < 1.0
     });
-    std::thread::sleep(Duration::from_secs(60).saturating_sub(since.elapsed()));
+    std::thread::sleep(Duration::from_secs(35).saturating_sub(since.elapsed()));
     assert_eq!(
         scene.operator.get("/healthz").status,
         200,
