@@ -20,6 +20,8 @@ pub struct KubeApi {
     etcd_peer_port: u16,
     port: u16,
     kubeconfig: PathBuf,
+    /// The peer that is the API server.
+    server: &'static str,
     extra: Vec<String>,
     home: TempDir,
 }
@@ -34,6 +36,17 @@ impl KubeApi {
     /// With flags added to kube-apiserver's.
     #[track_caller]
     pub fn start_with(extra: &[&str]) -> Self {
+        Self::start_peer("kube-apiserver", extra)
+    }
+
+    /// The oldest Kubernetes that Tidemark supports.
+    #[track_caller]
+    pub fn start_oldest() -> Self {
+        Self::start_peer("kube-apiserver-oldest", &[])
+    }
+
+    #[track_caller]
+    fn start_peer(server: &'static str, extra: &[&str]) -> Self {
         let home = TempDir::new("kube");
         std::fs::write(
             home.join("tokens.csv"),
@@ -53,6 +66,7 @@ impl KubeApi {
             etcd_peer_port: free_port(),
             port: free_port(),
             kubeconfig: home.join("admin.kubeconfig"),
+            server,
             extra: extra.iter().map(|flag| (*flag).to_owned()).collect(),
             home,
         };
@@ -92,7 +106,7 @@ impl KubeApi {
     pub fn start_api(&mut self) {
         assert!(self.api.is_none(), "kube-apiserver already runs");
         let key = self.home.join("service-account.key");
-        let start = Start::new("kube-apiserver", peers::executable("kube-apiserver"))
+        let start = Start::new("kube-apiserver", peers::executable(self.server))
             .arg(format!("--etcd-servers={}", self.etcd_url()))
             .arg(format!("--service-account-key-file={}", key.display()))
             .arg(format!("--service-account-signing-key-file={}", key.display()))

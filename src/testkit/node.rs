@@ -4,7 +4,6 @@
 //! All of it runs in namespaces of its own (processes, mounts, network) whose first process is [`SCRIPT`]:
 //! the end of that process is the end of every process, mount and interface, however the test ends. Only the
 //! empty control groups are left then, and removed here.
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -33,7 +32,6 @@ pub struct Node {
     /// The first process of the namespaces, as this process sees it.
     first: u32,
     path: String,
-    groups_before: BTreeSet<PathBuf>,
     home: TempDir,
 }
 
@@ -64,7 +62,6 @@ impl Node {
         .map(|peer| peers::folder(peer).display().to_string())
         .join(":");
         path.push_str(":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
-        let groups_before = control_groups();
         let mut process = Start::new("node", "unshare")
             .args([
                 "--net",
@@ -88,7 +85,6 @@ impl Node {
             first: first.trim().parse().expect("unshare has one child"),
             process,
             path,
-            groups_before,
             home,
         };
         node.eventually("the node to be there", &["get", "node", "node"], |_| true);
@@ -207,33 +203,21 @@ impl Drop for Node {
         {
             std::thread::sleep(Duration::from_millis(20));
         }
-        let groups = control_groups();
-        let ours: Vec<_> = groups.difference(&self.groups_before).collect();
-        for group in ours.into_iter().rev() {
-            // The kernel refuses while something is in it, which then was not ours.
-            drop(std::fs::remove_dir(group));
-        }
+        remove_control_groups(self.home.path());
     }
 }
 
-/// The control groups of pods, each after the one that holds it.
-fn control_groups() -> BTreeSet<PathBuf> {
-    let list = |folder: &Path| -> Vec<PathBuf> {
-        std::fs::read_dir(folder)
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|entry| entry.path())
-            .filter(|path| path.is_dir())
-            .collect()
-    };
-    let mut found = BTreeSet::new();
-    for hierarchy in list(Path::new("/sys/fs/cgroup")) {
+/// Those of this node's containers only: control groups have no namespace here, and other nodes run beside it.
+fn remove_control_groups(home: &Path) {
+    let list = |folder: &Path| std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let containers = home.join("containerd/io.containerd.runtime.v2.task/k8s.io");
+    let unified = PathBuf::from("/sys/fs/cgroup");
+    for hierarchy in list(&unified).map(|entry| entry.path()).chain([unified.clone()]) {
         let pods = hierarchy.join("k8s.io");
-        if pods.is_dir() {
-            found.extend(list(&pods));
-            found.insert(pods);
+        for container in list(&containers) {
+            drop(std::fs::remove_dir(pods.join(container.file_name())));
         }
+        // The kernel refuses while another node has a group in it.
+        drop(std::fs::remove_dir(pods));
     }
-    found
 }
