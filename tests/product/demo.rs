@@ -1,7 +1,7 @@
-//! The demonstration does what it says, and the README shows how it really begins.
+//! The demonstration does what it says, and the manual shows how it really begins.
 use std::process::Command;
 
-use crate::support::readme;
+use crate::support::documentation;
 
 /// Replaces every RFC 3339 time by `TIME`: all of a transcript that differs from run to run.
 fn without_times(text: &str) -> String {
@@ -23,7 +23,7 @@ fn paragraphs(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_readme_shows_what_the_demonstration_prints() {
+fn the_manual_shows_what_the_demonstration_prints() {
     let ended = Command::new(env!("CARGO_BIN_EXE_tidemark"))
         .arg("demo")
         .output()
@@ -32,8 +32,9 @@ fn the_readme_shows_what_the_demonstration_prints() {
     let complaints = String::from_utf8_lossy(&ended.stderr).into_owned();
     assert!(ended.status.success(), "{printed}\n{complaints}");
     assert_eq!(complaints, "", "a demonstration prints on standard output");
-    let shown = readme::blocks("text")
+    let shown = documentation::blocks()
         .into_iter()
+        .map(|block| block.text)
         .find(|block| block.contains("billing has read"))
         .unwrap();
     let (shown, mut printed) = (paragraphs(shown.trim_end()), paragraphs(&printed));

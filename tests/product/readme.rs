@@ -1,26 +1,33 @@
-//! The statements of the README are true.
+//! The statements of the README and the manual are true.
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 
-use crate::support::documentation;
-use crate::support::readme::{commands, text};
+use crate::support::peers::source;
+use crate::support::{documentation, readme};
+
+/// Pages outside the book.
+const OTHER_PAGES: [&str; 5] = [
+    ".github/CONTRIBUTING.md",
+    "benches/README.md",
+    "deploy/README.md",
+    "fuzz/README.md",
+    "tests/log/README.md",
+];
 
 /// The README and all pages, one after the other.
 fn pages() -> String {
-    documentation::pages()
-        .into_iter()
-        .fold(String::new(), |all, (_, text)| all + &text + "\n")
+    let book = documentation::pages().into_iter().map(|(_, text)| text);
+    let others = OTHER_PAGES.map(|page| std::fs::read_to_string(source(page)).unwrap());
+    book.chain(others).collect::<Vec<_>>().join("\n")
 }
 
 #[test]
 fn the_readme_stays_short() {
-    let bytes = text().len();
+    let bytes = readme::text().len();
     assert!(bytes <= 9 * 1024, "{bytes} bytes: move details to docs");
 }
 
 #[test]
 fn every_path_that_is_named_is_there() {
-    let root = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
     let named = regex::Regex::new(r"(?:src|deploy|tests|crds|benches)/[A-Za-z0-9_./-]*").unwrap();
     let text = pages();
     let paths: BTreeSet<&str> = named
@@ -29,8 +36,9 @@ fn every_path_that_is_named_is_there() {
         .collect();
     assert!(paths.len() > 10, "{paths:?}");
     for path in paths {
+        let is_written_by_the_reader = text.contains(&format!("cat > {path} "));
         assert!(
-            root.join(path).exists(),
+            source(path).exists() || is_written_by_the_reader,
             "the documentation names {path}, which is not there"
         );
     }
@@ -39,7 +47,6 @@ fn every_path_that_is_named_is_there() {
 /// A reader who is new to the code finds what the table sends him to.
 #[test]
 fn every_function_of_the_table_is_where_it_says() {
-    let root = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
     let named = regex::Regex::new(r"`([a-z_]+)` in `(src/[a-z_/]+\.rs)`").unwrap();
     let text = pages();
     let named: Vec<(&str, &str)> = named
@@ -48,38 +55,40 @@ fn every_function_of_the_table_is_where_it_says() {
         .collect();
     assert!(named.len() >= 4, "{named:?}");
     for (function, file) in named {
-        let source = std::fs::read_to_string(root.join(file)).unwrap();
+        let code = std::fs::read_to_string(source(file)).unwrap();
         assert!(
-            source.contains(&format!("fn {function}(")),
+            code.contains(&format!("fn {function}(")),
             "{function} is not in {file}"
         );
-        assert!(source.starts_with("//! "), "{file} does not say what it is for");
+        assert!(code.starts_with("//! "), "{file} does not say what it is for");
     }
 }
 
-/// Each command of the README is run by a test, word for word; this says by which.
+/// The README's other blocks are run by the tier `tools`.
 #[test]
-fn every_command_has_a_test() {
-    let root = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
-    let embedded = std::fs::read_to_string(root.join("tests/product/embedded.rs")).unwrap();
-    let mut elsewhere = String::new();
-    for tier in ["cluster", "operator", "node"] {
-        for entry in std::fs::read_dir(root.join("tests").join(tier))
-            .into_iter()
-            .flatten()
-        {
-            elsewhere.push_str(&std::fs::read_to_string(entry.unwrap().path()).unwrap_or_default());
+fn commands_for_kafka_and_kubernetes_are_those_of_their_tiers() {
+    let blocks = readme::blocks("sh");
+    for (tier, mark) in [("cluster", " --kafka "), ("node", "kubectl ")] {
+        let files = std::fs::read_dir(source("tests").join(tier)).unwrap();
+        let tests: String = files
+            .filter_map(|file| std::fs::read_to_string(file.unwrap().path()).ok())
+            .collect();
+        let block = blocks.iter().find(|block| block.contains(mark)).unwrap();
+        for command in block.lines() {
+            assert!(tests.contains(command), "tests/{tier} does not run: {command}");
         }
     }
-    for command in commands() {
-        // The command that runs the tests is being run.
-        let itself = command == "tests/run";
-        let in_cluster = (command.starts_with("kubectl ") || command.contains(" --kafka "))
-            && elsewhere.contains(&command);
-        let here = embedded.contains(&command.replace('"', "\\\""));
+}
+
+#[test]
+fn every_folder_of_deploy_has_its_line() {
+    let listed = std::fs::read_to_string(source("deploy/README.md")).unwrap();
+    for entry in std::fs::read_dir(source("deploy")).unwrap() {
+        let entry = entry.unwrap();
+        let name = entry.file_name().into_string().unwrap();
         assert!(
-            itself || in_cluster || here,
-            "no test runs what the README says: {command}"
+            !entry.path().is_dir() || listed.contains(&format!("| [`{name}`]({name}) |")),
+            "deploy/README.md has no line for {name}"
         );
     }
 }

@@ -30,10 +30,21 @@ fn the_book_has_every_page_and_no_broken_link() {
     // As pages of the repository, and as a book.
     let check = "lychee --offline --include-fragments --no-progress --root-dir \"$PWD/book\"";
     shell.run(&format!(
-        "{check} 'SOURCE/README.md' 'SOURCE/.github/*.md' 'SOURCE/docs/**/*.md' 'book/**/*.html'"
+        "{check} 'SOURCE'/{{.,benches,deploy,fuzz}}/README.md 'SOURCE/.github/*.md' 'SOURCE/docs/**/*.md' \
+         'book/**/*.html'"
     ));
     let broken = format!("echo '[a](book/index.html#nowhere)' > broken.md; {check} broken.md");
     ends_with(&shell.start(&broken), 2, "nowhere").unwrap();
+}
+
+#[test]
+fn links_to_the_source_lead_below_its_url() {
+    let shell = Shell::new("source-links")
+        .with_programs(&peers::folder("publishing").join("env/bin"))
+        .replacing("CHECKOUT", env!("CARGO_MANIFEST_DIR"));
+    shell.run("SOURCE_URL=https://example.org/tree/ mdbook build 'CHECKOUT/docs' --dest-dir \"$PWD/book\"");
+    let page = shell.read("book/how-to/topics.html");
+    assert!(page.contains(r#"href="https://example.org/tree/deploy/examples""#));
 }
 
 #[test]
@@ -68,6 +79,6 @@ fn a_test_fetches_every_shell_block() {
         .collect();
     assert!(
         untested.is_empty(),
-        "no test runs {untested:#?}; see tests/support/documentation.rs"
+        "no test runs {untested:#?}; see src/testkit/documentation.rs"
     );
 }

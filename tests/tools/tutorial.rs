@@ -1,7 +1,7 @@
 //! The pages that need nothing but an engine, pasted into a shell.
 use std::os::unix::fs::PermissionsExt as _;
 
-use crate::support::documentation::{script, steps};
+use crate::support::documentation::{overlay, script, steps};
 use crate::support::shell::{Shell, ends_with};
 
 #[test]
@@ -43,4 +43,12 @@ fn a_created_token_is_required_and_outlives_the_engine() {
     let _engine = shell.serve_engine(start);
     ends_with(&shell.start("tidemark confirm state"), 1, "token").unwrap();
     shell.run("tidemark confirm state --control-token-file first");
+}
+
+#[test]
+fn the_manifest_of_the_page_on_topics_applies() {
+    let shell = Shell::new("manifest");
+    std::fs::write(shell.join("payments.yaml"), overlay("payments.yaml")).unwrap();
+    let _running = shell.serve_engine("tidemark run --topics payments.yaml");
+    shell.until("tidemark status payments", "Applied");
 }
