@@ -23,7 +23,7 @@ use crate::flags::shared::{EngineAddress, StopSignals, read_token, runtime};
 const EXAMPLES: &str = "\
 Examples:
   tidemark console                                   for an engine on this machine: http://127.0.0.1:9099
-  tidemark console --control http://engine:9097 --control-token-file token";
+  tidemark console --control https://engine:9097 --control-token-file token";
 
 const DEFAULT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 9099);
 

@@ -14,7 +14,7 @@ use crate::flags::shared::{EngineAddress, runtime};
 
 const EXAMPLES: &str = "\
 Examples:
-  tidemark events                  those since the engine started, the newest 1024 at most
+  tidemark events                  the newest 10,000 at most, also from before a restart
   tidemark events orders --watch   those of one topic, and each new one as it comes
   tidemark events -o json | jq 'select(.kind == \"Refused\")'";
 

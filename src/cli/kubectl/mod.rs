@@ -34,7 +34,7 @@ Examples:
   kubectl tidemark readers orders -n shop  lag and headroom of its readers
   kubectl tidemark plan -f orders.yaml     who would lose what by this change";
 
-/// Kafka topics whose retention never deletes unread records
+/// Blocks changes of Kafka topic retention that would delete unread records
 #[derive(Debug, Parser)]
 #[command(name = "kubectl tidemark", bin_name = "kubectl tidemark", version = VERSION, after_help = EXAMPLES)]
 #[command(subcommand_required = true, arg_required_else_help = true)]

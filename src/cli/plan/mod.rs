@@ -38,7 +38,7 @@ use selector::TopicSelector;
 const EXAMPLES: &str = "\
 Examples:
   tidemark plan -f orders.yaml                 ask the engine on this machine
-  tidemark plan -f topics/ --control http://engine:9097 -o json
+  tidemark plan -f topics/ --control https://engine:9097 --control-token-file token -o json
   tidemark plan -f orders.yaml --data ./data   read a data directory at rest
   kustomize build . | tidemark plan -f -
   tidemark plan -f new/ --base old/ -o table -o markdown=plan.md
@@ -47,7 +47,7 @@ On an Apache Kafka cluster:
   tidemark plan --kafka localhost:9092 --topic orders --set retention.ms=1d
   tidemark plan --kafka localhost:9092 -f topics/    Topics, and KafkaTopics of Strimzi
 
-Exit code: 0 everything applies safely, 2 something would be refused or applied in part only, 1 error.";
+Exit code: 0 everything applies safely, 2 something would be blocked or applied in part only, 1 error.";
 
 /// How verdicts are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -33,7 +33,7 @@ pub fn log(planned: &[Planned], errors: &[ManifestError]) -> Value {
             "tool": {"driver": {
                 "name": "tidemark",
                 "version": env!("CARGO_PKG_VERSION"),
-                "informationUri": "https://tidemark.dev",
+                "informationUri": "man:tidemark-plan(1)",
                 "rules": rules,
             }},
             "results": results,

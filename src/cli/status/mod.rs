@@ -32,7 +32,7 @@ const POLL: Duration = Duration::from_secs(2);
 /// How statuses are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum StatusFormat {
-    /// The columns of `kubectl get topics`
+    /// The columns of `kubectl get topics.tidemark.dev`
     Table,
     /// More columns, the message among them
     Wide,

@@ -5,10 +5,10 @@ use clap::CommandFactory as _;
 use kube::CustomResourceExt as _;
 use serde_json::Value;
 use tidemark::resource::crd;
-use tidemark::resource::keys::TOPIC_KEYS;
 use tidemark::resource::reason::{Progress, Reason};
 use tidemark::resource::schema::units_of;
 use tidemark::resource::topic::Topic;
+use tidemark_core::keys::{TOPIC_KEYS, TopicKey, spec_range};
 
 use crate::support::peers;
 
@@ -162,9 +162,16 @@ fn fields(prefix: &str, schema: &Value) -> String {
     rows
 }
 
+const SETTINGS_INTRODUCTION: &str = "\
+# Topic settings
+
+The keys of `spec.config` and of `--default`. Times and sizes take [units](../how-to/topics.md#values). The defaults are those of the
+engine. On an Apache Kafka cluster the brokers act on the settings of both tables, and have their own defaults.
+";
+
 #[test]
 fn settings() {
-    let mut text = "# Topic settings\n\nThe keys of `spec.config` and of `--default`. Times and sizes take [units](../how-to/topics.md#values).\n".to_owned();
+    let mut text = SETTINGS_INTRODUCTION.to_owned();
     for (acted_on, title) in [
         (true, "Settings that the engine acts on"),
         (false, "Settings that it only validates and stores"),
@@ -175,22 +182,36 @@ fn settings() {
             head(&["key", "default", "values", "meaning"])
         )
         .unwrap();
-        for key in TOPIC_KEYS.iter().filter(|key| key.acted_on == acted_on) {
-            let kind = key.kind.name().to_lowercase();
-            let values = match (key.min, key.max) {
-                _ if !key.allowed.is_empty() => code(key.allowed),
-                (Some(min), Some(max)) => format!("{kind}, {min} to {max}"),
-                (Some(min), None) => format!("{kind}, at least {min}"),
-                (None, _) => kind,
-            };
+        for key in TOPIC_KEYS.iter().filter(|key| has_effect(key) == acted_on) {
             let default = key
                 .default
                 .filter(|value| !value.is_empty())
                 .map(|value| key.display(value));
-            text += &row(&[&code([key.name]), &code(default), &values, key.doc]);
+            text += &row(&[&code([key.name]), &code(default), &values(key), key.doc]);
         }
     }
     page_is_current("settings", &text);
+}
+
+fn has_effect(key: &TopicKey) -> bool {
+    // It counts on compacted topics only, and the engine refuses those.
+    key.acted_on && key.name != "max.compaction.lag.ms"
+}
+
+/// The values that a manifest may have, which for some keys are fewer than Kafka's.
+fn values(key: &TopicKey) -> String {
+    let kind = key.kind.name().to_lowercase();
+    match key.name {
+        "cleanup.policy" => "`delete` or empty; with `compact` on a Kafka cluster only".to_owned(),
+        "compression.gzip.level" => "int, -1 or 1 to 9".to_owned(),
+        "remote.storage.enable" => code([false]),
+        _ if !key.allowed.is_empty() => code(key.allowed),
+        _ => match key.range().map(|_| spec_range(key)).or(key.min.zip(key.max)) {
+            Some((min, i64::MAX)) => format!("{kind}, at least {min}"),
+            Some((min, max)) => format!("{kind}, {min} to {max}"),
+            None => kind,
+        },
+    }
 }
 
 #[test]
