@@ -1,6 +1,7 @@
 //! A release of the binary under test, made and verified as its page says.
 use serde_json::Value;
 
+use crate::install::assert_runs_anywhere;
 use crate::support::documentation::steps;
 use crate::support::shell::{Shell, ends_with};
 use crate::support::{peers, schemas};
@@ -10,6 +11,8 @@ const BINARIES: &str = r"
 strip -o amd64 $(command -v tidemark)
 cp /sbin/ldconfig arm64
 printf '\267' | dd of=arm64 bs=1 seek=18 conv=notrunc";
+
+const REPOSITORY: &str = "https://example.org/tidemark";
 
 #[test]
 fn a_release_is_complete_and_signed() {
@@ -27,11 +30,13 @@ fn a_release_is_complete_and_signed() {
     shell
         .start(&build)
         .env("COSIGN_PASSWORD", "")
+        .env("REPOSITORY_URL", REPOSITORY)
         .env("SOURCE_DATE_EPOCH", "1700000000")
         .run();
     shell.run(&verify);
 
     the_krew_manifest_leads_to_the_plugin(&shell);
+    the_archive_has_a_binary_that_runs_anywhere(&shell);
     the_image_has_both_architectures(&shell);
     the_sbom_has_what_is_linked(&shell);
     assert!(
@@ -58,6 +63,11 @@ fn the_krew_manifest_leads_to_the_plugin(shell: &Shell) {
     let platforms = &manifest["spec"]["platforms"];
     assert_eq!(platforms[1]["selector"]["matchLabels"]["arch"], "arm64");
     let [uri, sum, bin] = ["uri", "sha256", "bin"].map(|field| platforms[0][field].as_str().unwrap());
+    assert_eq!(manifest["spec"]["homepage"], REPOSITORY);
+    assert!(
+        uri.starts_with(&format!("{REPOSITORY}/releases/download/v")),
+        "{uri}"
+    );
     let archive = uri.rsplit('/').next().unwrap();
     let help = shell.run(&format!(
         "echo '{sum}  dist/{archive}' | sha256sum --check
@@ -69,6 +79,15 @@ fn the_krew_manifest_leads_to_the_plugin(shell: &Shell) {
     assert!(help.contains("Usage: kubectl tidemark"), "{help}");
 }
 
+fn the_archive_has_a_binary_that_runs_anywhere(shell: &Shell) {
+    let unpacked = tempfile::tempdir().unwrap();
+    shell.run(&format!(
+        "tar -xzf dist/tidemark-VERSION-linux-amd64.tar.gz -C '{}'",
+        unpacked.path().display()
+    ));
+    assert_runs_anywhere(&unpacked.path().join("tidemark"));
+}
+
 fn the_image_has_both_architectures(shell: &Shell) {
     for architecture in ["amd64", "arm64"] {
         let image = shell.run(&format!(
@@ -76,6 +95,7 @@ fn the_image_has_both_architectures(shell: &Shell) {
         ));
         let image: Value = serde_json::from_str(&image).unwrap();
         assert_eq!(image["Architecture"], architecture);
+        assert_eq!(image["Labels"]["org.opencontainers.image.source"], REPOSITORY);
         assert_eq!(
             image["Labels"]["org.opencontainers.image.created"],
             "2023-11-14T22:13:20Z"
@@ -83,10 +103,11 @@ fn the_image_has_both_architectures(shell: &Shell) {
     }
     // A copy verifies every digest.
     shell.run("skopeo --insecure-policy copy --all oci:dist/oci:VERSION dir:copy");
-    shell.run(
-        "SOURCE_DATE_EPOCH=1700000000 deploy/image/build --with-libraries --binary amd64 again.tar
-         cmp again.tar dist/tidemark-VERSION-image-amd64.tar",
-    );
+    shell.run(&format!(
+        "export SOURCE_DATE_EPOCH=1700000000 REPOSITORY_URL={REPOSITORY}
+         deploy/image/build --with-libraries --binary amd64 again.tar
+         cmp again.tar dist/tidemark-VERSION-image-amd64.tar"
+    ));
     ends_with(
         &shell.start("deploy/image/build --binary amd64 again.tar"),
         1,
@@ -100,6 +121,7 @@ fn the_sbom_has_what_is_linked(shell: &Shell) {
     schemas::validate("bom-1.6.SNAPSHOT.schema.json", &sbom);
     let components = sbom["components"].as_array().unwrap();
     let has = |name: &str| components.iter().any(|component| component["name"] == name);
-    assert!(has("redb") && has("rustls-webpki") && !has("proptest"));
+    assert!(has("redb") && has("rustls-webpki") && !has("proptest") && !has("fail"));
+    assert_eq!(sbom["metadata"]["component"]["name"], "tidemark");
     assert!(components.iter().all(|component| component["hashes"].is_array()));
 }
