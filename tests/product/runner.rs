@@ -1,89 +1,80 @@
-//! `tests/run` leaves nothing behind, however it ends, and reports what it did.
+//! `tests/run` leaves nothing behind, however it ends, and with `.ci/run` reports what it did.
 //!
-//! The script runs as it is, on a copy of the tree's outline, with a `cargo` that behaves as badly as tests
-//! can: it starts processes that leave its session, mounts, makes a network interface, and does not end.
+//! The scripts run as they are, in the outline of a clone.
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
+use crate::support::peers;
 use crate::support::process::{ProcessGuard, Start};
 use crate::support::temp::TempDir;
 use crate::support::wait::{TIMEOUT, until};
 
-/// What stands for `cargo test`. `$HOME/mode` says what comes of it.
-const CARGO: &str = r#"#!/usr/bin/env bash
-case $(cat "$HOME/mode") in
-    pass) printf 'running 3 tests\ntest a::b ... ok\ntest a::c ... ok\ntest a::d ... ignored, needs a moon\n\ntest result: ok. 2 passed; 0 failed; 1 ignored; 0 measured; 0 filtered out; finished in 0.01s\n' ;;
-    fail)
-        printf 'running 2 tests\ntest a::b ... ok\ntest a::c ... FAILED\n\nfailures:\n\n---- a::c stdout ----\nno\n\ntest result: FAILED. 1 passed; 1 failed; 0 ignored; 0 measured; 0 filtered out; finished in 0.01s\n'
-        exit 101
-        ;;
-    hang)
-        mkdir -p "$TIDEMARK_TEST_DIR/mounted"
-        # Both need root, and a kernel that has them.
-        mount -t tmpfs none "$TIDEMARK_TEST_DIR/mounted" 2>/dev/null
-        setsid unshare --net sh -c 'ip link add tidemark-tests type bridge 2>/dev/null; exec sleep 7777' &
-        setsid sleep 7777 &
-        sleep 7777 &
-        echo "a file of a test" >"$TIDEMARK_TEST_DIR/file"
-        touch "$HOME/hanging"
-        exec sleep 7777
-        ;;
-esac
+/// An installer that behaves as badly as a test can: it starts processes that leave its process group,
+/// mounts, makes a network interface, and does not end.
+const HANGING: &str = r#"#!/usr/bin/env bash
+set -m
+# In the namespace of the run, where the machine allows one.
+if grep -qz "^CLONE=$CLONE$" /proc/1/environ; then
+    mkdir -p "$TIDEMARK_TEST_DIR/mounted"
+    mount -t tmpfs none "$TIDEMARK_TEST_DIR/mounted"
+    setsid unshare --net sh -c 'ip link add tidemark-tests type bridge; exec sleep 7777' &
+    setsid sleep 7777 &
+fi 2>/dev/null
+sleep 7777 &
+echo "a file of a test" >"$TIDEMARK_TEST_DIR/file"
+touch "$CLONE/hanging"
+exec sleep 7777
 "#;
 
-/// The outline of a clone, in which `tests/run unit` runs.
 struct Clone {
     home: TempDir,
 }
 
 impl Clone {
-    fn new(mode: &str) -> Self {
-        let home = TempDir::new("clone");
-        for folder in ["tests", "bin", "tmp"] {
-            std::fs::create_dir_all(home.join(folder)).unwrap();
+    fn new(installer: &str) -> Self {
+        let clone = Self {
+            home: TempDir::new("clone"),
+        };
+        std::fs::create_dir(clone.home.join("tmp")).unwrap();
+        for file in ["tests/run", ".ci/run", ".config/nextest.toml"] {
+            clone.write(file, &std::fs::read_to_string(peers::source(file)).unwrap());
         }
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/run");
-        std::fs::copy(script, home.join("tests/run")).unwrap();
-        let clone = Self { home };
-        clone.program("cargo", CARGO);
-        clone.mode(mode);
+        clone.write("tests/peers/install", installer);
+        clone.write("tests/pure/main.rs", "");
         clone
     }
 
-    fn mode(&self, mode: &str) {
-        std::fs::write(self.home.join("mode"), mode).unwrap();
-    }
-
-    fn program(&self, name: &str, text: &str) {
-        let path = self.home.join("bin").join(name);
-        std::fs::write(&path, text).unwrap();
+    fn write(&self, file: &str, text: &str) {
+        let path = self.home.join(file);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        // By another process: a file that a fork of this one has open for writing cannot be executed.
+        Start::new("tee", "tee").arg(&path).run_with(text.as_bytes());
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     }
 
-    fn start(&self) -> Start {
+    fn start(&self, line: &str) -> Start {
         let path = std::env::var("PATH").unwrap();
         // A process that starts these tests in the background may have left the signals ignored, and a shell
         // cannot take that back.
         Start::new("run", "env")
             .arg("--default-signal=INT,HUP,TERM")
-            .arg(self.home.join("tests/run"))
-            .arg("unit")
+            .args(line.split(' '))
             .directory(self.home.path())
             .env("PATH", format!("{}:{path}", self.home.join("bin").display()))
-            .env("HOME", self.home.path())
+            .env("CLONE", self.home.path())
             .env("TMPDIR", self.home.join("tmp"))
+            .env("CARGO_TARGET_DIR", self.home.join("target"))
             .env("TIDEMARK_TEST_DIR", "")
             .env("TIDEMARK_TESTS_INSIDE", "")
-            .env("TIDEMARK_PEERS", self.home.join("peers"))
     }
 
-    /// The script in the middle of a test that does not end.
+    /// The script in the middle of a step that does not end.
     fn hanging(&self) -> ProcessGuard {
-        let mut running = self.start().spawn(self.home.path());
-        until("the test to hang", TIMEOUT, || {
+        let mut running = self.start("tests/run unit").spawn(self.home.path());
+        until("the installer to hang", TIMEOUT, || {
             running.must_run().unwrap();
             self.home.join("hanging").exists()
         });
@@ -92,7 +83,7 @@ impl Clone {
 
     /// Processes that were started for this clone, by a variable that all of them inherit.
     fn processes(&self) -> Vec<PathBuf> {
-        let ours = format!("HOME={}\0", self.home.path().display());
+        let ours = format!("CLONE={}\0", self.home.path().display());
         let mut found = Vec::new();
         for entry in std::fs::read_dir("/proc").unwrap().flatten() {
             let environment = std::fs::read(entry.path().join("environ")).unwrap_or_default();
@@ -122,9 +113,9 @@ impl Clone {
 
 #[track_caller]
 fn interrupted(interrupt: impl Fn(&ProcessGuard)) -> (Clone, ExitStatus) {
-    let clone = Clone::new("hang");
+    let clone = Clone::new(HANGING);
     let mut running = clone.hanging();
-    until("what the test starts", TIMEOUT, || clone.processes().len() > 6);
+    assert!(clone.processes().len() >= 4);
     interrupt(&running);
     let ended = running.wait(TIMEOUT);
     clone.has_nothing_left();
@@ -138,99 +129,163 @@ fn press_ctrl_c(running: &ProcessGuard) {
 }
 
 #[test]
-fn ctrl_c_leaves_nothing() {
-    let (clone, ended) = interrupted(press_ctrl_c);
-    assert_eq!(ended.code(), Some(130));
-    assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
-}
-
-#[test]
-fn termination_leaves_nothing() {
-    for signal in [Signal::TERM, Signal::HUP] {
-        let (clone, ended) = interrupted(|running| running.signal(signal));
-        assert_eq!(ended.code(), Some(143));
-        assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
-    }
-}
-
-#[test]
-fn what_a_killed_run_could_not_remove_the_next_one_does() {
-    let (clone, ended) = interrupted(|running| running.signal(Signal::KILL));
-    assert_eq!(ended.code(), None);
-    assert_eq!(clone.temporary().len(), 1, "nobody was left to remove the folder");
-    clone.mode("pass");
-    clone.start().run();
-    assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
-}
-
-/// Where namespaces are not allowed, as for an ordinary user in many containers.
-#[test]
-fn ctrl_c_leaves_nothing_without_namespaces() {
-    let clone = Clone::new("hang");
-    clone.program("unshare", "#!/bin/sh\nexit 1\n");
-    clone.program(
-        "setsid",
-        "#!/bin/sh\n[ \"$1\" = sleep ] || exec /usr/bin/setsid \"$@\"\n",
-    );
-    clone.program("mount", "#!/bin/sh\nexit 1\n");
-    let mut running = clone.hanging();
-    press_ctrl_c(&running);
-    assert_eq!(running.wait(TIMEOUT).code(), Some(130));
-    clone.has_nothing_left();
-    assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
-}
-
-#[test]
-fn the_summary_reports_counts_and_what_was_skipped_and_why() {
-    let clone = Clone::new("pass");
-    let printed = clone.start().run();
-    let summary = printed.split("== summary\n").nth(1).unwrap();
-    let words = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
-    let row = summary.lines().find(|line| line.starts_with("unit")).unwrap();
-    assert_eq!(&words(row)[..4], ["unit", "2", "0", "1"]);
-    assert!(
-        summary.contains("SKIPPED  unit: a::d: needs a moon\n"),
-        "{summary}"
-    );
-    assert_eq!(printed.lines().last(), Some("2 passed, 0 failed"));
-    assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
-}
-
-#[test]
-fn a_failure_is_named_and_ends_with_an_exit_code() {
-    let clone = Clone::new("fail");
-    let output = clone.start().output();
-    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert_eq!(output.status.code(), Some(1), "{printed}");
-    assert!(printed.contains("FAILED   unit: a::c\n"), "{printed}");
-    assert_eq!(printed.lines().last(), Some("1 passed, 1 failed"));
-    assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
-}
-
-#[test]
-fn a_tier_that_runs_beside_the_others_fails_the_run() {
-    // The outline has no script that checks licences.
-    let clone = Clone::new("pass");
-    let output = clone.start().arg("lint").output();
-    let printed = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(1), "{printed}");
-    assert!(printed.contains("FAILED   lint: licences\n"), "{printed}");
-    assert!(!printed.contains("FAILED   unit"), "{printed}");
-}
-
-#[test]
 fn an_unknown_tier_or_option_is_reported_with_the_valid_ones() {
-    let clone = Clone::new("pass");
+    let clone = Clone::new(HANGING);
     for (argument, wanted) in [
-        ("units", "the tiers are: lint unit"),
+        ("units", "the tiers are: lint unit pure"),
         ("--fast", "see tests/run --help"),
     ] {
-        let output = clone.start().arg(argument).output();
+        let output = clone.start("tests/run").arg(argument).output();
         let reported = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(2), "{reported}");
         assert!(
             reported.contains(argument) && reported.contains(wanted),
             "{reported}"
         );
+    }
+    assert_eq!(clone.start("tests/run --list").run(), "lint\nunit\npure\n");
+}
+
+mod needs_root {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs root, for namespaces"]
+    fn ctrl_c_leaves_nothing() {
+        let (clone, ended) = interrupted(press_ctrl_c);
+        assert_eq!(ended.code(), Some(130));
+        assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
+    }
+
+    #[test]
+    #[ignore = "needs root, for namespaces"]
+    fn termination_leaves_nothing() {
+        for signal in [Signal::TERM, Signal::HUP] {
+            let (clone, ended) = interrupted(|running| running.signal(signal));
+            assert_eq!(ended.code(), Some(143));
+            assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
+        }
+    }
+
+    #[test]
+    #[ignore = "needs root, for namespaces"]
+    fn what_a_killed_run_could_not_remove_the_next_one_does() {
+        let (clone, ended) = interrupted(|running| running.signal(Signal::KILL));
+        assert_eq!(ended.code(), None);
+        assert_eq!(clone.temporary().len(), 1, "nobody was left to remove the folder");
+        clone.write("tests/peers/install", "#!/bin/sh\n");
+        clone.write("tests/lint", "#!/bin/sh\n");
+        clone.start("tests/run lint").run();
+        assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
+    }
+}
+
+mod needs_peers {
+    use super::*;
+
+    /// Each test that runs adds its name to the file `ran`, and fails if `$FAIL` names it.
+    const TESTS: &str = r#"
+        macro_rules! test {
+            ($(#[$ignore:meta])* $name:ident) => {
+                #[test] $(#[$ignore])*
+                fn $name() {
+                    use std::io::Write;
+                    let mut ran = std::fs::File::options().create(true).append(true).open("ran").unwrap();
+                    ran.write_all(concat!(stringify!($name), "\n").as_bytes()).unwrap();
+                    assert_ne!(std::env::var("FAIL").as_deref(), Ok(stringify!($name)));
+                }
+            };
+        }"#;
+
+    /// A package with a test of every kind, for the real cargo and nextest.
+    fn package() -> Clone {
+        let nextest = peers::folder("cargo-nextest");
+        let clone = Clone::new(&format!(
+            "#!/bin/sh\n[ \"$1\" != where ] || echo {}\n",
+            nextest.display()
+        ));
+        let mut manifest = "[workspace]\n[package]\nname = \"outline\"\nedition = \"2024\"\n".to_owned();
+        for tier in ["cluster", "console", "kafka", "node", "operator", "tools"] {
+            manifest.push_str(&format!("\n[[test]]\nname = \"{tier}\"\ntest = false\n"));
+            clone.write(&format!("tests/{tier}/main.rs"), "");
+        }
+        clone.write("Cargo.toml", &manifest);
+        for (file, tests) in [
+            ("src/lib.rs", "test!(unit);"),
+            ("tests/kafka/main.rs", "test!(broker);"),
+            ("tests/tools/main.rs", "test!(#[ignore] tool);"),
+            (
+                "tests/pure/main.rs",
+                "test!(plain); test!(#[ignore] long); mod needs_peers { test!(#[ignore] peer); }",
+            ),
+        ] {
+            clone.write(file, &format!("{TESTS}{tests}"));
+        }
+        clone.write(
+            "tests/lint",
+            "#!/bin/sh\n[ \"$FAIL\" = lint ] && echo failed lint >>$1 || echo passed lint >>$1\n",
+        );
+        clone.start("cargo generate-lockfile --offline").run();
+        clone
+    }
+
+    /// Exit code, last line, and the tests that ran.
+    fn outcome(clone: &Clone, line: &str) -> String {
+        clone.write("ran", "");
+        let output = clone.start(line).output();
+        let printed = String::from_utf8_lossy(&output.stdout);
+        println!("{printed}{}", String::from_utf8_lossy(&output.stderr));
+        assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
+        let ran = std::fs::read_to_string(clone.home.join("ran")).unwrap();
+        let mut ran: Vec<&str> = ran.lines().collect();
+        ran.sort_unstable();
+        let (code, last) = (output.status.code().unwrap(), printed.lines().last().unwrap());
+        format!("{code}: {last}: {}", ran.join(" "))
+    }
+
+    #[test]
+    #[ignore = "needs nextest"]
+    fn ci_runs_each_test_once_and_fails_with_any_of_them() {
+        let clone = package();
+        let ran = "1 skipped: broker peer plain tool unit";
+        assert_eq!(
+            outcome(&clone, ".ci/run"),
+            format!("0: 6 passed, 0 failed, {ran}")
+        );
+        for failing in ["unit", "broker", "lint"] {
+            assert_eq!(
+                outcome(&clone, &format!("FAIL={failing} .ci/run")),
+                format!("1: 5 passed, 1 failed, {ran}")
+            );
+        }
+        clone.write("src/lib.rs", "no Rust");
+        assert_eq!(outcome(&clone, ".ci/run"), "1: 1 passed, 2 failed: ");
+    }
+
+    #[test]
+    #[ignore = "needs nextest"]
+    fn tiers_names_and_long_select_tests() {
+        let clone = package();
+        for (arguments, expected) in [
+            ("pure", "0: 2 passed, 0 failed, 1 skipped: peer plain"),
+            ("--long pure", "0: 3 passed, 0 failed: long peer plain"),
+            ("pure kafka -- broker", "0: 1 passed, 0 failed: broker"),
+            ("kafka -- misspelt", "1: 0 passed, 1 failed: "),
+        ] {
+            assert_eq!(outcome(&clone, &format!("tests/run {arguments}")), expected);
+        }
+    }
+
+    /// Where namespaces are not allowed, as for an ordinary user in many containers.
+    #[test]
+    #[ignore = "needs pkill"]
+    fn ctrl_c_leaves_nothing_without_namespaces() {
+        let clone = Clone::new(HANGING);
+        clone.write("bin/unshare", "#!/bin/sh\nexit 1\n");
+        let mut running = clone.hanging();
+        press_ctrl_c(&running);
+        assert_eq!(running.wait(TIMEOUT).code(), Some(130));
+        clone.has_nothing_left();
+        assert_eq!(clone.temporary(), Vec::<PathBuf>::new());
     }
 }
