@@ -7,14 +7,16 @@ use crate::support::temp::TempDir;
 use crate::support::wait::eventually;
 use crate::uninstall::data_of;
 use crate::upgrade::runs;
-use crate::{claim_uid, topic_ids, topics_are_ready};
+use crate::{claim_uid, node_with, topic_ids, topics_are_ready};
 
 const WARNING: &str =
     "Warning: blocked: reports would lose 6 records (partition 0); tidemark explain SlowReader";
 /// The address of the node, for the name in the documentation.
 const NODE: &str = "10.98.0.1";
 
-pub fn from_install_to_uninstall(node: &Node) {
+#[test]
+fn a_release_is_installed_upgraded_rolled_back_and_uninstalled() {
+    let node = &node_with(&[THIS, &next()]);
     let [install, forward, lag, dry_run, lower, catch_up] = steps("tutorials/kubernetes.md");
     assert!(
         node.shell(&install)
@@ -33,9 +35,10 @@ pub fn from_install_to_uninstall(node: &Node) {
     assert!(node.shell(&lower).contains("SlowReader"));
 
     let before = (claim_uid(node), topic_ids(node));
+    let tree = next_release();
     node.shell(&format!(
         "cd {}\n{}",
-        next_release().display(),
+        tree.path().display(),
         script("--reset-then-reuse-values")
     ));
     runs(node, &next());

@@ -1,15 +1,16 @@
 //! A Topic on an Apache Kafka broker outside of the pods, beside the Topics of the engine.
 use crate::support::kafka::Kafka;
 use crate::support::kcat::kcat;
-use crate::support::node::Node;
 use crate::support::temp::TempDir;
-use crate::{metrics, topics_are_ready};
+use crate::{installed, metrics, topics_are_ready};
 
 /// On the node itself, in whose network no other test listens.
 const BROKER: &str = "10.99.0.1:19092";
 
 /// A lowering is blocked until the reader has read on. Nothing of it is left afterwards.
-pub fn is_guarded(node: &Node) {
+#[test]
+fn a_topic_on_a_kafka_cluster_is_guarded() {
+    let node = &installed();
     let protocols = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,PODS:PLAINTEXT";
     let listener = format!(",PODS://{BROKER}");
     let kafka = Kafka::prepare(

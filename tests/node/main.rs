@@ -30,54 +30,38 @@ use support::tidemark::binary;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
-/// One node, and a life on it in order: each step goes on where the one before ended.
-#[test]
-fn a_life_on_a_node() {
-    let node = Node::start(images::build);
+/// A node of the test's own, with a disk and the images of these releases.
+fn node_with(releases: &[&str]) -> Node {
+    let node = Node::start(|folder| images::build(releases, folder));
     give_a_disk(&node);
+    node
+}
+
+/// A node of the test's own, on which this release runs with the Topics of `deploy/examples`.
+fn installed() -> Node {
+    let node = node_with(&[images::THIS]);
     install_as_the_readme_says(&node);
-    let mut client = Client::start(&node);
-    let kept = records("order", 3);
-    assert_eq!(client.produce("Orders.v1", now_ms(), &kept), 0);
-    assert_eq!(client.read("Orders.v1", 0, 3), kept);
-    metrics_come_through_their_service(&node);
-    HeldEdit::new(&node, &mut client, "payments", "billing").goes_in(&node, &mut client);
-    kubectl_asks_the_engine(&node);
-    plugin_role::plans_and_cannot_control(&node);
-    console::the_plugin_opens_it(&node);
-    kafka_cluster::is_guarded(&node);
+    node
+}
 
-    policy::is_enforced(&node);
+/// Three records in `Orders.v1`, to be read again later.
+fn produce_orders(client: &mut Client) -> Vec<String> {
+    let orders = records("order", 3);
+    assert_eq!(client.produce("Orders.v1", now_ms(), &orders), 0);
+    assert_eq!(client.read("Orders.v1", 0, 3), orders);
+    orders
+}
 
-    let claim = claim_uid(&node);
-    outages::kill_the_engine(&node);
-    assert_eq!(client.read("Orders.v1", 0, 3), kept);
-    outages::kill_the_pod(&node);
-    assert_eq!(client.read("Orders.v1", 0, 3), kept);
-    outages::take_a_right_of_the_operator(&node, &mut client, &kept);
-    drop(client);
-    outages::kill_what_runs_the_pods(&node, &kept);
-    assert_eq!(claim_uid(&node), claim);
-
-    let mut client = Client::start_again(&node);
-    upgrade::to_an_image_that_is_not_there(&node);
-    upgrade::there_and_back(&node, &mut client);
-    assert_eq!(client.read("Orders.v1", 0, 3), kept);
-    drop(client);
-
-    secure::only_who_is_allowed(&node);
-
-    uninstall::a_foreground_deletion_ends(&node);
-    uninstall::all_but_the_namespace(&node);
-    assert_eq!(Client::start_again(&node).read("Orders.v1", 0, 3), kept);
-    uninstall::the_namespace_last(&node);
-    let mut client = Client::start_again(&node);
-    assert_eq!(client.read("Orders.v1", 0, 3), kept);
-    uninstall::the_namespace_with_everything_in_it(&node, &mut client);
-    uninstall::the_definition_at_the_very_end(&node);
-
-    uninstall::free_the_volume(&node);
-    helm::from_install_to_uninstall(&node);
+#[test]
+fn a_blocked_change_shows_in_status_metrics_and_the_plugin() {
+    let node = &installed();
+    let mut client = Client::start(node);
+    produce_orders(&mut client);
+    metrics_come_through_their_service(node);
+    HeldEdit::new(node, &mut client, "payments", "billing").goes_in(node, &mut client);
+    kubectl_asks_the_engine(node);
+    plugin_role::plans_and_cannot_control(node);
+    console::the_plugin_opens_it(node);
 }
 
 /// What a cluster has before anything is installed: a default storage class and a disk.
@@ -135,7 +119,6 @@ fn metrics_come_through_their_service(node: &Node) {
     metrics(node, "/engine/metrics", "the engine's metrics", serves);
 }
 
-/// The result of a scrape, when it is something that `accept` takes.
 /// As a person uses the plugin: kubectl finds it, and it forwards a port to the pod.
 fn kubectl_asks_the_engine(node: &Node) {
     let bin = "mkdir -p $HOME/bin; PATH=$HOME/bin:$PATH";
@@ -155,6 +138,7 @@ fn kubectl_asks_the_engine(node: &Node) {
     assert!(ask("status -A").contains("payments"));
 }
 
+/// Waits for a scrape that `accept` takes.
 fn metrics(node: &Node, path: &str, what: &str, accept: impl Fn(&str) -> bool) {
     let service = "/api/v1/namespaces/tidemark/services/tidemark-metrics:metrics/proxy";
     node.eventually(what, &["get", "--raw", &format!("{service}{path}")], accept);

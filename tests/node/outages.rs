@@ -1,9 +1,25 @@
 //! What runs Tidemark ends without a word, and comes back.
 use crate::client::Client;
 use crate::support::node::Node;
-use crate::{another_pod_is_ready, pod_uid, topics_are_ready};
+use crate::{another_pod_is_ready, claim_uid, installed, pod_uid, produce_orders, topics_are_ready};
 
-pub fn kill_the_engine(node: &Node) {
+#[test]
+fn records_survive_the_end_of_whatever_runs_them() {
+    let node = &installed();
+    let mut client = Client::start(node);
+    let kept = produce_orders(&mut client);
+    let claim = claim_uid(node);
+    kill_the_engine(node);
+    assert_eq!(client.read("Orders.v1", 0, 3), kept);
+    kill_the_pod(node);
+    assert_eq!(client.read("Orders.v1", 0, 3), kept);
+    take_a_right_of_the_operator(node, &mut client, &kept);
+    drop(client);
+    kill_what_runs_the_pods(node, &kept);
+    assert_eq!(claim_uid(node), claim);
+}
+
+fn kill_the_engine(node: &Node) {
     node.kill_process("/tidemark engine");
     let engine =
         "jsonpath={.status.initContainerStatuses[0].restartCount} {.status.initContainerStatuses[0].ready}";
@@ -15,7 +31,7 @@ pub fn kill_the_engine(node: &Node) {
     topics_are_ready(node);
 }
 
-pub fn kill_the_pod(node: &Node) {
+fn kill_the_pod(node: &Node) {
     let before = pod_uid(node);
     node.shell("kubectl -n tidemark delete pod tidemark-0 --grace-period=0 --force");
     another_pod_is_ready(node, &before);
@@ -24,7 +40,7 @@ pub fn kill_the_pod(node: &Node) {
 
 /// The operator may not list Topics and never becomes ready. Clients do not notice, and a drain does not wait
 /// for it.
-pub fn take_a_right_of_the_operator(node: &Node, client: &mut Client, kept: &[String]) {
+fn take_a_right_of_the_operator(node: &Node, client: &mut Client, kept: &[String]) {
     node.shell("kubectl -n tidemark patch role tidemark --type=json -p '[{\"op\": \"remove\", \"path\": \"/rules/0\"}]'");
     node.kill_process("/tidemark operator");
     let ready = "jsonpath={.status.conditions[?(@.type==\"Ready\")].status}";
@@ -45,7 +61,7 @@ pub fn take_a_right_of_the_operator(node: &Node, client: &mut Client, kept: &[St
 }
 
 /// containerd and the kubelet die and come back. The pods go on meanwhile, and nothing of theirs is lost.
-pub fn kill_what_runs_the_pods(node: &Node, kept: &[String]) {
+fn kill_what_runs_the_pods(node: &Node, kept: &[String]) {
     let pod = "jsonpath={.metadata.uid} {.status.initContainerStatuses[0].restartCount} {.status.containerStatuses[0].restartCount}";
     let pod = ["-n", "tidemark", "get", "pod", "tidemark-0", "-o", pod];
     let before = node.kubectl(pod).run();

@@ -1,9 +1,10 @@
 //! `deploy/networkpolicy.yaml` on a cluster that enforces what it says.
-use crate::metrics;
+use crate::client::Client;
 use crate::support::node::{NODE_TIMEOUT, Node, Place};
 use crate::support::process::ProcessGuard;
 use crate::support::temp::TempDir;
 use crate::support::wait::eventually;
+use crate::{installed, metrics};
 
 const CLIENT: Place = Place::Container("client");
 const KAFKA: u16 = 9092;
@@ -15,7 +16,10 @@ const ALLOWED: [(Place, u16); 2] = [(CLIENT, KAFKA), (CLIENT, METRICS)];
 const FORBIDDEN: [(Place, u16); 2] = [(CLIENT, OTHER), (Place::Outside, KAFKA)];
 
 /// The same connections with and without the policy, and with and without enforcement.
-pub fn is_enforced(node: &Node) {
+#[test]
+fn the_network_policy_admits_only_what_it_names() {
+    let node = &installed();
+    let _client = Client::start(node);
     let address = "jsonpath={.status.podIP}";
     let address = node
         .kubectl(["-n", "tidemark", "get", "pod", "tidemark-0", "-o", address])

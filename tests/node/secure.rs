@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use crate::client::Client;
+use crate::slow_reader::HeldEdit;
 use crate::support::authority::Authority;
 use crate::support::documentation::{blocks, overlay, script};
 use crate::support::node::{NODE_TIMEOUT, Node};
@@ -11,15 +13,22 @@ use crate::support::peers;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::wait::eventually;
-use crate::{another_pod_is_ready, pod_uid};
+use crate::{another_pod_is_ready, installed, pod_uid, produce_orders};
 
 const HOST: &str = "tidemark.tidemark.svc";
 const ADDRESS: &str = "tidemark.tidemark.svc:9093";
 /// The token for the API server that every pod has.
 const OTHER_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
-/// Turns the installation into the secure one, and back. The group `billing` has read its topic `payments`.
-pub fn only_who_is_allowed(node: &Node) {
+/// Turns the installation into the secure one, and back.
+#[test]
+fn only_who_is_allowed() {
+    let node = &installed();
+    let mut client = Client::start(node);
+    let kept = produce_orders(&mut client);
+    // Somebody else's topic and group.
+    HeldEdit::new(node, &mut client, "payments", "billing").goes_in(node, &mut client);
+    drop(client);
     let home = TempDir::new("secure");
     install(node, &home);
     let pod = Checkout::start(node, home);
@@ -93,6 +102,7 @@ pub fn only_who_is_allowed(node: &Node) {
     let before = pod_uid(node);
     node.shell("kubectl apply -k deploy/");
     another_pod_is_ready(node, &before);
+    assert_eq!(Client::start_again(node).read("Orders.v1", 0, 3), kept);
 }
 
 #[track_caller]

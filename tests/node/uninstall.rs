@@ -1,13 +1,34 @@
 //! Ways to take Tidemark off a cluster, and what stays on its volume.
 use crate::client::Client;
+use crate::slow_reader::HeldEdit;
 use crate::support::documentation::{command, script};
 use crate::support::node::{NODE_TIMEOUT, Node};
 use crate::support::wait::eventually;
-use crate::{claim_uid, now_ms, records, topic_id, topics_are_ready};
+use crate::{claim_uid, installed, now_ms, produce_orders, records, topic_id, topics_are_ready};
+
+#[test]
+fn no_way_to_uninstall_takes_data_along() {
+    let node = &installed();
+    let mut client = Client::start(node);
+    let kept = produce_orders(&mut client);
+    // The reader that the last deletion waits for.
+    HeldEdit::new(node, &mut client, "payments", "billing").goes_in(node, &mut client);
+    drop(client);
+
+    a_foreground_deletion_ends(node);
+    all_but_the_namespace(node);
+    assert_eq!(Client::start_again(node).read("Orders.v1", 0, 3), kept);
+    the_namespace_last(node);
+    let mut client = Client::start_again(node);
+    assert_eq!(client.read("Orders.v1", 0, 3), kept);
+    the_namespace_with_everything_in_it(node, &mut client);
+    the_definition_at_the_very_end(node);
+    free_the_volume(node);
+}
 
 /// The Topics first, then all but the namespace: the claim stays, and what is installed again goes on with
 /// it.
-pub fn all_but_the_namespace(node: &Node) {
+fn all_but_the_namespace(node: &Node) {
     let before = (claim_uid(node), topic_id(node, "orders"));
     topics_and_the_rest(node);
     install_again(node);
@@ -16,7 +37,7 @@ pub fn all_but_the_namespace(node: &Node) {
 
 /// The same, and then the namespace. Nothing holds it; what is on the volume is kept, and taken up by a new
 /// installation.
-pub fn the_namespace_last(node: &Node) {
+fn the_namespace_last(node: &Node) {
     let before = topic_id(node, "orders");
     let kept = data_of(node, "Orders.v1");
     assert!(kept > 0);
@@ -38,7 +59,7 @@ pub fn the_namespace_last(node: &Node) {
 }
 
 /// Makes the volume of a deleted claim available again, with its data.
-pub fn free_the_volume(node: &Node) {
+fn free_the_volume(node: &Node) {
     node.eventually(
         "the volume to be free of its claim",
         &["get", "pv", "disk", "-o", "jsonpath={.status.phase}"],
@@ -48,13 +69,13 @@ pub fn free_the_volume(node: &Node) {
 }
 
 /// After the last installation: with the definition goes what Topics there are, and still no data.
-pub fn the_definition_at_the_very_end(node: &Node) {
+fn the_definition_at_the_very_end(node: &Node) {
     node.shell(&command("delete -k deploy/cluster"));
     assert!(data_of(node, "Orders.v1") > 0);
 }
 
 fn topics_and_the_rest(node: &Node) {
-    node.shell(&command("delete topics --all"));
+    node.shell(&command("delete topics.tidemark.dev --all"));
     node.shell(&command("tidemark.dev/uninstall"));
     eventually("the pod to be gone", NODE_TIMEOUT, || {
         let pods = node
@@ -73,7 +94,7 @@ fn install_again(node: &Node) {
 }
 
 /// As a GitOps tool prunes: with the garbage collector's own finalizer on the resource.
-pub fn a_foreground_deletion_ends(node: &Node) {
+fn a_foreground_deletion_ends(node: &Node) {
     let manifest = |policy: &str| {
         format!(
             "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: pruned, namespace: tidemark}}\n\
@@ -93,7 +114,7 @@ pub fn a_foreground_deletion_ends(node: &Node) {
 
 /// The way that the documentation warns of: the namespace goes with the operator in it, while a Topic waits
 /// for a reader.
-pub fn the_namespace_with_everything_in_it(node: &Node, client: &mut Client) {
+fn the_namespace_with_everything_in_it(node: &Node, client: &mut Client) {
     node.apply(
         "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: payments, namespace: tidemark}\n\
          spec: {partitions: 1, config: {retention.ms: 1d, segment.ms: 1h}, deletionPolicy: Delete}\n",
