@@ -49,7 +49,7 @@ fn the_commands_for_kubectl_work() {
     drop(operator);
 
     run(&script("apply -f deploy/kafka-cluster.yaml"));
-    run(&script("kubectl patch kafkacluster NAME").replace("NAME", "prod"));
+    run(&script("kubectl patch kafkaclusters").replace("NAME", "prod"));
     run(BOUND_CLAIM);
     run(&script("patch pvc data-tidemark-0"));
 

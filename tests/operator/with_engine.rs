@@ -183,7 +183,7 @@ fn fails_at_once(kube: &KubeApi, topic: &Value) {
     let page = std::fs::read_to_string(crate::support::peers::source("docs/reasons/SlowReader.md"));
     let page = page.unwrap();
     let wait = |condition: &str, timeout: &str| {
-        let line = format!("kubectl wait topic/NAME --for={condition} {timeout}");
+        let line = format!("kubectl wait topics.tidemark.dev/NAME --for={condition} {timeout}");
         assert!(page.contains(&line), "{line}");
         let generation = topic["metadata"]["generation"].to_string();
         let condition = condition
