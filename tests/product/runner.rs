@@ -128,24 +128,6 @@ fn press_ctrl_c(running: &ProcessGuard) {
     kill_process_group(group, Signal::INT).unwrap();
 }
 
-#[test]
-fn an_unknown_tier_or_option_is_reported_with_the_valid_ones() {
-    let clone = Clone::new(HANGING);
-    for (argument, wanted) in [
-        ("units", "the tiers are: lint unit pure"),
-        ("--fast", "see tests/run --help"),
-    ] {
-        let output = clone.start("tests/run").arg(argument).output();
-        let reported = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(2), "{reported}");
-        assert!(
-            reported.contains(argument) && reported.contains(wanted),
-            "{reported}"
-        );
-    }
-    assert_eq!(clone.start("tests/run --list").run(), "lint\nunit\npure\n");
-}
-
 mod needs_root {
     use super::*;
 
@@ -274,6 +256,25 @@ mod needs_peers {
         ] {
             assert_eq!(outcome(&clone, &format!("tests/run {arguments}")), expected);
         }
+    }
+
+    #[test]
+    #[ignore = "needs bash"]
+    fn an_unknown_tier_or_option_is_reported_with_the_valid_ones() {
+        let clone = Clone::new(HANGING);
+        for (argument, wanted) in [
+            ("units", "the tiers are: lint unit pure"),
+            ("--fast", "see tests/run --help"),
+        ] {
+            let output = clone.start("tests/run").arg(argument).output();
+            let reported = String::from_utf8_lossy(&output.stderr).into_owned();
+            assert_eq!(output.status.code(), Some(2), "{reported}");
+            assert!(
+                reported.contains(argument) && reported.contains(wanted),
+                "{reported}"
+            );
+        }
+        assert_eq!(clone.start("tests/run --list").run(), "lint\nunit\npure\n");
     }
 
     /// Where namespaces are not allowed, as for an ordinary user in many containers.
