@@ -210,9 +210,13 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     assert!(notes[1].contains("excludes every consumer group"), "{notes:?}");
 
     // What the API server does not check is reported as well.
-    let invalid = scene.apply("orders", "{config: {retention.sm: 7d}}", true);
+    let invalid = scene.apply(
+        "orders",
+        "{config: {leader.replication.throttled.replicas: some}}",
+        true,
+    );
     assert!(
-        warnings(&invalid)[0].starts_with("invalid: spec.config.retention.sm"),
+        warnings(&invalid)[0].starts_with("invalid: spec.config.leader.replication.throttled.replicas"),
         "{invalid:?}"
     );
 

@@ -11,7 +11,7 @@ use crate::support::kcat::kcat;
 use crate::support::kube::KubeApi;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
-use crate::support::wait::{eventually, until};
+use crate::support::wait::until;
 
 /// Topics are reconciled this often without a reason.
 const RESYNC: &str = "1s";
@@ -455,18 +455,17 @@ fn a_key_of_the_broker(scene: &Scene) {
     apply(&scene.kube, "keyed", "{config: {retention.ms: 7d}}");
     ready(&scene.kube, "keyed", "True/Applied");
     for key in ["log.retention.ms", "log.retention.minutes"] {
-        apply(&scene.kube, "keyed", &format!("{{config: {{{key}: 1000}}}}"));
+        let edit = format!(r#"{{"spec": {{"config": {{"{key}": 1000}}}}}}"#);
+        let output = kubectl(
+            &scene.kube,
+            ["patch", "topic", "keyed", "--type=merge", "-p", &edit],
+        )
+        .output();
         let words = format!(
-            "spec.config.{key}: is not a topic setting: that is the broker's name, on a topic write retention.ms"
+            "spec.config.{key}: Forbidden: is not a topic setting: that is the broker's name, on a topic write retention.ms"
         );
-        eventually("J7: the name that was meant", TIMEOUT, || {
-            let reported = ready(&scene.kube, "keyed", "False/Invalid")["status"]["conditions"].to_string();
-            if reported.contains(&words) {
-                Ok(())
-            } else {
-                Err(reported)
-            }
-        });
+        let reported = String::from_utf8_lossy(&output.stderr);
+        assert!(reported.contains(&words), "J7: {reported}");
     }
     scene.resyncs(1);
     assert_eq!(in_force(scene, "keyed"), "604800000", "J7");

@@ -86,7 +86,7 @@ fn refusal_and_resumption(kube: &KubeApi, stub: &Stub) {
     });
 }
 
-/// What `tidemark status` shows has the headers of `kubectl`, ages aside, in the same order.
+/// What `tidemark status` shows has the headers of `kubectl`, age and cluster aside, in the same order.
 fn columns_are_those_of_the_status_command(kube: &KubeApi) {
     for (format, wide) in [("", false), ("wide", true)] {
         let table = kubectl(kube, ["get", "topics", "orders", "--output", format]).run();
@@ -101,7 +101,7 @@ fn columns_are_those_of_the_status_command(kube: &KubeApi) {
             .collect();
         let shown: Vec<&str> = shown
             .into_iter()
-            .filter(|name| !["NAME", "AGE"].contains(name))
+            .filter(|name| !["NAME", "CLUSTER", "AGE"].contains(name))
             .collect();
         assert_eq!(shown, ours, "{table}");
     }

@@ -5,7 +5,6 @@ use tidemark::resource::keys::{ConfigType, TOPIC_KEYS, Unit};
 use tidemark::resource::schema::{allowed, spec_range};
 
 use crate::running::{NAMESPACE, kubectl, manifest};
-use crate::support::documentation::script;
 use crate::support::kube::KubeApi;
 use crate::support::peers;
 
@@ -207,7 +206,15 @@ fn by_field() -> Vec<Refused> {
 
 #[test]
 fn the_api_server_refuses_every_wrong_manifest_by_name() {
-    let kube = KubeApi::start();
+    every_case(&KubeApi::start());
+}
+
+#[test]
+fn the_oldest_api_server_refuses_and_accepts_the_same() {
+    every_case(&KubeApi::start_oldest());
+}
+
+fn every_case(kube: &KubeApi) {
     let file = peers::source("crds/topics.tidemark.dev.yaml")
         .display()
         .to_string();
@@ -222,15 +229,14 @@ fn the_api_server_refuses_every_wrong_manifest_by_name() {
     ])
     .run();
 
-    accepted(&kube);
-    refusals(&kube);
-    numbers_with_an_exponent(&kube);
-    transitions(&kube);
-    explains(&kube);
-    unknown_settings_are_kept(&kube);
-    round_trip(&kube, &file);
-    upgrade(&kube, &file);
-    a_version_is_followed_by_the_next(&kube);
+    accepted(kube);
+    refusals(kube);
+    numbers_with_an_exponent(kube);
+    transitions(kube);
+    explains(kube);
+    round_trip(kube, &file);
+    upgrade(kube, &file);
+    a_version_is_followed_by_the_next(kube);
 }
 
 /// All documents in one request to kubectl, which goes on after a refusal: one process, not hundreds.
@@ -260,16 +266,13 @@ fn refusals(kube: &KubeApi) {
     starts.sort_unstable();
     assert_eq!(starts.len(), table.len(), "{refused}");
     starts.push(refused.len());
+    let mut lacking = Vec::new();
     for (row, refusal) in table.iter().enumerate() {
         let text = &refused[starts[row]..starts[row + 1]];
-        for word in &refusal.words {
-            assert!(
-                text.contains(word.as_str()),
-                "{}\nlacks {word:?}:\n{text}",
-                refusal.spec
-            );
-        }
+        let missing = refusal.words.iter().filter(|word| !text.contains(word.as_str()));
+        lacking.extend(missing.map(|word| format!("{}\nlacks {word:?}:\n{text}", refusal.spec)));
     }
+    assert!(lacking.is_empty(), "{}", lacking.join("\n"));
 }
 
 /// The bounds themselves, in each form, are taken and come back as they were written.
@@ -374,31 +377,24 @@ fn transitions(kube: &KubeApi) {
     kube.apply(&manifest("same", "{}"));
 }
 
-/// The API server drops what its schema does not know; these stay, so that the operator can name them.
-fn unknown_settings_are_kept(kube: &KubeApi) {
-    let config = json!({"log.retention.ms": 5, "retention.mss": [1], "retention.ms": "7d"});
-    let spec = json!({"config": config, "partitionConfig": [{"partition": 0, "config": config}]});
-    for validation in ["strict", "ignore"] {
-        let validate = format!("--validate={validation}");
-        kube.kubectl(["apply", &validate, "-f", "-"])
-            .run_with(manifest("unknown", &spec.to_string()).as_bytes());
-        let text = kubectl(kube, ["get", "topic", "unknown", "-o", "json"]).run();
-        let stored: Value = serde_json::from_str(&text).expect("JSON");
-        assert_eq!(stored["spec"], spec, "{validation}");
-        kubectl(kube, ["delete", "topic", "unknown"]).run();
-    }
-}
-
 fn explains(kube: &KubeApi) {
     // Explain takes the dots of a key for steps; the parent lists all keys with their texts.
     let text = kube.kubectl(["explain", "topic.spec.config"]).run();
     for words in ["retention.ms", "Age limit", "7d, 36h", "Default: 604800000 (7d)"] {
         assert!(text.contains(words), "{words}: {text}");
     }
-    assert!(
-        !text.contains("log.retention.ms"),
-        "only what is a setting: {text}"
-    );
+    let (_, mistake) = text.split_once("log.retention.ms").expect("a common mistake");
+    let description = mistake.lines().nth(1).unwrap_or_default();
+    assert!(description.contains("Not a topic setting"), "{text}");
+    for (field, meaning) in [
+        ("readers.onLoss", "Clamp applies the lowest safe settings"),
+        ("readers.whenNone", "Refuse blocks it"),
+        ("deletionPolicy", "Retain (the default) keeps the topic"),
+    ] {
+        let text = kube.kubectl(["explain", &format!("topic.spec.{field}")]).run();
+        let words: Vec<&str> = text.split_whitespace().collect();
+        assert!(words.join(" ").contains(meaning), "{text}");
+    }
     let text = kube.kubectl(["explain", "topic", "--recursive"]).run();
     for words in [
         "deletionPolicy",
@@ -422,7 +418,19 @@ fn explains(kube: &KubeApi) {
 /// What is shipped is what the server stores: nothing for a GitOps tool to find different.
 fn round_trip(kube: &KubeApi, file: &str) {
     let diff = kube.kubectl(["diff", "-f", file]).output();
-    assert!(diff.status.success(), "{}", String::from_utf8_lossy(&diff.stdout));
+    let text = String::from_utf8_lossy(&diff.stdout);
+    if kube.kubectl(["get", "--raw=/version"]).run().contains("\"v1.30.") {
+        // It drops `selectableFields`, and takes each apply for a change.
+        let changed = text
+            .lines()
+            .filter(|line| line.starts_with("+ ") || line.starts_with("- "));
+        assert_eq!(
+            changed.collect::<Vec<_>>(),
+            ["-  generation: 1", "+  generation: 2"]
+        );
+    } else {
+        assert!(diff.status.success(), "{text}");
+    }
 }
 
 /// Objects stored under an older schema, which knew fewer rules, stay valid: they can be labelled, and edited
@@ -480,8 +488,7 @@ fn upgrade(kube: &KubeApi, file: &str) {
     assert_eq!(stored, "[\"v1alpha1\"]");
 }
 
-/// J11: the way from one stored version to the next, by the commands of the documentation: the old one cannot
-/// be dropped before it.
+/// J11: the way from one stored version to the next: the old one cannot be dropped before it.
 fn a_version_is_followed_by_the_next(kube: &KubeApi) {
     let mut both: Value = serde_json::to_value(crd::definition()).expect("JSON");
     let versions = both["spec"]["versions"].as_array_mut().expect("a list");
@@ -527,7 +534,11 @@ fn a_version_is_followed_by_the_next(kube: &KubeApi) {
         "{reported}"
     );
 
-    kube.shell(&script("storedVersions"));
+    kube.shell(
+        r#"kubectl get topics.tidemark.dev --all-namespaces -o json | kubectl replace -f -
+        kubectl patch crd topics.tidemark.dev --subresource=status --type=merge \
+            -p '{"status":{"storedVersions":["v1beta1"]}}'"#,
+    );
     let answer = replace(&dropped);
     assert!(
         answer.status.success(),

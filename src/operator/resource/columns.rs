@@ -16,13 +16,13 @@ pub struct Column {
     path: String,
 }
 
-/// Every column after the name, in order, except ages: `kubectl` computes those from the time of creation,
-/// which a manifest in a directory does not have.
+/// Every column after the name, in order, except the age and the KafkaCluster, which a manifest in a
+/// directory does not have.
 pub fn printed() -> Vec<Column> {
     let versions = Topic::crd().spec.versions.into_iter();
     versions
         .flat_map(|version| version.additional_printer_columns.unwrap_or_default())
-        .filter(|column| column.type_ != "date")
+        .filter(|column| column.type_ != "date" && column.name != "Cluster")
         .map(|column| Column {
             name: column.name,
             wide: column.priority.is_some_and(|priority| priority > 0),

@@ -43,6 +43,7 @@ pub struct KafkaClusterSpec {
     /// Observe (the default) changes nothing on the cluster: the status of each Topic shows what would be
     /// applied, and which reader would lose records. Manage applies what Topics declare.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::choice::<ClusterMode>")]
     pub mode: Option<ClusterMode>,
 
     /// TLS. Absent, connections are plaintext; an empty object trusts the certificate authorities of the
@@ -95,7 +96,8 @@ pub struct ClusterTls {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterSasl {
-    /// How the user is authenticated. PLAIN sends the password in clear text, and needs TLS.
+    /// How the user is authenticated. PLAIN sends the password in clear text, and needs TLS; SCRAM-SHA-256
+    /// and SCRAM-SHA-512 prove it without sending it; OAUTHBEARER sends the token of tokenFile.
     pub mechanism: SaslMechanism,
     /// The user's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -6,6 +6,7 @@ pub mod crd;
 pub mod desired;
 mod document;
 pub mod kafka_cluster;
+mod key_rules;
 pub mod manifest;
 pub mod schema;
 pub mod status;

@@ -1,19 +1,21 @@
 //! The parts of the resource's schema that a derive cannot write: settings that are integers or strings with
 //! a unit, with their ranges as rules that the API server checks.
 //!
-//! Two limits of the API server shape the rules. It drops a key that the schema does not name, so `config`
-//! keeps what it does not know (`x-kubernetes-preserve-unknown-fields`) and the operator names it, with what
-//! was meant, in the condition. And the cost of a CEL rule is estimated beforehand: a string of an
+//! The cost of a CEL rule is estimated beforehand, and that shapes the rules: a string of an
 //! integer-or-string field counts as three megabytes long, so a rule that traverses it (`matches`) does not
 //! fit in the budget once it is part of a list. The rules here check single characters (`charAt`) and compare
 //! with short constants (`size`, `endsWith`, `>=` on text of equal length), which costs next to nothing and
-//! is exact.
-use schemars::{Schema, SchemaGenerator, json_schema};
+//! is exact. Up to Kubernetes 1.33 `type(self) == int` counts as a traversal too; `type(self) in [int]` does
+//! not.
+use kube::core::Rule;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 use tidemark_core::keys::{ConfigType, TOPIC_KEYS, TopicKey, Unit};
 pub use tidemark_core::keys::{allowed, parse_number, spec_range};
 use tidemark_core::names;
 use tidemark_core::units::{DURATION_UNITS, SIZE_UNITS};
+
+use super::key_rules;
 
 /// The most partitions that a Topic can ask for.
 pub const MOST_PARTITIONS: i64 = 100_000;
@@ -44,7 +46,7 @@ pub fn topic_name(_: &mut SchemaGenerator) -> Schema {
             "rule": format!("self.matches('{}')", names::PATTERN),
             "message": "allowed are ASCII letters, digits, '.', '_' and '-'",
             "messageExpression": format!(
-                "\"character %d is '%s'; allowed are ASCII letters, digits, '.', '_' and '-'\".format([self.indexOf(self.find('{0}')) + 1, self.find('{0}')])",
+                "\"'%s': character %d is '%s'; allowed are ASCII letters, digits, '.', '_' and '-'\".format([self, self.indexOf(self.find('{0}')) + 1, self.find('{0}')])",
                 "[^a-zA-Z0-9._-]"
             ),
         }],
@@ -64,13 +66,26 @@ pub fn partitions(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
+/// An optional field of an enum. Derived, it would have the description of the type instead of its own, which
+/// says what each value means.
+pub(super) fn choice<T: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
+    let derived = T::json_schema(generator);
+    let variants = derived.get("oneOf").and_then(Value::as_array).into_iter();
+    let values: Vec<&Value> = variants
+        .flatten()
+        .filter_map(|variant| variant.get("const"))
+        .collect();
+    json_schema!({"type": "string", "enum": values, "nullable": true})
+}
+
 /// `spec.config`.
 pub fn config(_: &mut SchemaGenerator) -> Schema {
-    config_schema(true)
+    config_schema(true, &key_rules::of_topic())
 }
 
 /// `spec.partitionConfig`.
 pub fn partition_config(_: &mut SchemaGenerator) -> Schema {
+    let config = config_schema(false, &[key_rules::of_partition()]);
     json_schema!({
         "type": "array",
         "maxItems": MOST_OVERRIDES,
@@ -87,7 +102,7 @@ pub fn partition_config(_: &mut SchemaGenerator) -> Schema {
                     "maximum": MOST_PARTITIONS - 1,
                     "description": "The partition, counted from 0.",
                 },
-                "config": described(config_schema(false), "Settings of the partition; the same keys as in spec.config."),
+                "config": described(config, "Settings of the partition; the same keys as in spec.config."),
             },
         },
     })
@@ -252,7 +267,7 @@ fn described(schema: Schema, description: &str) -> Value {
 
 /// The object of all keys. Descriptions once are enough: `spec.config` has them, `spec.partitionConfig` does
 /// not.
-fn config_schema(descriptions: bool) -> Schema {
+fn config_schema(descriptions: bool, rules: &[Rule]) -> Schema {
     let mut properties = Map::new();
     for key in TOPIC_KEYS {
         let mut property = key_schema(key);
@@ -261,10 +276,21 @@ fn config_schema(descriptions: bool) -> Schema {
         }
         properties.insert(key.name.to_owned(), Value::Object(property));
     }
+    for wrong in key_rules::mistakes() {
+        // Without a type: a stored Topic can have any value here.
+        let any = json_schema!({"x-kubernetes-preserve-unknown-fields": true});
+        let property = if descriptions {
+            described(any, &format!("Not a topic setting: {}.", wrong.hint))
+        } else {
+            any.to_value()
+        };
+        properties.insert(wrong.name.clone(), property);
+    }
     json_schema!({
         "type": "object",
         "properties": properties,
         "x-kubernetes-preserve-unknown-fields": true,
+        "x-kubernetes-validations": rules,
     })
 }
 
@@ -342,8 +368,10 @@ fn whole_number(unit: Unit, (min, max): (i64, i64)) -> Map<String, Value> {
     schema.insert(
         "x-kubernetes-validations".to_owned(),
         json!([{
-            "rule": format!("type(self) == int || {} && ({})", form_rule(units, min), range_rule(units, min, max)),
+            "rule": format!("type(self) in [int] || {} && ({})", form_rule(units, min), range_rule(units, min, max)),
             "message": allowed(unit, (min, max)),
+            // Not every API server prints the value of an integer-or-string field by itself.
+            "messageExpression": format!("'\"%s\": {}'.format([self])", allowed(unit, (min, max))),
         }]),
     );
     schema

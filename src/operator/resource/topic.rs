@@ -11,6 +11,7 @@ use tidemark_core::access;
 use tidemark_core::access::AccessRule;
 pub use tidemark_core::contract::{DeletionPolicy, OnLoss, WhenNone};
 
+use super::key_rules;
 use super::schema;
 use super::status::Condition;
 pub use super::status::TopicStatus;
@@ -49,6 +50,7 @@ pub const FINALIZER: &str = "tidemark.dev/topic-data";
     printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].status", description = "Whether everything declared is in force"),
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].reason", description = "Why, or why not"),
     printcolumn(name = "Slowest reader", type_ = "string", json_path = ".status.readers.slowest", description = "The reader that is furthest behind"),
+    printcolumn(name = "Cluster", type_ = "string", json_path = ".spec.clusterRef.name", description = "The KafkaCluster that has the topic; empty for the engine"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(name = "Topic", type_ = "string", json_path = ".status.topicName", description = "Name that Kafka clients use", priority = 1),
     printcolumn(name = "Rolls after", type_ = "string", json_path = ".status.segment", description = "Age at which a segment is closed and the next begun, in force", priority = 1),
@@ -70,7 +72,8 @@ pub const FINALIZER: &str = "tidemark.dev/topic-data";
     validation = Rule::new("!has(self.access) || !has(self.clusterRef)")
         .message("spec.access is not possible on a Kafka cluster: its own ACLs say who may do what"),
     validation = Rule::new("!has(self.replicas) || has(self.clusterRef)")
-        .message("spec.replicas is for topics of a Kafka cluster (spec.clusterRef): the engine keeps one copy")
+        .message("spec.replicas is for topics of a Kafka cluster (spec.clusterRef): the engine keeps one copy"),
+    validation = key_rules::of_engine()
 )]
 pub struct TopicSpec {
     /// Name that Kafka clients use. Absent, it is metadata.name. Up to 249 ASCII letters, digits, '.', '_'
@@ -99,7 +102,8 @@ pub struct TopicSpec {
     /// Settings of the topic by Kafka's own names. A number is written as an integer or, where it counts
     /// milliseconds or bytes, as a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit.
     /// A key that is absent has the default that is named here, unless the engine was started with another.
-    /// An unknown key is kept in the resource, and the condition Ready reports it with reason Invalid.
+    /// A key that is not a topic setting is refused. With spec.clusterRef only those that are listed here as
+    /// none are; the condition Ready reports any other that is not understood, with reason Invalid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::config")]
     pub config: Option<BTreeMap<String, ConfigValue>>,
@@ -127,8 +131,9 @@ pub struct TopicSpec {
     pub adopt: Option<bool>,
 
     /// What happens to the data when this resource is deleted. Retain (the default) keeps the topic and its
-    /// data in the engine; Delete removes both, once no reader is behind or readers.onLoss is Allow.
+    /// data; Delete removes both, once no reader is behind or readers.onLoss is Allow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::choice::<DeletionPolicy>")]
     pub deletion_policy: Option<DeletionPolicy>,
 }
 
@@ -165,6 +170,7 @@ pub struct Readers {
     /// reader would; Clamp applies the lowest safe settings, and lower ones as readers advance; Allow applies
     /// it and reports the records that readers lose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::choice::<OnLoss>")]
     pub on_loss: Option<OnLoss>,
 
     /// No record that is unread when a change is checked is deleted within this time after it; in
@@ -173,9 +179,11 @@ pub struct Readers {
     #[schemars(schema_with = "schema::headroom")]
     pub headroom: Option<ConfigValue>,
 
-    /// What happens to a lowering when no reader is known at all: Allow or Refuse. The default is Allow, and
-    /// Refuse on a Kafka cluster, where readers can be invisible.
+    /// What happens to a lowering when no reader is known at all. Allow applies it, with reason
+    /// NoReadersKnown; Refuse blocks it. The default is Allow, and Refuse on a Kafka cluster, where readers
+    /// can be invisible.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::choice::<WhenNone>")]
     pub when_none: Option<WhenNone>,
 
     /// Consumer groups that must have a known position on every partition with data. Until they do, every
@@ -225,6 +233,12 @@ impl Topic {
             .as_deref()
             .or(self.metadata.name.as_deref())
             .unwrap_or_default()
+    }
+
+    /// A message of a storage without the topic's name before it, for places that show the name already.
+    pub(crate) fn without_name<'a>(&self, message: &'a str) -> &'a str {
+        let rest = message.strip_prefix(self.topic_name());
+        rest.and_then(|rest| rest.strip_prefix(": ")).unwrap_or(message)
     }
 
     /// Namespace and name of the KafkaCluster that has the topic; `None` for the engine.
