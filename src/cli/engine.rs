@@ -1,5 +1,5 @@
 //! `tidemark engine`: the storage engine by itself, as the sidecar of an operator or on its own.
-use anyhow::Context;
+use anyhow::{Context, bail};
 use clap::Args;
 use tidemark_engine::{Engine, serve_error};
 
@@ -21,6 +21,10 @@ Examples:
 pub struct EngineCommand {
     #[command(flatten)]
     flags: EngineFlags,
+    /// Index of this pod in its StatefulSet. Any other than 0 refuses to start, because a second engine would
+    /// split the records
+    #[arg(long, env = "TIDEMARK_POD_INDEX", value_name = "INDEX")]
+    pod_index: Option<String>,
 }
 
 impl EngineCommand {
@@ -29,6 +33,15 @@ impl EngineCommand {
     /// # Errors
     /// When the engine does not start.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
+        // Empty where the pod lacks the label that it comes from.
+        if let Some(index) = self.pod_index.as_deref()
+            && !["", "0"].contains(&index)
+        {
+            bail!(
+                "pod {index} of the StatefulSet does not start an engine: it has another volume than pod 0, so the \
+                 records of a topic would be split between them. Run `kubectl scale statefulset NAME --replicas=1`"
+            );
+        }
         let config = self.flags.config()?;
         shared::runtime()?.block_on(async move {
             // One for all tries: a signal that comes during a start is not forgotten.

@@ -71,6 +71,11 @@ async fn find(client: &Client, namespace: &str, name: Option<&str>) -> anyhow::R
             })?
             .items;
     }
+    // Further pods of a StatefulSet that was scaled up run no engine.
+    found.retain(|pod| {
+        let index = pod.labels().get("apps.kubernetes.io/pod-index");
+        index.is_none_or(|index| index == "0")
+    });
     if found.len() > 1 {
         let names: Vec<String> = found.iter().map(described).collect();
         bail!(
