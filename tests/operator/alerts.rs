@@ -10,9 +10,6 @@ use crate::support::documentation::overlay;
 use crate::support::peers;
 use crate::support::temp::TempDir;
 
-/// Where the repository is, for links from outside.
-const REPOSITORY: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/");
-
 fn read(file: &str) -> String {
     std::fs::read_to_string(peers::source(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
 }
@@ -94,7 +91,6 @@ fn each_alert_has_its_page() {
         let link = rule["annotations"]["runbook_url"]
             .as_str()
             .expect("every alert has one");
-        let link = link.strip_prefix(REPOSITORY).expect("a page of this repository");
         for reason in Reason::ALL {
             let link = link.replace("{{ $labels.reason }}", reason.as_str());
             let (file, heading) = link.split_once('#').unwrap_or((&link, ""));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::overlays::overlay_folder;
-use crate::support::documentation::command;
+use crate::support::documentation::{command, overlay};
 use crate::support::kube::KubeApi;
 use crate::support::peers;
 use crate::support::process::Start;
@@ -13,7 +13,7 @@ const KEEP: &str = "helm.sh/resource-policy";
 
 /// Runs a line of Helm in the root of the source tree, as the administrator of `kube`.
 #[track_caller]
-fn helm(kube: &KubeApi, line: &str) -> String {
+pub fn helm(kube: &KubeApi, line: &str) -> String {
     let words = line.split(' ');
     Start::new("helm", peers::executable("helm"))
         .env("KUBECONFIG", kube.kubeconfig())
@@ -24,7 +24,7 @@ fn helm(kube: &KubeApi, line: &str) -> String {
 }
 
 /// What the chart makes of these values, which need no cluster.
-fn template(release: &str, args: &[&str]) -> Start {
+pub fn template(release: &str, args: &[&str]) -> Start {
     Start::new("helm", peers::executable("helm"))
         .directory(peers::source("."))
         .args([
@@ -37,7 +37,7 @@ fn template(release: &str, args: &[&str]) -> Start {
 }
 
 /// Objects by kind and name. An integer may be written as 17 or as 17.0.
-fn objects(manifests: &str) -> BTreeMap<String, Value> {
+pub fn objects(manifests: &str) -> BTreeMap<String, Value> {
     fn with_plain_numbers(value: &mut Value) {
         match value {
             Value::Number(number) => *value = number.as_f64().into(),
@@ -84,6 +84,17 @@ fn the_chart_gives_the_objects_of_the_kustomizations() {
         &["--set=monitoring.serviceMonitor=true,monitoring.rules=true,monitoring.dashboard=true"],
     );
     compare(
+        "resources: [../deploy]\ncomponents: [../deploy/openshift]\n",
+        &["--set=openshift=true"],
+    );
+    compare(
+        &overlay("runbooks/kustomization.yaml"),
+        &[
+            "--set=monitoring.serviceMonitor=true,monitoring.rules=true,monitoring.dashboard=true",
+            "--set=monitoring.runbookBase=https://git.example.org/tidemark/blob/main",
+        ],
+    );
+    compare(
         "resources: [../deploy]\ncomponents: [../deploy/existing-claim]\n",
         &["--set=storage.existingClaim=tidemark-data"],
     );
@@ -109,6 +120,13 @@ fn compare(overlay: &str, args: &[&str]) {
     expected.remove(r#""Namespace" "tidemark""#).expect("a namespace");
 
     let mut charted = objects(&template("tidemark", args).arg("--no-hooks").run());
+    // The one difference: alerts on the old names of metrics are older than the chart.
+    let set = charted.get_mut(r#""StatefulSet" "tidemark""#).expect("an engine");
+    let engine = &mut set["spec"]["template"]["spec"]["initContainers"][0];
+    let variables = engine["env"].as_array_mut().expect("a list");
+    let switch = serde_json::json!({"name": "TIDEMARK_OLD_METRIC_NAMES", "value": "false"});
+    let place = variables.iter().position(|variable| *variable == switch);
+    variables.remove(place.expect("the switch"));
     for (name, object) in &mut charted {
         let once = ["ClusterRole", "CustomResourceDefinition"]
             .iter()
@@ -259,7 +277,7 @@ fn install(kube: &KubeApi) {
 }
 
 /// The API server checks what the chart makes of each file of values in `ci/`, field by field.
-fn every_example_is_taken(kube: &KubeApi) {
+pub fn every_example_is_taken(kube: &KubeApi) {
     let definitions = peers::folder("prometheus-crds").display().to_string();
     kube.kubectl(["apply", "--server-side", "-f", &definitions]).run();
     let wait = [

@@ -1,5 +1,6 @@
 //! What GitOps tools make of a Topic: kstatus by its own library, Argo CD by our health script.
-use serde_json::Value;
+use serde_json::{Value, json};
+use tidemark_core::reason::{Progress, Reason};
 
 use crate::support::peers;
 use crate::support::process::Start;
@@ -29,8 +30,41 @@ pub fn argocd(object: &Value) -> String {
 fn the_config_map_holds_the_health_script() {
     let read = |path: &str| std::fs::read_to_string(peers::source(path)).expect("a file of the tree");
     let map: Value = serde_yaml::from_str(&read("deploy/argocd/argocd-cm.yaml")).expect("YAML");
-    assert_eq!(
-        map["data"]["resource.customizations.health.tidemark.dev_Topic"],
-        read("deploy/argocd/health.lua")
-    );
+    for kind in ["Topic", "KafkaCluster"] {
+        assert_eq!(
+            map["data"][format!("resource.customizations.health.tidemark.dev_{kind}")],
+            read("deploy/argocd/health.lua")
+        );
+    }
+}
+
+#[test]
+fn argocd_knows_the_mode_observe_and_kafka_clusters() {
+    for (kind, ready, reason, health) in [
+        ("Topic", "False", Reason::ObserveOnly, "Healthy"),
+        ("Topic", "False", Reason::SlowReader, "Degraded"),
+        ("KafkaCluster", "True", Reason::Healthy, "Healthy"),
+        (
+            "KafkaCluster",
+            "Unknown",
+            Reason::ClusterUnreachable,
+            "Progressing",
+        ),
+        ("KafkaCluster", "False", Reason::NotAuthorized, "Degraded"),
+    ] {
+        let condition = |kind, status| json!({"type": kind, "status": status, "reason": reason.as_str()});
+        let mut conditions = vec![condition("Ready", ready)];
+        match reason.progress() {
+            Progress::Settled => {}
+            Progress::Reconciling => conditions.push(condition("Reconciling", "True")),
+            Progress::Stalled => conditions.push(condition("Stalled", "True")),
+        }
+        let mut object = json!({
+            "apiVersion": "tidemark.dev/v1alpha1", "kind": kind, "metadata": {"name": "any", "generation": 1},
+            "status": {"observedGeneration": 1, "conditions": conditions},
+        });
+        assert_eq!(argocd(&object), health, "{object}");
+        object["metadata"]["generation"] = 2.into();
+        assert_eq!(argocd(&object), "Progressing", "{object}");
+    }
 }

@@ -133,7 +133,9 @@ fn each_service_leads_to_one_engine(kube: &KubeApi) {
         let mut kafka = Vec::new();
         for service in &services {
             let selects = |engine: &&Value| {
-                let labels = &engine["spec"]["template"]["metadata"]["labels"];
+                let mut labels = engine["spec"]["template"]["metadata"]["labels"].clone();
+                // Kubernetes adds it to the first pod.
+                labels["apps.kubernetes.io/pod-index"] = "0".into();
                 let wanted = service["spec"]["selector"].as_object().expect("labels");
                 wanted.iter().all(|(name, value)| labels[name] == *value)
             };

@@ -113,6 +113,9 @@ fn each_right_is_used_and_nothing_more_is_asked_for() {
     ready(&kube, "second", "True/Applied");
     let mut wanted = allowed("deploy/rbac.yaml", "tidemark");
     wanted.extend(allowed("deploy/cluster/roles.yaml", "tidemark-definition"));
+    // Used only after a status could not be written, to learn whether the resource is still the same.
+    let after_a_failure = "tidemark.dev/kafkaclusters get";
+    assert!(wanted.remove(after_a_failure));
     until("each right to be used", TIMEOUT, || {
         let text = std::fs::read_to_string(&log).expect("a log");
         let missing: Vec<_> = wanted.difference(&used(&text)).cloned().collect();
@@ -120,7 +123,9 @@ fn each_right_is_used_and_nothing_more_is_asked_for() {
     });
     operator.stop();
     let text = std::fs::read_to_string(&log).expect("a log");
-    assert_eq!(used(&text), wanted);
+    let mut used = used(&text);
+    used.remove(after_a_failure);
+    assert_eq!(used, wanted);
 }
 
 /// The component of `deploy/all-namespaces` beside the base, as its comment says it is used. What it allows
