@@ -174,6 +174,19 @@ impl Side {
         let _reply = self.call(1, &request).await;
     }
 
+    /// Kafka responds to a JoinGroup before the records that create or replace the group are committed
+    /// (`GroupMetadataManager.classicGroupJoinNewDynamicMember`), and lists and describes groups as of the
+    /// last commit. A stable OffsetFetch changes nothing and completes after all earlier writes
+    /// (`CoordinatorRuntime.append`) to the offsets topic, which has one partition here.
+    async fn await_pending_writes(&mut self) {
+        let group = OffsetFetchRequestGroup::default().with_group_id(group_id("fixed"));
+        let request = OffsetFetchRequest::default()
+            .with_groups(vec![group])
+            .with_require_stable(true);
+        let reply = self.kafka.call(8, &request).await.unwrap();
+        assert_eq!(reply.groups[0].error_code, 0);
+    }
+
     /// Puts roles for member ids.
     fn shown(&self, text: impl Into<String>) -> String {
         let mut text = text.into().replace(&self.topic_id.to_string(), "t");
@@ -326,6 +339,7 @@ impl Side {
                     .with_protocol_type(text(kind))
                     .with_protocols(protocols);
                 let reply = self.call(version, &request).await?;
+                self.await_pending_writes().await;
                 Ok(format!(
                     "{} {} {:?} {:?} leader {:?} has id {}",
                     reply.error_code,
