@@ -226,15 +226,12 @@ fn check() -> Result<()> {
 
 /// Records that compress about as log lines do.
 fn text_batch(size: usize, timestamp: i64, records: usize) -> Vec<u8> {
-    let mut state = 0x9e37_79b9_u32;
+    let mut random = fastrand::Rng::with_seed(1);
     let mut writer = RecordWriter::default();
     for _ in 0..records {
         let mut value = String::new();
         while value.len() < size / records {
-            state ^= state << 13;
-            state ^= state >> 17;
-            state ^= state << 5;
-            value.push_str(&format!("level=info order={state} status=paid "));
+            value.push_str(&format!("level=info order={} status=paid ", random.u32(..)));
         }
         value.truncate(size / records);
         writer.push(0, None, Some(value.as_bytes()), 0, &[]);

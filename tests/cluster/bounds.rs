@@ -16,6 +16,7 @@ use tidemark::wire::broker::{ConfigEdit, ConfigOperation, NewTopic};
 use tidemark::wire::client::{Client, ClientError, ClientRecord, encode_batch};
 
 use crate::support::kafka::{Kafka, Release};
+use crate::support::random::{Random, seed};
 use crate::support::tidemark::tidemark;
 
 const MINUTE: i64 = 60_000;
@@ -293,13 +294,8 @@ async fn deleted_records_hide_the_first_that_is_kept(cluster: &mut Cluster) {
 /// Ages are even tens of minutes and limits odd fives, so that the time a test takes decides nothing.
 async fn random_topics(cluster: &mut Cluster, kafka: &Kafka, count: usize) {
     cluster.now = SystemClock::new().wall_ms();
-    let mut random = 1_u64;
-    let mut below = |bound: i64| {
-        random = random
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        i64::try_from(random >> 33).unwrap() % bound
-    };
+    let mut random = Random::seeded(seed(1));
+    let mut below = |bound| random.between(0, bound);
     let (mut topics, mut in_order) = (Vec::new(), Vec::new());
     for number in 0..count {
         let name = format!("random-{number}");

@@ -16,8 +16,8 @@ use tidemark::resource::topic::Topic;
 use tidemark::telemetry::clock::Clock;
 use tokio_util::sync::CancellationToken;
 
-use crate::kill_load::Random;
 use crate::scene::{DAY, HOUR, MINUTE, Scene, eventually};
+use crate::support::random::{Random, fresh_seed};
 
 const STEPS: u64 = 30;
 const PARTITIONS: u64 = 2;
@@ -134,7 +134,12 @@ impl Answers {
         let verdict = &pending.verdict;
         same("reason", &applied.known_reason(), &verdict.reason)?;
         same("reason of the plan", &self.planned.reason, &verdict.reason)?;
-        same("message", &applied.message, &verdict.message)?;
+        let message = format!("{}: {}", self.observed.name, applied.message);
+        same(
+            "message",
+            &message.as_str(),
+            &verdict.message.trim_end_matches('.'),
+        )?;
         same("message of the plan", &self.planned.message, &verdict.message)?;
         let listed = at_risk(&verdict.readers_at_risk);
         same(
@@ -284,11 +289,8 @@ async fn step(scene: &mut Scene, random: &mut Random, topics: &Path, manifest: &
 
 #[tokio::test(flavor = "multi_thread")]
 async fn everybody_says_the_same_after_each_step_of_a_history() {
-    let seed = std::env::var("TIDEMARK_SEED").map_or_else(
-        |_| jiff::Timestamp::now().as_millisecond().unsigned_abs(),
-        |seed| seed.parse().unwrap(),
-    );
-    let mut random = Random(seed);
+    let seed = fresh_seed();
+    let mut random = Random::seeded(seed);
     let home = tempfile::tempdir().unwrap();
     let topics = home.path().join("topics");
     std::fs::create_dir(&topics).unwrap();

@@ -7,30 +7,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use crate::entry_points;
+use crate::support::random::{Random, seed};
 
 /// How much the address space may grow while one target runs. Threads of tests beside this one reserve some
 /// gigabytes for their stacks and arenas; 2^31 elements of anything are more than this.
 const MOST_GROWTH: u64 = 8 << 30;
-
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
-
-    fn below(&mut self, bound: usize) -> usize {
-        (self.next() % bound.max(1) as u64) as usize
-    }
-
-    fn bytes(&mut self, count: usize) -> Vec<u8> {
-        (0..count).map(|_| self.next() as u8).collect()
-    }
-}
 
 /// Numbers that lengths and counts go wrong at.
 const EDGES: [u32; 12] = [
@@ -50,31 +31,31 @@ const EDGES: [u32; 12] = [
 
 fn mutate(input: &[u8], random: &mut Random) -> Vec<u8> {
     let mut output = input.to_vec();
-    for _ in 0..=random.below(4) {
-        let at = random.below(output.len() + 1);
-        match random.below(8) {
+    for _ in 0..=random.index(4) {
+        let at = random.index(output.len() + 1);
+        match random.index(8) {
             0 => output.truncate(at),
             1 => drop(output.splice(at..at, random.bytes(4))),
             2 => {
-                let end = (at + random.below(16)).min(output.len());
+                let end = (at + random.index(16)).min(output.len());
                 output.drain(at..end);
             }
             3 => {
-                let edge = EDGES[random.below(EDGES.len())].to_be_bytes();
-                let width = [1, 2, 4][random.below(3)];
+                let edge = EDGES[random.index(EDGES.len())].to_be_bytes();
+                let width = [1, 2, 4][random.index(3)];
                 for (place, byte) in output.iter_mut().skip(at).zip(&edge[4 - width..]) {
                     *place = *byte;
                 }
             }
             4 => {
-                let from = random.below(output.len() + 1);
-                let end = (from + random.below(32)).min(output.len());
+                let from = random.index(output.len() + 1);
+                let end = (from + random.index(32)).min(output.len());
                 let piece = output[from..end].to_vec();
                 output.splice(at..at, piece);
             }
             _ => {
                 if let Some(byte) = output.get_mut(at) {
-                    *byte ^= 1 << random.below(8);
+                    *byte ^= 1 << random.index(8);
                 }
             }
         }
@@ -89,27 +70,24 @@ fn address_space() -> u64 {
 }
 
 fn run(name: &str, seeds: &[Vec<u8>], rounds: usize, target: fn(&[u8])) {
-    let seed = match std::env::var("TIDEMARK_SEED") {
-        Ok(seed) => seed.parse().expect("TIDEMARK_SEED is a number"),
-        Err(_) => 20_261_130,
-    };
+    let seed = seed(20_261_130);
     let rounds = if std::env::var_os("TIDEMARK_LONG").is_some() {
         rounds * 20
     } else {
         rounds
     };
-    let mut random = Random(seed);
+    let mut random = Random::seeded(seed);
     let before = address_space();
     for input in seeds {
         try_one(name, seed, input, target);
     }
     for _ in 0..rounds {
-        let input = match random.below(10) {
+        let input = match random.index(10) {
             0 => {
-                let count = random.below(200);
+                let count = random.index(200);
                 random.bytes(count)
             }
-            _ => mutate(&seeds[random.below(seeds.len())], &mut random),
+            _ => mutate(&seeds[random.index(seeds.len())], &mut random),
         };
         try_one(name, seed, &input, target);
     }

@@ -8,8 +8,9 @@ use serde_json::{Value, json};
 use tidemark::wire::client::{Client, ClientRecord};
 use tokio::runtime::{Handle, Runtime};
 
-use crate::kill_load::{Random, now_ms};
+use crate::kill_load::now_ms;
 use crate::members;
+use crate::support::random::{Random, fresh_seed};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request};
 use crate::support::wait::TIMEOUT;
@@ -188,12 +189,11 @@ impl Hammer {
     /// Two editors, a reader, a producer and one who asks for passes, until the editors are done.
     fn everybody(self: &Arc<Self>, runtime: &Runtime, random: &mut Random) {
         let handle = runtime.handle();
-        let mut seed = || Random(random.below(u64::MAX >> 33));
         let work = |work: Work| {
             let (hammer, handle) = (Arc::clone(self), handle.clone());
             runtime.spawn_blocking(move || work(&hammer, &handle))
         };
-        let (one, other, reader) = (seed(), seed(), seed());
+        let (one, other, reader) = (random.fork(), random.fork(), random.fork());
         let editors =
             [one, other].map(|random| work(Box::new(move |hammer: &Self, _: &Handle| hammer.edit(random))));
         let others = [
@@ -234,9 +234,8 @@ async fn survivors(bootstrap: &str, topic: &str, log_end: i64) -> (i64, bool) {
 
 #[test]
 fn no_reader_loses_a_record_whatever_happens_at_the_same_time() {
-    let seed = now_ms().unsigned_abs();
-    println!("seed {seed}");
-    let mut random = Random(seed);
+    let seed = fresh_seed();
+    let mut random = Random::seeded(seed);
     let home = TempDir::new("hammer");
     let mut engine = Tidemark::engine(home.path(), &["--check-interval", "20ms"]);
     let runtime = tokio::runtime::Builder::new_multi_thread()

@@ -10,9 +10,10 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use tidemark::wire::client::{Client, ClientRecord};
 
-use crate::kill_load::{Random, committed, now_ms};
+use crate::kill_load::{committed, now_ms};
 use crate::scene::eventually;
 use crate::support::process::Start;
+use crate::support::random::{Random, fresh_seed};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, binary};
 
@@ -46,8 +47,7 @@ async fn produce(bootstrap: String, most: i64, taken: Arc<AtomicI64>, stopping: 
 
 /// Kills an engine so many times; a failure names the seed.
 fn kill_over_and_over(kills: u32, seed: u64) {
-    println!("seed {seed}");
-    let mut random = Random(seed);
+    let mut random = Random::seeded(seed);
     let home = TempDir::new("kill-clamp");
     let binary = std::env::var_os("TIDEMARK_TEST_ENGINE").unwrap_or_else(|| binary().into());
     let program = Start::new("tidemark", binary).arg("engine");
@@ -130,7 +130,7 @@ fn kill_over_and_over(kills: u32, seed: u64) {
 
 #[test]
 fn no_kill_under_a_clamp_takes_a_record_that_is_unread() {
-    let seed = now_ms().unsigned_abs();
+    let seed = fresh_seed();
     if std::env::var_os("TIDEMARK_LONG").is_none() {
         return kill_over_and_over(40, seed);
     }

@@ -18,6 +18,7 @@ use kafka_protocol::records::{
 use tidemark::wire::client::Client;
 
 use crate::scene::eventually;
+use crate::support::random::{Random, fresh_seed};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 
@@ -147,24 +148,10 @@ struct Acknowledged {
     log_start: AtomicI64,
 }
 
-/// A small generator, so that a failing run can be repeated from its seed.
-pub struct Random(pub u64);
-
-impl Random {
-    pub fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % bound
-    }
-}
-
 #[test]
 fn what_was_acknowledged_survives_a_hundred_kills_under_load() {
-    let seed = now_ms().unsigned_abs();
-    println!("seed {seed}");
-    let mut random = Random(seed);
+    let seed = fresh_seed();
+    let mut random = Random::seeded(seed);
     let home = TempDir::new("kill-loop");
     let mut engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
     let body = r#"{"partitions": 1, "config": {"retention.ms": "-1", "internal.segment.bytes": "2000", "file.delete.delay.ms": "0"}}"#;

@@ -8,8 +8,8 @@ use tidemark::engine::offline::AtRest;
 use tidemark::resource::contract::{OnLoss, Outcome, PassReport};
 
 use crate::doors::{POLICY_VIOLATION, delete_records, set};
-use crate::kill_load::Random;
 use crate::scene::{DAY, Desired, Scene};
+use crate::support::random::Random;
 
 const BLOCKED: &str = "tidemark_retention_blocked{reason=\"state_missing\"} 1";
 
@@ -189,7 +189,7 @@ async fn no_history_with_a_lost_or_older_store_costs_a_reader_a_record() {
     };
     let (mut steps_without_state, mut deleted) = (0, 0);
     for seed in 0..histories {
-        let (mut random, mut position) = (Random(seed), 15);
+        let (mut random, mut position) = (Random::seeded(seed), 15);
         let mut scene = Scene::read_to("g", position, &base()).await;
         let store = scene.config.data.join("state.redb");
         let mut backup = Vec::new();

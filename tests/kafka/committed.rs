@@ -15,8 +15,8 @@ use tidemark::wire::apis::topic_name;
 use tidemark::wire::client::Client as Wire;
 
 use crate::directory::{Client, copy, hex};
-use crate::pair::Random;
 use crate::support::kafka::{CONSOLE_CONSUMER, Kafka, tool_on};
+use crate::support::random::Random;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 
@@ -35,7 +35,7 @@ fn names() -> Vec<&'static str> {
 /// Transactions of several producers that overlap, with records of none in between; on all topics but
 /// `settled` one stays open.
 fn lines(now: i64) -> Vec<Value> {
-    let mut random = Random(20_261_130);
+    let mut random = Random::seeded(20_261_130);
     let mut lines = Vec::new();
     for (topic, _) in TOPICS {
         let mut open = [false; 3];

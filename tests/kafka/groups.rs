@@ -4,8 +4,8 @@
 //! Member ids are the only thing that differs by nature; each side's are replaced by the role of their
 //! member.
 use crate::group_side::Side;
-use crate::pair::Random;
 use crate::support::kafka::Kafka;
+use crate::support::random::{Random, seed};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 use crate::support::wait::{TIMEOUT, until};
@@ -109,14 +109,14 @@ pub enum Step {
 }
 
 fn any_who(random: &mut Random) -> Who {
-    let shift = random.of(&[0, 0, 0, 0, -1, 1]);
+    let shift = random.pick(&[0, 0, 0, 0, -1, 1]);
     match random.below(6) {
         0 => Who::Member("fixed", shift),
         1 => Who::Member("dynamic", shift),
         // An epoch of 0 would mean something else.
         2 => Who::Member("newer", shift.max(0)),
-        3 => Who::Stranger(random.of(&[-1, 0, 1, 5])),
-        _ => Who::Nobody(random.of(&[-1, -1, -1, -2, 0, 1])),
+        3 => Who::Stranger(random.pick(&[-1, 0, 1, 5])),
+        _ => Who::Nobody(random.pick(&[-1, -1, -1, -2, 0, 1])),
     }
 }
 
@@ -124,12 +124,12 @@ fn any_who(random: &mut Random) -> Who {
 fn any_group(random: &mut Random, who: Who) -> &'static str {
     match who {
         Who::Member(role, _) if random.below(4) > 0 => role,
-        _ => random.of(&GROUPS),
+        _ => random.pick(&GROUPS),
     }
 }
 
 fn any_instance(random: &mut Random) -> Option<&'static str> {
-    random.of(&[None, None, Some("instance"), Some("nobody")])
+    random.pick(&[None, None, Some("instance"), Some("nobody")])
 }
 
 fn between(random: &mut Random, least: i16, most: i16) -> i16 {
@@ -145,16 +145,16 @@ fn any_step(random: &mut Random) -> Step {
             group,
             who,
             instance: any_instance(random),
-            topic: random.of(&["t", "t", "t", "missing"]),
-            partition: random.of(&[0, 1, 2, 2, 3, -1]),
-            offset: random.of(&[0, 1, 7, 1_000_000, -1, -7]),
+            topic: random.pick(&["t", "t", "t", "missing"]),
+            partition: random.pick(&[0, 1, 2, 2, 3, -1]),
+            offset: random.pick(&[0, 1, 7, 1_000_000, -1, -7]),
             // A commit that is refused for its note may make a group, which Kafka shows only after its next
             // write.
             note: match who {
                 Who::Member(role, _) if role == group => {
-                    random.of(&[None, Some(0), Some(4_096), Some(4_097)])
+                    random.pick(&[None, Some(0), Some(4_096), Some(4_097)])
                 }
-                _ => random.of(&[None, Some(0), Some(5), Some(4_096)]),
+                _ => random.pick(&[None, Some(0), Some(5), Some(4_096)]),
             },
         },
         7..=10 => Step::Fetch {
@@ -173,15 +173,15 @@ fn any_step(random: &mut Random) -> Step {
             version: between(random, 0, 5),
             group,
             who,
-            protocol: random.of(&[None, Some("range"), Some("other")]),
+            protocol: random.pick(&[None, Some("range"), Some("other")]),
         },
         14 => Step::Join {
             version: between(random, 4, 9),
             group,
-            session: random.of(&[6_000, 5_999, 1_800_001]),
-            protocol: random.of(&["range", "other", ""]),
-            kind: random.of(&["consumer", "consumer", "connect", ""]),
-            member: random.of(&["stranger", ""]),
+            session: random.pick(&[6_000, 5_999, 1_800_001]),
+            protocol: random.pick(&["range", "other", ""]),
+            kind: random.pick(&["consumer", "consumer", "connect", ""]),
+            member: random.pick(&["stranger", ""]),
         },
         15 => {
             // Members stay; the requester is not a member.
@@ -192,36 +192,36 @@ fn any_step(random: &mut Random) -> Step {
             };
             Step::Leave {
                 version: between(random, 0, 5),
-                group: random.of(&GROUPS),
+                group: random.pick(&GROUPS),
                 who,
                 instance,
             }
         }
         16..=17 => Step::Describe {
             version: between(random, 0, 6),
-            group: random.of(&GROUPS),
+            group: random.pick(&GROUPS),
         },
         18 => Step::DescribeConsumer {
             version: between(random, 0, 1),
-            group: random.of(&GROUPS),
+            group: random.pick(&GROUPS),
         },
         19 => Step::List {
             version: between(random, 0, 5),
             states: random
-                .of(&[&[][..], &["stable"], &["Empty", "Dead"], &["nonsense"]])
+                .pick(&[&[][..], &["stable"], &["Empty", "Dead"], &["nonsense"]])
                 .to_vec(),
             kinds: random
-                .of(&[&[][..], &["classic"], &["Consumer"], &["nonsense"]])
+                .pick(&[&[][..], &["classic"], &["Consumer"], &["nonsense"]])
                 .to_vec(),
         },
         20 => Step::Delete {
             version: between(random, 0, 3),
-            group: random.of(&["fixed", "newer", "simple", "other", "never", ""]),
+            group: random.pick(&["fixed", "newer", "simple", "other", "never", ""]),
         },
         21 => Step::Forget {
-            group: random.of(&GROUPS),
-            topic: random.of(&["t", "t", "missing"]),
-            partition: random.of(&[0, 1, 2, 9]),
+            group: random.pick(&GROUPS),
+            topic: random.pick(&["t", "t", "missing"]),
+            partition: random.pick(&[0, 1, 2, 9]),
         },
         _ => Step::Beat {
             version: between(random, 0, 1),
@@ -234,9 +234,9 @@ fn any_step(random: &mut Random) -> Step {
                 Who::Stranger(-1) | Who::Nobody(-1) => Who::Nobody(2),
                 other => other,
             },
-            instance: random.of(&[None, None, Some("")]),
-            assignor: random.of(&[None, None, Some("range"), Some("sticky")]),
-            regex: random.of(&[None, None, None, Some("(")]),
+            instance: random.pick(&[None, None, Some("")]),
+            assignor: random.pick(&[None, None, Some("range"), Some("sticky")]),
+            regex: random.pick(&[None, None, None, Some("(")]),
             full: random.below(2) == 0,
         },
     }
@@ -318,12 +318,13 @@ async fn compare(kafka: &mut Side, ours: &mut Side, steps: &[Step], differences:
 
 #[test]
 fn groups_answer_as_kafka_does() {
-    let seed = std::env::var("TIDEMARK_SEED")
-        .ok()
-        .and_then(|seed| seed.parse().ok())
-        .unwrap_or(20_261_130);
-    // Groups are not migrated here while they have members: Kafka with that switched off is the measure.
-    let mut broker = Kafka::start(&[("group.consumer.migration.policy", "disabled")]);
+    let seed = seed(20_261_130);
+    let mut broker = Kafka::start(&[
+        // Groups are not migrated here while they have members: Kafka with that switched off is the measure.
+        ("group.consumer.migration.policy", "disabled"),
+        // With slow writes, a request that overtakes one does so in every run, and not by chance.
+        ("group.coordinator.append.linger.ms", "25"),
+    ]);
     let home = TempDir::new("groups");
     let mut engine = Tidemark::engine(home.path(), &[]);
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -340,7 +341,7 @@ fn groups_answer_as_kafka_does() {
         }
         sides
     });
-    let mut random = Random(seed);
+    let mut random = Random::seeded(seed);
     let steps: Vec<Step> = (0..STEPS)
         .map(|_| any_step(&mut random))
         .filter(|step| match step {

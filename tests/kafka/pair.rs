@@ -19,36 +19,19 @@ use tidemark::telemetry::clock::Clock;
 
 use crate::directory::{LastStop, Seen, hex, open_after};
 use crate::support::manual_clock::ManualClock;
+use crate::support::random::Random;
 
 const MINUTE: i64 = 60_000;
 const DAY: i64 = 24 * 60 * MINUTE;
 
-/// A generator of numbers that anyone can repeat (splitmix64).
-#[derive(Debug, Clone)]
-pub struct Random(pub u64);
-
-impl Random {
-    pub fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (z ^ (z >> 31)) % bound
+/// Minutes before now, an odd multiple of five; negative ones lie ahead, by less than the hour that is
+/// allowed.
+fn age(random: &mut Random) -> i64 {
+    if random.one_in(40) {
+        return -15 - 10 * random.between(0, 4);
     }
-
-    /// One of `choices`.
-    pub fn of<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.below(choices.len() as u64) as usize]
-    }
-
-    /// Minutes before now, an odd multiple of five; negative ones lie ahead, by less than the hour that is
-    /// allowed.
-    fn age(&mut self) -> i64 {
-        if self.below(40) == 0 {
-            return -15 - 10 * self.below(4) as i64;
-        }
-        5 + 10 * self.below(self.0 % 300 + 1) as i64
-    }
+    let oldest = random.between(1, 301);
+    5 + 10 * random.between(0, oldest)
 }
 
 /// A step of a script.
@@ -116,11 +99,11 @@ impl Pair {
         Self {
             build,
             steps,
-            modified: (0..1 + random.below(4)).map(|_| random.age().abs()).collect(),
-            retention_minutes: random.of(&[-1, 60, 180, 600, 1440]),
+            modified: (0..1 + random.below(4)).map(|_| age(random).abs()).collect(),
+            retention_minutes: random.pick(&[-1, 60, 180, 600, 1440]),
             size: match random.below(3) {
                 0 => SizeRule::Off,
-                _ => SizeRule::Youngest(random.below(6) as usize, random.of(&[-1, 0, 0, 1, 200])),
+                _ => SizeRule::Youngest(random.below(6) as usize, random.pick(&[-1, 0, 0, 1, 200])),
             },
             append_on: random.below(3) == 0,
         }
@@ -139,10 +122,10 @@ impl Pair {
                 clean: random.below(2) == 0,
             },
             _ => Step::Append {
-                age: (stamped && random.below(8) > 0).then(|| random.age()),
+                age: (stamped && random.below(8) > 0).then(|| age(random)),
                 records: 1 + random.below(4),
                 bytes: random.below(300),
-                codec: random.of(&Codec::ALL),
+                codec: random.pick(&Codec::ALL),
                 producer: (random.below(3) == 0).then(|| random.below(3) as i64),
             },
         }

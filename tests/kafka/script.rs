@@ -7,7 +7,7 @@ use tidemark::log::batch::{BatchHeader, attributes, encode};
 use tidemark::log::compression::{Codec, compress};
 use tidemark::log::records::RecordWriter;
 
-use crate::pair::Random;
+use crate::support::random::Random;
 
 pub const MINUTE: i64 = 60_000;
 /// How far the base time of a run lies ahead of its begin: no age comes to a limit until it is as long past
@@ -273,10 +273,10 @@ const INVALID: &[(&str, &str)] = &[
 /// `None` as a value means that the key alone is named.
 fn setting(random: &mut Random, wrong: u64) -> (&'static str, &'static str) {
     if random.below(100) < wrong {
-        return random.of(INVALID);
+        return random.pick(INVALID);
     }
-    let (key, values) = random.of(VALID);
-    (key, random.of(values))
+    let (key, values) = random.pick(VALID);
+    (key, random.pick(values))
 }
 
 fn settings(random: &mut Random, most: u64, wrong: u64) -> Settings {
@@ -303,10 +303,10 @@ fn age(random: &mut Random) -> i64 {
 
 fn place(random: &mut Random) -> Place {
     match random.below(12) {
-        0 => Place::Exactly(random.of(&[-1, -2, 0, 1_000_000])),
+        0 => Place::Exactly(random.pick(&[-1, -2, 0, 1_000_000])),
         1 => Place::Percent(0, -1),
         2 => Place::Percent(100, 1),
-        _ => Place::Percent(random.of(&[0, 5, 30, 50, 80, 99, 100]), 0),
+        _ => Place::Percent(random.pick(&[0, 5, 30, 50, 80, 99, 100]), 0),
     }
 }
 
@@ -332,7 +332,7 @@ struct Writer<'a> {
 impl Writer<'_> {
     fn partition(&mut self) -> i32 {
         if self.random.below(40) == 0 {
-            return self.random.of(&[-1, 7]);
+            return self.random.pick(&[-1, 7]);
         }
         self.random.below(self.partitions as u64) as i32
     }
@@ -341,7 +341,7 @@ impl Writer<'_> {
         let random = &mut *self.random;
         let (version, acks) = (
             between(random, 3, 12),
-            random.of(&[-1, -1, 1, 1, 1, -1, -1, 1, 1, 2]),
+            random.pick(&[-1, -1, 1, 1, 1, -1, -1, 1, 1, 2]),
         );
         if random.below(15) == 0
             && let Some((partition, batch)) = self.last.last().cloned()
@@ -360,14 +360,14 @@ impl Writer<'_> {
             .map(|_| stamped.then(|| same.unwrap_or_else(|| age(random))))
             .collect();
         let mut batch = Batch {
-            codec: random.of(&Codec::ALL),
+            codec: random.pick(&Codec::ALL),
             ages,
             bytes: random.below(300) as usize,
             producer: None,
             flaw: None,
         };
         if random.below(20) == 0 {
-            batch.flaw = Some(random.of(&[
+            batch.flaw = Some(random.pick(&[
                 Flaw::Checksum,
                 Flaw::BaseOffset,
                 Flaw::Twice,
@@ -389,7 +389,7 @@ impl Writer<'_> {
                 1 => 1,
                 _ => 0,
             };
-            let epoch = random.of(&[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1]);
+            let epoch = random.pick(&[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1]);
             batch.producer = Some((9_000 + id as i64, epoch, (*next + shift).max(0)));
             *next += count as i32;
         }
@@ -410,8 +410,8 @@ impl Writer<'_> {
                 version: between(self.random, 1, 10),
                 partition,
                 time: match self.random.below(if self.moved { 1 } else { 2 }) {
-                    0 if self.moved => Time::Special(self.random.of(&[-1, -2, -4])),
-                    0 => Time::Special(self.random.of(&[-1, -2, -3, -4, -5, -6, -7, 0, 1])),
+                    0 if self.moved => Time::Special(self.random.pick(&[-1, -2, -4])),
+                    0 => Time::Special(self.random.pick(&[-1, -2, -3, -4, -5, -6, -7, 0, 1])),
                     _ => Time::Age(age(self.random)),
                 },
                 committed: self.random.below(4) == 0,
@@ -427,20 +427,20 @@ impl Writer<'_> {
                 version: between(self.random, 4, 12),
                 partition,
                 from: place(self.random),
-                bytes: self.random.of(&[0, 100, 1_000, 1 << 20]),
+                bytes: self.random.pick(&[0, 100, 1_000, 1 << 20]),
             },
             25 => Step::Create {
                 version: between(self.random, 2, 7),
-                name: self.random.of(&[
+                name: self.random.pick(&[
                     "new", "new", "new", "a.b", "..", "", "sp ace", "SCRIPT-0", "script-0",
                 ]),
-                partitions: self.random.of(&[1, 1, 1, -1, 0, -2, 5]),
-                replicas: self.random.of(&[1, 1, 1, -1, 0, 2]),
+                partitions: self.random.pick(&[1, 1, 1, -1, 0, -2, 5]),
+                replicas: self.random.pick(&[1, 1, 1, -1, 0, 2]),
                 settings: settings(self.random, 5, 15),
             },
             26 => Step::AddPartitions {
                 version: between(self.random, 0, 3),
-                count: self.random.of(&[-1, 0, 1, 2, 3, 10]),
+                count: self.random.pick(&[-1, 0, 1, 2, 3, 10]),
             },
             27 => Step::Nowhere(self.random.below(8)),
             _ => Step::DescribeConfigs {
@@ -448,7 +448,7 @@ impl Writer<'_> {
                 synonyms: self.random.below(2) == 0,
                 keys: self
                     .random
-                    .of(&[
+                    .pick(&[
                         None,
                         Some(&[][..]),
                         Some(&["retention.ms", "nonsense", "segment.bytes"]),
@@ -476,7 +476,7 @@ impl Writer<'_> {
                 let mut operations: Vec<_> = (0..1 + random.below(3))
                     .map(|_| {
                         let (key, value) = setting(random, 12);
-                        let operation = random.of(&[0, 0, 0, 0, 0, 1, 1, 2, 3]);
+                        let operation = random.pick(&[0, 0, 0, 0, 0, 1, 1, 2, 3]);
                         let named = operation != 1 || random.below(2) == 0;
                         (operation, key, (named && random.below(40) > 0).then_some(value))
                     })
@@ -504,7 +504,7 @@ impl Script {
             topic.retain(|(key, _)| *key != "internal.segment.bytes");
             topic.push((
                 "internal.segment.bytes",
-                random.of(&["1200", "1500", "2200", "4000"]),
+                random.pick(&["1200", "1500", "2200", "4000"]),
             ));
         }
         let mut writer = Writer {

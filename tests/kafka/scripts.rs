@@ -7,10 +7,10 @@
 //! over everything. `TIDEMARK_SEED` and `TIDEMARK_SCRIPTS` say which and how many, `TIDEMARK_SCRIPT` runs one
 //! of them alone.
 use crate::differences::{self, is_wanted};
-use crate::pair::Random;
 use crate::script::{AHEAD, Batch, Phase, Script, Step};
 use crate::script_side::Side;
 use crate::support::kafka::Kafka;
+use crate::support::random::{Random, seed};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 use crate::support::wait::TIMEOUT;
@@ -184,13 +184,12 @@ fn canaries() -> Vec<(String, Script)> {
 
 #[test]
 fn scripts_run_as_on_kafka() {
-    let seed = from_environment("TIDEMARK_SEED").unwrap_or(20_261_130);
+    let seed = seed(20_261_130);
     let number = from_environment("TIDEMARK_SCRIPTS").map_or(SCRIPTS, |number| number as usize);
     let alone = from_environment("TIDEMARK_SCRIPT").map(|script| script as usize);
-    println!("TIDEMARK_SEED={seed}");
     let topics: Vec<(String, Script)> = (0..number)
         .map(|script| {
-            let mut random = Random(seed.wrapping_add(script as u64 * 0x1_0000_0001));
+            let mut random = Random::seeded(seed.wrapping_add(script as u64 * 0x1_0000_0001));
             (format!("script-{script}"), Script::random(&mut random, PHASES))
         })
         .enumerate()

@@ -20,9 +20,10 @@ use tidemark::retention::Rules;
 use tidemark::telemetry::clock::{Clock, SystemClock};
 
 use crate::directory::{AllSeen, Client, Seen, copy, dump_tool_finds_no_error, hex, open, set_offsets};
-use crate::pair::{Built, Pair, Random, build};
+use crate::pair::{Built, Pair, build};
 use crate::script::AHEAD;
 use crate::support::kafka::Kafka;
+use crate::support::random::{Random, seed};
 use crate::support::temp::TempDir;
 use crate::support::wait::{TIMEOUT, eventually};
 
@@ -38,9 +39,8 @@ fn number(name: &str, default: u64) -> u64 {
 #[test]
 fn random_directories_mean_the_same_to_a_broker() {
     let pairs = number("TIDEMARK_PAIRS", 110);
-    let seed = number("TIDEMARK_SEED", 20_261_130);
-    eprintln!("TIDEMARK_SEED={seed}");
-    let mut random = Random(seed);
+    let seed = seed(20_261_130);
+    let mut random = Random::seeded(seed);
     let (mut compared, mut moved, mut clean) = (0, 0, true);
     while compared < pairs {
         let round: Vec<Pair> = (0..(pairs - compared).min(pairs.div_ceil(2)).min(150))

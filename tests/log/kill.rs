@@ -1,6 +1,6 @@
 //! A real process killed with SIGKILL at random points, again and again on the same directory.
 //!
-//! The child is this test binary, run for its [`child`] alone: it appends, rolls, deletes, flushes,
+//! The child is this test binary, run again as [`child`] alone: it appends, rolls, deletes, flushes,
 //! checkpoints, closes and opens, and writes a line before and after each step. A line that was written after
 //! a step is an acknowledgement: whatever the moment of the kill, the parent must find it kept. What was
 //! begun and not acknowledged may have happened or not, but nothing in between, and nothing else may have
@@ -29,28 +29,10 @@ use tidemark::retention::Rules;
 use tidemark::telemetry::clock::{Clock, SystemClock};
 
 use crate::bench::{DAY, Maker, whole};
+use crate::support::random::{Random, seed};
 
 const TOPIC: &str = "t";
 const CHILD: &str = "TIDEMARK_KILL_CHILD";
-
-/// A small generator of numbers that anyone can repeat (splitmix64).
-#[derive(Debug, Clone)]
-pub struct Random(pub u64);
-
-impl Random {
-    pub fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    /// A number from 0 up to and without `bound`.
-    pub fn below(&mut self, bound: u64) -> u64 {
-        self.next() % bound
-    }
-}
 
 /// Log starts in Kafka's checkpoint, written through.
 #[derive(Debug)]
@@ -126,16 +108,11 @@ fn close(root: &Path, log: &PartitionLog) {
     checkpoints::mark_clean_shutdown(&DiskFiles, &root.join(names::CLEAN_SHUTDOWN)).unwrap();
 }
 
-/// The process that is killed. Runs only when the parent says where; it never ends by itself.
-#[test]
-#[ignore = "run by its parent, as the process that is killed"]
-fn child() {
-    let Ok(task) = std::env::var(CHILD) else {
-        return;
-    };
+/// The process that is killed; `task` is a seed and a directory.
+fn child(task: &str) -> ! {
     let (seed, root) = task.split_once(' ').unwrap();
     let root = PathBuf::from(root);
-    let mut random = Random(seed.parse().unwrap());
+    let mut random = Random::seeded(seed.parse().unwrap());
     let clock = SystemClock::new();
     let say = |line: String| {
         let mut out = std::io::stdout().lock();
@@ -149,7 +126,7 @@ fn child() {
     };
     let mut log = open(&root, durability);
     say("opened".to_owned());
-    let producer = (random.next() >> 1) as i64;
+    let producer = (random.any() >> 1) as i64;
     let mut sequence = 0;
     loop {
         match random.below(100) {
@@ -165,7 +142,7 @@ fn child() {
                     sequence += records as i32;
                 }
                 for _ in 0..records {
-                    let value = vec![random.next() as u8; random.below(200) as usize];
+                    let value = vec![random.any() as u8; random.below(200) as usize];
                     maker = maker.record(clock.wall_ms(), None, Some(&value));
                 }
                 let bytes = maker.build();
@@ -339,10 +316,11 @@ fn number(name: &str, default: u64) -> u64 {
 
 #[test]
 fn acknowledged_records_survive_being_killed_at_any_moment() {
+    if let Ok(task) = std::env::var(CHILD) {
+        child(&task);
+    }
     let kills = number("TIDEMARK_KILLS", 200);
-    let seed = number("TIDEMARK_SEED", 20_261_130);
-    eprintln!("TIDEMARK_SEED={seed}");
-    let mut random = Random(seed);
+    let mut random = Random::seeded(seed(20_261_130));
     let root = tempfile::tempdir().unwrap();
     std::fs::create_dir(partition(root.path())).unwrap();
     let mut known = Known::default();
@@ -398,12 +376,11 @@ fn run_until_killed(root: &Path, random: &mut Random, known: &mut Known) {
     let mut child = Command::new(std::env::current_exe().unwrap())
         .args([
             "--exact",
-            "kill::child",
-            "--ignored",
+            "kill::acknowledged_records_survive_being_killed_at_any_moment",
             "--nocapture",
             "--test-threads=1",
         ])
-        .env(CHILD, format!("{} {}", random.next(), root.display()))
+        .env(CHILD, format!("{} {}", random.any(), root.display()))
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()

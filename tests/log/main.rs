@@ -33,5 +33,6 @@ mod transactions;
 mod volatile;
 mod worked_examples;
 
+use tidemark_testkit as support;
 use tidemark_testkit::faulty_files;
 use tidemark_testkit::manual_clock;

@@ -22,8 +22,8 @@ use tidemark::resource::settings::{Overrides, TopicSettings};
 use tidemark::telemetry::clock::Clock;
 
 use crate::bench::{DAY, Maker, NOW, whole};
-use crate::kill::Random;
 use crate::manual_clock::ManualClock;
+use crate::support::random::{Random, seed};
 use crate::volatile::VolatileFiles;
 
 const TOPIC: &str = "t";
@@ -72,7 +72,7 @@ struct History {
 
 impl History {
     fn new(seed: u64) -> Self {
-        let mut random = Random(seed);
+        let mut random = Random::seeded(seed);
         let disk = VolatileFiles::with_directories(&[&root(), &root().join("t-0")]);
         Self {
             files: FaultyFiles::new(Arc::new(disk.clone())),
@@ -303,11 +303,11 @@ fn number(name: &str, default: u64) -> u64 {
 #[test]
 fn what_was_promised_survives_a_power_loss() {
     let histories = number("TIDEMARK_HISTORIES", 150);
-    let seed = number("TIDEMARK_SEED", 20_261_130);
-    let mut seeds = Random(seed);
+    let seed = seed(20_261_130);
+    let mut seeds = Random::seeded(seed);
     let (mut promised, mut deleted) = (0, 0);
     for _ in 0..histories {
-        let seed = if histories == 1 { seed } else { seeds.next() };
+        let seed = if histories == 1 { seed } else { seeds.any() };
         eprintln!("TIDEMARK_SEED={seed}");
         let mut history = History::new(seed);
         for _ in 0..6 {
@@ -335,7 +335,7 @@ fn the_disk_of_these_tests_forgets_what_was_not_synced_and_nothing_else() {
         disk.sync_dir(&root()).unwrap();
         file.write_all_at(b" not synced", 6).unwrap();
         disk.rename(&path, Path::new("/data/b")).unwrap();
-        disk.lose_power(&mut Random(seed));
+        disk.lose_power(&mut Random::seeded(seed));
         assert!(file.sync_all().is_err(), "a handle of the life before");
         let names: Vec<String> = disk
             .list(&root())

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidemark::log::files::{DirectoryEntry, FileHandle, FileInfo, FileKind, Files, OpenMode};
 
-use crate::kill::Random;
+use crate::support::random::Random;
 
 /// Bytes that reach the disk together.
 const SECTOR: usize = 64;

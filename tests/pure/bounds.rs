@@ -8,7 +8,7 @@ use tidemark::cluster::{
 use tidemark::retention::{PassView, Rules, SegmentFacts, SegmentProfile};
 
 use crate::log::T;
-use crate::random::{Random, rounds};
+use crate::support::random::{Random, rounds};
 
 const MOST_RECORDS: i64 = 3;
 
@@ -62,7 +62,7 @@ impl Replica {
         replica
     }
 
-    fn append(&mut self, random: &mut Random, batch: Batch, rolls: i64) {
+    fn append(&mut self, random: &mut Random, batch: Batch, rolls: u64) {
         if !self.segments.last().unwrap().is_empty() && random.one_in(rolls) {
             self.segments.push(Vec::new());
         }

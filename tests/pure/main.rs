@@ -17,6 +17,7 @@ mod naive;
 mod oracle;
 mod partition;
 mod properties;
-mod random;
 mod scenarios;
 mod world;
+
+use tidemark_testkit as support;

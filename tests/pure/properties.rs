@@ -4,7 +4,7 @@ use tidemark::retention::{CheckPeriod, Proposed, Rules, clamp};
 use crate::log::{Log, T, profile_of};
 use crate::naive::{Naive, Segment};
 use crate::oracle;
-use crate::random::{Random, rounds};
+use crate::support::random::{Random, rounds};
 
 fn random_log(random: &mut Random) -> Log {
     let count = if random.one_in(20) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tidemark_net::principal::Principal;
-use tidemark_protocol::schema::sample::{Random, sample};
+use tidemark_protocol::schema::sample::sample;
 
 use super::*;
 use crate::group_coordinator::ClientIdentity;
@@ -34,7 +34,13 @@ async fn an_answer_can_be_written_at_every_version() {
             let flexible = (entry.request_header)(version) >= 2;
             for seed in 0..40 {
                 let mut body = Vec::new();
-                sample(entry.schema, version, flexible, &mut Random(seed), &mut body);
+                sample(
+                    entry.schema,
+                    version,
+                    flexible,
+                    &mut fastrand::Rng::with_seed(seed),
+                    &mut body,
+                );
                 let call = Call {
                     version,
                     correlation_id: 0x0102_0304,

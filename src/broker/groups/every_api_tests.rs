@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use tidemark_protocol::codec::MessageCodec;
 use tidemark_protocol::error_code;
 use tidemark_protocol::error_code::ErrorCode;
-use tidemark_protocol::schema::sample::{Random, sample};
+use tidemark_protocol::schema::sample::sample;
 use uuid::Uuid;
 
 use crate::api_error::ApiError;
@@ -259,7 +259,13 @@ async fn made_up_requests_are_answered_at_every_version() {
             let flexible = (entry.request_header)(version) >= 2;
             for seed in 0..40 {
                 let mut body = Vec::new();
-                sample(entry.schema, version, flexible, &mut Random(seed), &mut body);
+                sample(
+                    entry.schema,
+                    version,
+                    flexible,
+                    &mut fastrand::Rng::with_seed(seed),
+                    &mut body,
+                );
                 call(&entry, &groups, version, body).await;
                 answered += 1;
             }

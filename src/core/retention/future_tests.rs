@@ -98,13 +98,8 @@ fn turning_it_on_is_a_lowering_and_turning_it_off_is_none() {
 /// The verdict is compared with passes that really run, at every moment from now to the end of the headroom.
 #[test]
 fn what_is_taken_sooner_is_what_passes_take_sooner() {
-    let mut state = 11_u64;
-    let mut below = move |bound: i64| {
-        state = state
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        i64::try_from((state >> 33) % u64::try_from(bound).unwrap()).unwrap()
-    };
+    let mut random = fastrand::Rng::with_seed(11);
+    let mut below = move |bound| random.i64(0..bound);
     let mut sooner_at_all = 0;
     for round in 0..20_000 {
         let segments = 1 + below(5);

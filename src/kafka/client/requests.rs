@@ -96,7 +96,7 @@ macro_rules! asks {
             use kafka_protocol::protocol::HeaderVersion;
 
             use super::*;
-            use tidemark_protocol::schema::sample::{Random, sample};
+            use tidemark_protocol::schema::sample::sample;
 
             /// What the walk passes, the decoder consumes to the same byte.
             #[test]
@@ -104,7 +104,7 @@ macro_rules! asks {
                 $(for seed in 0..200 {
                     let flexible = m::$request::header_version($version) >= 2;
                     let mut body = Vec::new();
-                    sample(responses::$answer, $version, flexible, &mut Random(seed), &mut body);
+                    sample(responses::$answer, $version, flexible, &mut fastrand::Rng::with_seed(seed), &mut body);
                     let mut rest = Bytes::from(body);
                     decode::<m::$request>(rest.clone()).unwrap_or_else(|error| panic!("{}: {error}", $name));
                     <m::$request as Request>::Response::decode(&mut rest, $version).unwrap();

@@ -2,7 +2,7 @@ use kafka_protocol::messages as m;
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request};
 use tidemark_broker::apis::text;
 
-use super::sample::{Random, sample};
+use super::sample::sample;
 use super::*;
 use crate::codec::MessageCodec;
 
@@ -11,7 +11,13 @@ fn agrees<R: Request + Decodable + Message + HeaderVersion>(name: &str, schema: 
         let flexible = R::header_version(version) >= 2;
         for seed in 0..50 {
             let mut body = Vec::new();
-            sample(schema, version, flexible, &mut Random(seed), &mut body);
+            sample(
+                schema,
+                version,
+                flexible,
+                &mut fastrand::Rng::with_seed(seed),
+                &mut body,
+            );
             let size = body.len();
             let walked = walk(schema, version, flexible, &body, 100_000);
             assert_eq!(
@@ -91,7 +97,13 @@ fn newer_versions_are_rewritten_without_loss() {
         assert!(known < version, "the protocol crate has version {version} now");
         for seed in 0..50 {
             let mut body = Vec::new();
-            sample(schema, version, true, &mut Random(seed), &mut body);
+            sample(
+                schema,
+                version,
+                true,
+                &mut fastrand::Rng::with_seed(seed),
+                &mut body,
+            );
             let (shape, _) = newer::schemas(R::KEY);
             let older = newer::translate(shape, version, known, &body).unwrap();
             let mut rest = bytes::Bytes::from(older.clone());

@@ -1,6 +1,7 @@
 //! Reading: from where, across segments, and where there is nothing any more.
 use super::{Bench, expected, same, values};
 use crate::adapter::{Cell, Outcome, ensure};
+use crate::support::random::Random;
 use crate::support::wait::TIMEOUT;
 use serde_json::json;
 use std::time::Instant;
@@ -63,15 +64,12 @@ pub fn many_segments(bench: &mut Bench<'_>) -> Cell {
     let mut sum = 0_u64;
     for (partition, codec) in (0..).zip(["none", "zstd", "none", "gzip", "none", "none"]) {
         // Incompressible enough to fill segments, the same for every client.
-        let mut state = 0x9e37_79b9_7f4a_7c15_u64 ^ partition;
+        let mut random = Random::seeded(partition);
         let values: Vec<String> = (0..1200)
             .map(|_| {
                 let mut value = String::new();
                 while value.len() < 2000 {
-                    state = state
-                        .wrapping_mul(6_364_136_223_846_793_005)
-                        .wrapping_add(1_442_695_040_888_963_407);
-                    value.push_str(&format!("{state:016x}"));
+                    value.push_str(&format!("{:016x}", random.any()));
                 }
                 value
             })

@@ -3,7 +3,7 @@ use tidemark::resource::contract::{IgnoredReader, OnLoss, ReadersPolicy, WhenNon
 use tidemark::retention::Rules;
 
 use super::CLIENTS;
-use crate::random::Random;
+use crate::support::random::Random;
 use crate::world::{Action, Crash, Stamp, To};
 
 pub fn some_rules(random: &mut Random) -> Rules {

@@ -7,13 +7,14 @@
 mod checker;
 mod draw;
 mod losses;
+mod regressions;
 
 use tidemark::resource::contract::ReaderKind;
 use tidemark::retention::Rules;
 
 use self::checker::{Checker, Seen};
 use self::draw::{some_action, some_rules};
-use crate::random::{Random, rounds};
+use crate::support::random::{Random, rounds};
 use crate::world::{Action, World};
 
 const CLIENTS: [(ReaderKind, &str); 4] = [
@@ -77,15 +78,6 @@ fn history(seed: u64) -> Seen {
         let (actions, error) = shrink(first, partitions, actions);
         panic!("seed {seed}, {partitions} partitions, first {first:?}\n{actions:?}\n{error}");
     })
-}
-
-/// Found by the long run: a change that goes in between two records of one append owes nothing for the
-/// second.
-#[test]
-fn histories_that_once_failed() {
-    for seed in [50_250, 52_899] {
-        history(seed);
-    }
 }
 
 #[test]

@@ -27,14 +27,8 @@ fn a_missing_timestamp_falls_back_to_the_modified_time_but_zero_does_not() {
 
 #[test]
 fn every_question_is_answered_as_by_a_walk_through_pushes_pops_and_truncations() {
-    // A fixed linear congruence stands in for chance: the run is the same everywhere.
-    let mut state = 7_u64;
-    let mut next = move |bound: i64| {
-        state = state
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        i64::try_from((state >> 33) % u64::try_from(bound).unwrap()).unwrap()
-    };
+    let mut random = fastrand::Rng::with_seed(7);
+    let mut next = move |bound| random.i64(0..bound);
     let mut profile = SegmentProfile::new();
     let mut model: Vec<SegmentFacts> = Vec::new();
     for _ in 0..4_000 {

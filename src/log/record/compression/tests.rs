@@ -2,14 +2,8 @@ use super::*;
 
 fn samples() -> Vec<Vec<u8>> {
     let noise = |n: u32| -> Vec<u8> {
-        let mut state = 0x9e37_79b9_u32;
-        let mut byte = || {
-            state ^= state << 13;
-            state ^= state >> 17;
-            state ^= state << 5;
-            state as u8
-        };
-        (0..n).map(|_| byte()).collect()
+        let mut random = fastrand::Rng::with_seed(1);
+        (0..n).map(|_| random.u8(..)).collect()
     };
     vec![
         vec![],
