@@ -3,8 +3,9 @@
 //! A holder renews; another process takes over only when the lease has not changed for its whole duration by
 //! that process's own monotonic clock, so steps of wall clocks and clocks that differ do no harm. Every write
 //! names the version that it replaces. A holder that cannot renew stops before another process can take over.
-//! There is no fence in the API server, which is why the engine takes repeated and late requests without
-//! harm.
+//! Neither the API server nor a Kafka cluster has a fence. So each process has an identity of its own, and a
+//! holder's time counts from when it sent its last renewal. The engine takes repeated and late requests
+//! without harm.
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,7 +58,7 @@ pub enum LeaseRole {
 pub struct Elector {
     pub api: Api<Lease>,
     pub name: String,
-    /// Unique to each process: the pod's name.
+    /// The name of this process, such as that of its pod. [`Self::run`] makes it unique.
     pub identity: String,
     pub times: LeaseTimes,
     pub metrics: OperatorMetrics,
@@ -68,47 +69,56 @@ pub struct Elector {
 }
 
 impl Elector {
-    /// Runs until `stop` and keeps `role` up to date; then releases the lease, once `done` reports the end of
-    /// all writes.
+    /// Keeps `role` up to date. After `stop` a holder goes on renewing until `done` reports the end of all
+    /// writes, and then releases the lease.
     pub async fn run(
         mut self,
         role: watch::Sender<LeaseRole>,
         stop: CancellationToken,
         done: CancellationToken,
     ) {
-        let mut renewed = Instant::now();
-        loop {
-            match tokio::time::timeout(self.times.renew_within, self.attempt()).await {
+        // A pod's name is not enough: a pod on a node that is cut off can live beside its successor.
+        self.identity = format!("{}_{:016x}", self.identity, fastrand::u64(..));
+        // When a holder has to stop; `None` for a standby.
+        let mut deadline: Option<Instant> = None;
+        while !stop.is_cancelled() || deadline.is_some() {
+            let sent = Instant::now();
+            let renewed_until = sent + self.times.renew_within;
+            match tokio::time::timeout_at(deadline.unwrap_or(renewed_until), self.attempt()).await {
                 Ok(Ok(true)) => {
-                    renewed = Instant::now();
-                    if role.send_replace(LeaseRole::Leader) != LeaseRole::Leader {
+                    if deadline.replace(renewed_until).is_none() {
                         tracing::info!(lease = self.name, identity = self.identity, "lease acquired");
                     }
+                    self.report(&role, LeaseRole::Leader);
                 }
                 Ok(Ok(false)) => {
-                    if role.send_replace(LeaseRole::Standby) == LeaseRole::Leader {
+                    if deadline.take().is_some() {
                         tracing::warn!(lease = self.name, "lease lost to another process");
                     }
+                    self.report(&role, LeaseRole::Standby);
                 }
                 Ok(Err(error)) => tracing::warn!(lease = self.name, %error, "cannot renew lease"),
                 Err(_) => tracing::warn!(lease = self.name, "cannot renew lease: request timed out"),
             }
-            if *role.borrow() == LeaseRole::Leader && renewed.elapsed() >= self.times.renew_within {
-                role.send_replace(LeaseRole::Standby);
+            let next = Instant::now() + self.times.every;
+            let wake = deadline.map_or(next, |deadline| deadline.min(next));
+            let slept = done.run_until_cancelled(tokio::time::sleep_until(wake)).await;
+            if deadline.take_if(|deadline| *deadline <= Instant::now()).is_some() {
                 tracing::warn!(lease = self.name, "lease expired: it was not renewed in time");
+                self.report(&role, LeaseRole::Standby);
             }
-            self.metrics
-                .leader
-                .set(i64::from(*role.borrow() == LeaseRole::Leader));
-            tokio::select! {
-                () = stop.cancelled() => break,
-                () = tokio::time::sleep(self.times.every) => {}
+            if slept.is_none() {
+                break;
             }
         }
-        done.cancelled().await;
-        if *role.borrow() == LeaseRole::Leader {
+        if deadline.is_some() {
             self.release().await;
         }
+    }
+
+    fn report(&self, role: &watch::Sender<LeaseRole>, now: LeaseRole) {
+        role.send_replace(now);
+        self.metrics.leader.set(i64::from(now == LeaseRole::Leader));
     }
 
     /// Renews, acquires, or observes. Whether the lease is ours afterwards.
@@ -205,3 +215,6 @@ impl Elector {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -121,6 +121,11 @@ fn two_operators(scene: &mut Scene) {
     apply(&scene.kube, "led", "{config: {retention.ms: 7d}}");
     ready(&scene.kube, "led", "True/Applied");
     assert!(!leads(&second) && second.rounds() < 1.0, "the second stands by");
+    let rights = scene.kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
+    let mut namesake = Operator::start_unready(&scene.kube, &scene.stub.control(), rights, "proxied");
+    namesake.wait_until_ready();
+    assert!(!leads(&namesake), "a process of the leader's name stands by too");
+    namesake.stop();
     // A clean stop gives the lease back: the second need not wait for its end.
     scene.operator.stop();
     let holder = [
@@ -132,7 +137,10 @@ fn two_operators(scene: &mut Scene) {
         "-o",
         "jsonpath={.spec.holderIdentity}",
     ];
-    assert_ne!(scene.kube.kubectl(holder).run(), "proxied", "given back");
+    assert!(
+        !scene.kube.kubectl(holder).run().starts_with("proxied"),
+        "given back"
+    );
     until("the second to lead", TIMEOUT, || leads(&second));
     apply(&scene.kube, "led", "{config: {retention.ms: 8d}}");
     ready(&scene.kube, "led", "True/Applied");
@@ -159,6 +167,11 @@ fn the_kind_comes_later() {
     let operator = Operator::start_unready(&kube, &stub.control(), rights, "early");
     until("the lease", TIMEOUT, || {
         operator.metric("tidemark_operator_leader") >= 1.0
+    });
+    until("the log to name the missing CRD", TIMEOUT, || {
+        operator
+            .log()
+            .contains("the CRD topics.tidemark.dev is not installed")
     });
     install(&kube);
     apply(&kube, "orders", "{config: {retention.ms: 7d}}");

@@ -43,6 +43,8 @@ pub fn install(kube: &KubeApi) {
 pub struct Operator {
     process: Option<ProcessGuard>,
     start: Start,
+    name: String,
+    kubectl: Start,
     probes: String,
     home: PathBuf,
 }
@@ -102,15 +104,36 @@ impl Operator {
         Self {
             process: None,
             start,
+            name: name.to_owned(),
+            kubectl: kube.kubectl(["--request-timeout=5s", "-n", NAMESPACE]),
             probes,
             home: kube.home().to_owned(),
         }
     }
 
+    /// Ends the leases of a killed process of this name, which saves waiting for them to run out.
+    fn expire_leases(&self) {
+        let each = r#"jsonpath={range .items[*]}{.metadata.name} {.spec.holderIdentity}{"\n"}{end}"#;
+        let leases = self.kubectl.clone().args(["get", "leases", "-o", each]).output();
+        for line in String::from_utf8_lossy(&leases.stdout).lines() {
+            if let Some((lease, _)) = line.split_once(&format!(" {}_", self.name)) {
+                let patch = r#"--patch={"spec": {"holderIdentity": ""}}"#;
+                self.kubectl.clone().args(["patch", "lease", lease, patch]).run();
+            }
+        }
+    }
+
     #[track_caller]
     pub fn start_again(&mut self) {
+        self.expire_leases();
         self.process = Some(self.start.spawn(&self.home));
-        let process = self.process.as_mut().expect("just started");
+        self.wait_until_ready();
+    }
+
+    /// Until it leads and has listed the Topics, or stands by.
+    #[track_caller]
+    pub fn wait_until_ready(&mut self) {
+        let process = self.process.as_mut().expect("it runs");
         eventually("the operator to be ready", TIMEOUT, || {
             process.must_run()?;
             match request(&self.probes, "GET", "/readyz", None, None) {
@@ -148,6 +171,10 @@ impl Operator {
 
     pub fn signal(&self, signal: rustix::process::Signal) {
         self.process.as_ref().expect("it runs").signal(signal);
+    }
+
+    pub fn log(&self) -> String {
+        self.process.as_ref().expect("it runs").log()
     }
 
     pub fn pid(&self) -> u32 {

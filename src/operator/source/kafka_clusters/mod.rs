@@ -20,11 +20,11 @@ use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::exporter::metrics::ClustersCollector;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use self::served_cluster::ServedCluster;
-use self::worker::Worker;
+use self::worker::{Worker, every_topic};
 use super::directory::scan::Key;
 use crate::backend::inspect::Storages;
 use crate::metrics::OperatorMetrics;
@@ -99,7 +99,8 @@ struct ClusterWorker {
     resource: watch::Sender<Arc<KafkaCluster>>,
     connection: Arc<Mutex<ConnectionState>>,
     stop: CancellationToken,
-    task: JoinHandle<()>,
+    /// It ends with this value, so that no worker outlives the lease.
+    task: AbortOnDropHandle<()>,
 }
 
 /// How far a worker has come.
@@ -164,8 +165,11 @@ impl KafkaClusters {
             if !present
                 .iter()
                 .any(|cluster| key(cluster) == *known && same(run, cluster))
+                && !run.stop.is_cancelled()
             {
                 run.stop.cancel();
+                // Its Topics report that it is gone. Without a listener the operator is stopping.
+                let _stopping = self.shared.events.unbounded_send((known.clone(), every_topic()));
             }
         }
         clusters.retain(|_, run| !(run.stop.is_cancelled() && run.task.is_finished()));
@@ -189,7 +193,7 @@ impl KafkaClusters {
         &self,
         key: Key,
         cluster: Arc<KafkaCluster>,
-        previous: Option<JoinHandle<()>>,
+        previous: Option<AbortOnDropHandle<()>>,
         topics: Vec<Store<Topic>>,
     ) -> ClusterWorker {
         let uid = cluster.metadata.uid.clone();
@@ -203,6 +207,8 @@ impl KafkaClusters {
                 // It was cancelled; however it ended, it has.
                 let _ended = previous.await;
             }
+            // What the worker has spawned or registered ends with it, also when it is aborted.
+            let _guard = stopped.clone().drop_guard();
             worker.run(stopped).await;
         });
         ClusterWorker {
@@ -210,7 +216,7 @@ impl KafkaClusters {
             resource,
             connection,
             stop,
-            task,
+            task: AbortOnDropHandle::new(task),
         }
     }
 

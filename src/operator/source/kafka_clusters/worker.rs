@@ -318,7 +318,7 @@ impl Worker {
 }
 
 /// The event that every Topic of a cluster is to be reconciled.
-fn every_topic() -> EngineEvent {
+pub(super) fn every_topic() -> EngineEvent {
     EngineEvent {
         sequence: 0,
         at_ms: 0,

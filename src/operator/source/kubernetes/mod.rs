@@ -44,6 +44,7 @@ use crate::lease::{Elector, LeaseRole};
 use crate::metrics::OperatorMetrics;
 use crate::probes::Readiness;
 use crate::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler};
+use crate::resource::conditions;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::Topic;
@@ -161,14 +162,6 @@ pub async fn run<S: Storage>(
         readiness.set_ready(false);
         settings.leading.send_replace(true);
         let lost = stop.child_token();
-        let until = {
-            let lost = lost.clone();
-            let mut role = role.clone();
-            async move {
-                let _closed = role.wait_for(|now| *now != LeaseRole::Leader).await;
-                lost.cancel();
-            }
-        };
         let work = lead(
             client.clone(),
             Arc::clone(&storage),
@@ -176,12 +169,11 @@ pub async fn run<S: Storage>(
             settings.clone(),
             lost.clone(),
         );
-        tokio::pin!(until);
-        tokio::pin!(work);
-        match future::select(work, until).await {
-            future::Either::Left(_) => {}
-            // Running reconciliations are finished, no new ones begin.
-            future::Either::Right(((), work)) => work.await,
+        // Without the lease the work ends where it stands, as by a kill: the next leader goes on with it.
+        tokio::select! {
+            biased;
+            _ = role.wait_for(|now| *now != LeaseRole::Leader) => {}
+            () = work => {}
         }
         lost.cancel();
         settings.leading.send_replace(false);
@@ -313,6 +305,18 @@ async fn watch_clusters<S: Storage>(stores: &[Store<Topic>], context: &Context<S
     }
 }
 
+fn log_failed_watch(error: &watcher::Error) {
+    match error {
+        watcher::Error::InitialListFailed(kube::Error::Api(response)) if response.code == 404 => {
+            tracing::error!(
+                "the CRD topics.tidemark.dev is not installed, so no Topic is reconciled; install it with \
+                 `kubectl apply -k deploy/cluster` or `tidemark crd | kubectl apply --server-side -f -`"
+            );
+        }
+        _ => tracing::warn!(%error, "watch on Topics failed"),
+    }
+}
+
 /// A controller for one namespace, or all.
 fn controller<S: Storage>(
     api: Api<Topic>,
@@ -325,8 +329,11 @@ fn controller<S: Storage>(
     let known = store.clone();
     let changes = watcher(api, context.settings.watched())
         .backoff(WatchBackoff::default())
-        .inspect_err(|error| tracing::warn!(%error, "watch on Topics failed"))
+        .inspect_err(log_failed_watch)
         .modify(|topic| {
+            if let Some(status) = &mut topic.status {
+                conditions::restore_repeats(status);
+            }
             topic.metadata.managed_fields = None;
             topic
                 .annotations_mut()
@@ -489,7 +496,9 @@ async fn reconcile_topic<S: Storage, T: Storage>(
         }
     }
     if let Some(status) = reconciliation.status.take() {
-        if let Some(version) = writes::status(&api, &topic, &status.reported(), &context.metrics).await? {
+        let mut reported = status.reported();
+        conditions::shorten_repeats(&mut reported);
+        if let Some(version) = writes::status(&api, &topic, &reported, &context.metrics).await? {
             written = Some(Instant::now());
             topic.metadata.resource_version = Some(version);
             topic.status = Some(status);
