@@ -339,8 +339,15 @@ fn report_blocked_deletion(status: &mut TopicStatus, blocked: &TopicEvent, facts
     let before = before
         .and_then(|status| status.conditions.clone())
         .unwrap_or_default();
-    let findings = [(READY, ConditionStatus::False), (STALLED, ConditionStatus::True)]
-        .map(|(kind, state)| Finding::new(kind, state, verdict.reason, blocked.note.clone()));
+    let findings =
+        [(READY, ConditionStatus::False), (STALLED, ConditionStatus::True)].map(|(kind, state)| {
+            Finding::new(
+                kind,
+                state,
+                verdict.reason,
+                facts.topic.without_name(&blocked.note),
+            )
+        });
     let generation = facts.topic.metadata.generation.unwrap_or(0);
     let mut all = conditions::conditions(&before, &findings, generation, &status::time(facts.now_ms));
     let others = status.conditions.take().into_iter().flatten();

@@ -318,12 +318,7 @@ fn exposed(topic: &ObservedTopic) -> Option<Finding> {
 /// Adds where to read what to do about a Topic that is not ready.
 fn with_page(mut ready: Finding) -> Finding {
     if ready.state != ConditionStatus::True {
-        let separator = if ready.message.is_empty() { "" } else { ". " };
-        ready.message = format!(
-            "{}{separator}What to do: tidemark explain {}",
-            ready.message.trim_end_matches('.'),
-            ready.reason
-        );
+        ready.message = conditions::with_advice(&ready.message, ready.reason);
     }
     ready
 }
@@ -352,7 +347,7 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
     let paused = |blocked: &NotApplied| blocked.reason == Reason::Paused && is_as_declared(facts);
     let by_plan = facts.plan.blocked.clone().filter(|blocked| !paused(blocked));
     if let Some(blocked) = by_plan.or_else(|| facts.blocked_by_answer()) {
-        let mut message = blocked.message;
+        let mut message = facts.topic.without_name(&blocked.message).to_owned();
         if !blocked.reason.is_unreachable() {
             return Finding::new(READY, ConditionStatus::False, blocked.reason, message);
         }
@@ -366,7 +361,12 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
         .into_iter()
         .find(|finding| finding.state != ConditionStatus::True);
     if let (None, Some(part)) = (failed, partitions_not_applied(facts)) {
-        return Finding::new(READY, ConditionStatus::False, part.reason, part.message);
+        return Finding::new(
+            READY,
+            ConditionStatus::False,
+            part.reason,
+            facts.topic.without_name(&part.message),
+        );
     }
     Finding {
         kind: READY,
@@ -394,7 +394,10 @@ fn partitions_not_applied(facts: &Facts<'_>) -> Option<NotApplied> {
 }
 
 fn retention(facts: &Facts<'_>) -> Finding {
-    let (state, reason, mut message) = retention_applied(facts);
+    let (state, reason, message) = retention_applied(facts);
+    let message = facts.topic.without_name(&message);
+    // Without a full stop, as in `Ready`.
+    let mut message = message.trim_end_matches('.').to_owned();
     if let Some(desired) = &facts.plan.desired
         && state != ConditionStatus::Unknown
     {

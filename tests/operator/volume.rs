@@ -89,9 +89,7 @@ fn message(topic: &Value, kind: &str) -> String {
 #[test]
 fn faults_of_the_volume_are_reported_by_the_topics_on_it_and_heal() {
     let home = TempDir::new("volume");
-    let Some(volume) = Volume::on(&home.join("data"), 24) else {
-        return;
-    };
+    let volume = Volume::on(&home.join("data"), 24);
     let kube = KubeApi::start();
     install(&kube);
     let engine = Tidemark::engine(home.path(), FLAGS);
@@ -213,7 +211,7 @@ fn the_volume_is_read_only(scene: &mut Scene) {
     let lock = scene.engine.data().join("lock").display().to_string();
     for name in ["orders", "late"] {
         eventually("the words of the engine that could not start", TIMEOUT, || {
-            let reported = message(&ready(&scene.kube, name, "False/ReadOnly"), "StorageHealthy");
+            let reported = message(&ready(&scene.kube, name, "False/ReadOnly"), "Ready");
             if reported.contains(&lock) {
                 Ok(())
             } else {
@@ -246,7 +244,7 @@ fn the_volume_is_somebody_elses(scene: &mut Scene) {
     let topic = ready(&scene.kube, "orders", "False/IdentityMismatch");
     assert_eq!(condition(&topic, "StorageHealthy"), "False/IdentityMismatch");
     assert_eq!(condition(&topic, "Stalled"), "True/IdentityMismatch");
-    let reported = message(&topic, "StorageHealthy");
+    let reported = message(&topic, "Ready");
     assert!(
         reported.contains("cluster-a") && reported.contains("cluster-b"),
         "{reported}"
@@ -298,7 +296,7 @@ fn the_file_system_cannot_lock(scene: &mut Scene) {
             let topic = ready(&scene.kube, "orders", "False/LockUnsupported");
             assert_eq!(condition(&topic, "StorageHealthy"), "False/LockUnsupported");
             assert_eq!(condition(&topic, "Stalled"), "True/LockUnsupported");
-            let reported = message(&topic, "StorageHealthy");
+            let reported = message(&topic, "Ready");
             let all = [&lock, words, "does not support advisory locks"];
             if all.iter().all(|part| reported.contains(part)) {
                 Ok(())

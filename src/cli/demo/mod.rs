@@ -200,8 +200,12 @@ fn show_condition(status: &TopicStatus) -> anyhow::Result<()> {
         .context("the status has no condition RetentionApplied")?;
     let style = if condition.status == "True" { GOOD } else { BAD };
     let sentence = format!(
-        "{} {}",
+        "{} {}: {}",
         painted(style, &format!("{}:", condition.reason)),
+        status
+            .topic_name
+            .as_deref()
+            .context("the status names no topic")?,
         condition.message
     );
     show(&(output::wrapped("    ", &sentence, picture::columns()) + "\n\n"))?;

@@ -48,7 +48,7 @@ impl EventPublisher {
                 EventType::Normal
             },
             reason: event.reason.to_owned(),
-            note: Some(event.note.clone()),
+            note: Some(topic.without_name(&event.note).to_owned()),
             action: event.action.to_owned(),
             secondary: None,
         };

@@ -41,11 +41,7 @@ pub fn status(
             } else {
                 ConditionStatus::False
             };
-            let message = format!(
-                "{}. What to do: tidemark explain {}",
-                blocked.message.trim_end_matches('.'),
-                blocked.reason
-            );
+            let message = conditions::with_advice(&blocked.message, blocked.reason);
             Finding::new(READY, state, blocked.reason, message)
         }
     };
