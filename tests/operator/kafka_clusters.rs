@@ -246,6 +246,12 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     ready(kube, "clicks", "True/Applied");
     cluster.kafka.start_again();
     ready(kube, "orders", "False/SlowReader");
+    a_blocked_change_is_described_once(kube);
+    the_name_of_a_secret_stays_text(kube);
+
+    // Sooner than the resync, which is longer than the test waits.
+    kubectl(kube, ["delete", "kafkacluster", "prod"]).run();
+    ready(kube, "orders", "Unknown/ClusterUnreachable");
     operator.stop();
 }
 
@@ -426,4 +432,24 @@ fn a_pause_lets_others_lower(kube: &KubeApi, cluster: &Cluster) {
     reported("the next retention pass may delete unread records");
     assert_eq!(cluster.setting("retention.bytes").as_deref(), Some("2"));
     pause(kube, "orders", false);
+}
+
+fn a_blocked_change_is_described_once(kube: &KubeApi) {
+    let conditions = topic(kube, "orders")["status"]["conditions"].to_string();
+    assert_eq!(
+        conditions.matches("blocked: group billing").count(),
+        1,
+        "{conditions}"
+    );
+    assert!(!conditions.contains("orders: "), "{conditions}");
+}
+
+fn the_name_of_a_secret_stays_text(kube: &KubeApi) {
+    let spec = "{bootstrapServers: ['127.0.0.1:1'], tls: {caSecretRef: {name: 'a;id'}}}";
+    declare_cluster(kube, "odd", spec);
+    let status = cluster_ready(kube, "odd", "False/NotAuthorized")["status"].to_string();
+    assert!(
+        status.contains("role 'tidemark-a;id' ") && status.contains("name='a;id'"),
+        "{status}"
+    );
 }

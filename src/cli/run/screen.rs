@@ -3,6 +3,7 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
+use tidemark_core::telemetry::text::shell_word;
 use tidemark_operator::resource::manifest;
 use tidemark_operator::resource::status::TopicStatus;
 use tidemark_operator::source::SourceReport;
@@ -28,9 +29,14 @@ pub fn opening([kafka, control, console]: [Option<SocketAddr>; 3], topics: &Path
     let _ = writeln!(text, "  manifests       {} (watched)", topics.display());
     let _ = writeln!(text, "  data            {}", data.display());
     let _ = writeln!(text, "\nTry, in another terminal:");
+    let (kafka, topic) = (shell_word(&kafka), shell_word(&topic));
     let _ = writeln!(text, "  echo hello | kcat -b {kafka} -t {topic} -P");
     let _ = writeln!(text, "  kcat -b {kafka} -t {topic} -C -e");
-    let _ = writeln!(text, "  tidemark status --data {}\n", data.display());
+    let _ = writeln!(
+        text,
+        "  tidemark status --data {}\n",
+        shell_word(&data.to_string_lossy())
+    );
     text
 }
 
@@ -49,14 +55,26 @@ fn declared(topics: &Path) -> Option<String> {
 /// A report as a line, wrapped to `columns`; `None` where it needs no line.
 pub fn line(report: &SourceReport, columns: Option<usize>) -> Option<String> {
     let time = jiff::Zoned::now().strftime("%H:%M:%S").to_string();
+    // The line names the Topic already.
+    let note = |topic: &str, note: &str| {
+        let name = topic.rsplit('/').next().unwrap_or(topic);
+        note.strip_prefix(&format!("{name}: ")).unwrap_or(note).to_owned()
+    };
     let text = match report {
         SourceReport::InvalidManifest { file, error } => format!("! {file}: {error}"),
         SourceReport::ErrorsFixed { file, exists: true } => format!("  {file}: valid again"),
         SourceReport::ErrorsFixed { file, exists: false } => format!("  {file}: removed"),
         SourceReport::TopicEvent { topic, event } if event.warning => {
-            format!("! {}: {}: {}", short(topic), event.reason, event.note)
+            format!(
+                "! {}: {}: {}",
+                short(topic),
+                event.reason,
+                note(topic, &event.note)
+            )
         }
-        SourceReport::TopicEvent { topic, event } => format!("  {}: {}", short(topic), event.note),
+        SourceReport::TopicEvent { topic, event } => {
+            format!("  {}: {}", short(topic), note(topic, &event.note))
+        }
         SourceReport::Status { topic, status } => format!("  {}: {}", short(topic), status_line(status)?),
         SourceReport::Gone { topic } => format!("  {}: removed", short(topic)),
         SourceReport::Storage { reachable: true, .. } => return None,

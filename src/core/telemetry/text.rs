@@ -56,6 +56,17 @@ pub fn escaped_json(json: &str) -> String {
     escaped
 }
 
+/// The text as one word of a command that is meant to be pasted into a shell: [`escaped`], and quoted where
+/// it has to be.
+pub fn shell_word(text: &str) -> String {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./:@+,".contains(character);
+    if !text.is_empty() && text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    let parts: Vec<String> = text.split('\'').map(escaped).collect();
+    format!("'{}'", parts.join(r"'\''"))
+}
+
 /// Whether the character shows as itself.
 pub fn is_printable(character: char) -> bool {
     matches!(character, ' '..='~') || character.escape_debug().len() == 1
@@ -80,8 +91,43 @@ pub fn aligned<R: AsRef<[String]>>(rows: impl IntoIterator<Item = R>, gap: usize
         .map(|line| line.trim_end().to_owned())
         .collect()
 }
+
 /// Texts in messages stay readable whatever was written, and do nothing to a terminal.
 pub fn shortened(value: &str) -> String {
     const MOST: usize = 120;
     escaped(&truncated(value, MOST))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shell_takes_a_word_for_its_text() {
+        for text in [
+            "kafka-login",
+            "",
+            "a b",
+            "x; echo y",
+            "$(echo y)",
+            "`echo y`",
+            "it's",
+            "~",
+            "*",
+            "\"\\",
+        ] {
+            let line = format!("printf %s. {}", shell_word(text));
+            let output = std::process::Command::new("sh")
+                .args(["-c", &line])
+                .output()
+                .unwrap();
+            assert_eq!(
+                String::from_utf8_lossy(&output.stdout),
+                format!("{text}."),
+                "{line}"
+            );
+        }
+        assert_eq!(shell_word("./data"), "./data");
+        assert_eq!(shell_word("a\nb"), r"'a\nb'");
+    }
 }

@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::Secret as SecretObject;
 use kube::{Api, Client, ResourceExt as _};
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text;
 use tidemark_kafka::client::{
     ClientCertificate, ConnectOptions, Credentials, PasswordMechanism, Secret, tls_connector,
 };
@@ -96,8 +97,10 @@ impl Secrets<'_> {
                 Err(NotApplied::new(Reason::Invalid, message))
             }
             Err(kube::Error::Api(answer)) if answer.code == 403 => {
+                let role = text::shell_word(&format!("tidemark-{name}"));
+                let name = text::shell_word(name);
                 let message = format!(
-                    "the operator may not read Secret {name}; allow it with `kubectl -n {namespace} create role tidemark-{name} \
+                    "the operator may not read Secret {name}; allow it with `kubectl -n {namespace} create role {role} \
                      --verb=get --resource=secrets --resource-name={name}` and a RoleBinding to its ServiceAccount"
                 );
                 Err(NotApplied::new(Reason::NotAuthorized, message))
