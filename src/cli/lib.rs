@@ -22,6 +22,7 @@ pub mod exporter;
 pub mod flags;
 pub mod inspect;
 pub mod kubectl;
+mod kubernetes_client;
 pub mod operator;
 pub mod output;
 pub mod plan;
@@ -45,9 +46,9 @@ On an existing Apache Kafka cluster:
   tidemark plan --kafka localhost:9092 --topic orders --set retention.ms=1d
   tidemark run --kafka localhost:9092 --topics ./topics";
 
-/// Kafka topics whose retention never deletes unread records
+/// Blocks changes of Kafka topic retention that would delete unread records
 #[derive(Debug, Parser)]
-#[command(name = "tidemark", version = VERSION, about, after_help = EXAMPLES, propagate_version = true)]
+#[command(name = "tidemark", version = VERSION, after_help = EXAMPLES, propagate_version = true)]
 #[command(subcommand_required = true, arg_required_else_help = true)]
 pub struct Cli {
     #[command(flatten)]
@@ -62,9 +63,9 @@ enum Command {
     Demo(demo::Demo),
     /// Run the storage engine: serve Kafka clients and enforce retention
     Engine(Box<engine::EngineCommand>),
-    /// Run engine and operator in one process, with a directory of manifests
+    /// Apply a directory of manifests to an engine in the same process, or to a Kafka cluster
     Run(run::Run),
-    /// Reconcile the Topics of a Kubernetes cluster with an engine
+    /// Reconcile the Topics of a Kubernetes cluster with an engine and with Kafka clusters
     Operator(operator::Operator),
     /// Check which unread records a manifest would delete; changes nothing
     Plan(plan::PlanCommand),
@@ -76,9 +77,9 @@ enum Command {
     Exporter(exporter::ExporterCommand),
     /// Serve a web console that shows segments, readers, and what a change would delete
     Console(console::ConsoleCommand),
-    /// Show Topics and their status, as `kubectl get topics` does
+    /// Show Topics and their status, as `kubectl get topics.tidemark.dev` does
     Status(status::Status),
-    /// Print the CustomResourceDefinition of Topic
+    /// Print the CustomResourceDefinitions of Topic and KafkaCluster
     Crd(crd::Crd),
     /// Explain the reason of a condition and what to do about it
     Explain(explain::Explain),

@@ -19,6 +19,7 @@ use super::console::ConsoleFlags;
 use super::output::Tip;
 use crate::flags::admission_flags::AdmissionFlags;
 use crate::flags::shared::{EngineAddress, read_token, runtime, stop_signal};
+use crate::kubernetes_client;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -55,7 +56,7 @@ pub struct Operator {
     /// Name of the lease: one for each engine
     #[arg(long, env = "TIDEMARK_LEASE", default_value = "tidemark", value_name = "NAME")]
     lease: String,
-    /// Name of this process in the lease and in events; unique to each process
+    /// Name of this process in the lease and in events; the lease adds a random suffix
     #[arg(long, env = "TIDEMARK_OPERATOR_IDENTITY", value_name = "NAME")]
     identity: Option<String>,
     /// Where /healthz, /readyz and /metrics are served
@@ -116,15 +117,14 @@ impl Operator {
     }
 
     async fn serve(self) -> anyhow::Result<()> {
-        let config = kube::Config::infer()
+        let client = kubernetes_client::infer()
             .await
             .context("find a Kubernetes API server")
             .context(Tip(
                 "name a cluster with KUBECONFIG or ~/.kube/config, or run in a pod of one; without a cluster there is `tidemark run`"
                     .to_owned(),
             ))?;
-        let own = config.default_namespace.clone();
-        let client = kube::Client::try_from(config).context("create a Kubernetes client")?;
+        let own = client.default_namespace().to_owned();
         let storage = Arc::new(self.engine.client()?);
         let mut settings = self.settings(own);
 

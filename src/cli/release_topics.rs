@@ -43,7 +43,7 @@ impl ReleaseTopics {
     /// When the API server does not answer, or refuses.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         runtime()?.block_on(async {
-            let client = Client::try_default()
+            let client = crate::kubernetes_client::infer()
                 .await
                 .context("find a Kubernetes API server")?;
             if self.all_namespaces {

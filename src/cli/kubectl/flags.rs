@@ -5,12 +5,13 @@ use anyhow::{Context, bail};
 use clap::Args;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ListParams};
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::Kubeconfig;
 use kube::{Client, Config};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::topic::Topic;
 
 use super::forward;
+use crate::kubernetes_client;
 
 /// The name under which kubectl asks for completions.
 pub(super) const COMPLETER: &str = "kubectl_complete-tidemark";
@@ -71,19 +72,12 @@ pub fn completed_cluster() -> Option<ClusterFlags> {
 
 impl ClusterFlags {
     pub(super) async fn config(&self) -> anyhow::Result<Config> {
-        let options = KubeConfigOptions {
-            context: self.context.clone(),
-            ..KubeConfigOptions::default()
+        let kubeconfig = match &self.kubeconfig {
+            Some(file) => Kubeconfig::read_from(file)
+                .with_context(|| format!("--kubeconfig: read {}", file.display()))?,
+            None => Kubeconfig::read().context("find a cluster in the kubeconfig")?,
         };
-        let config = match &self.kubeconfig {
-            Some(file) => {
-                let kubeconfig = Kubeconfig::read_from(file);
-                let kubeconfig =
-                    kubeconfig.with_context(|| format!("--kubeconfig: read {}", file.display()))?;
-                Config::from_custom_kubeconfig(kubeconfig, &options).await
-            }
-            None => Config::from_kubeconfig(&options).await,
-        };
+        let config = kubernetes_client::config(kubeconfig, self.context.clone()).await;
         let mut config = config.context("find a cluster in the kubeconfig")?;
         if let Some(namespace) = &self.namespace {
             config.default_namespace.clone_from(namespace);
