@@ -40,9 +40,9 @@ Examples:
   tidemark run --default retention.ms=3d --check-interval 30s
   tidemark run --kafka broker:9092 --topics ./topics     topics of an Apache Kafka cluster; no engine is started
 
-Then, in another terminal:
-  echo hello | kcat -b 127.0.0.1:9092 -t orders -P
-  kcat -b 127.0.0.1:9092 -t orders -C -e
+Beside the first example, in another terminal:
+  echo hello | kcat -b 127.0.0.1:9092 -t clicks -P
+  kcat -b 127.0.0.1:9092 -t clicks -C -e
   tidemark status";
 
 /// Run engine and operator in one process, without a Kubernetes cluster
@@ -83,6 +83,7 @@ impl Run {
     }
 
     async fn serve(self) -> anyhow::Result<ExitStatus> {
+        StatusFiles::new(self.engine.data().join("status")).check_format()?;
         if let Some(bootstrap) = &self.kafka {
             let client = self.connection.client(bootstrap)?;
             let console = self.console.bind().await?;

@@ -11,7 +11,7 @@ use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::conditions::{ConditionStatus, READY, STORAGE_HEALTHY};
 use tidemark_operator::resource::manifest::ValidationError;
 use tidemark_operator::resource::topic::Topic;
-use tidemark_operator::source::directory::status_files::{CONTROL, VALIDATION_ERRORS};
+use tidemark_operator::source::directory::status_files::{CONTROL, StatusFiles, VALIDATION_ERRORS};
 
 use super::StatusView;
 use super::screen::{Screen, Shown, changed, paragraph, shown};
@@ -53,6 +53,7 @@ impl<'a> StatusDirectory<'a> {
                 directory.display()
             );
         }
+        StatusFiles::new(directory.clone()).check_format()?;
         let shown = self.read()?;
         if let (Some(name), true) = (&view.name, shown.is_empty()) {
             let errors = self.errors()?;

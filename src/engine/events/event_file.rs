@@ -7,15 +7,36 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{Mode, OFlags};
+use serde::Serialize;
 use tidemark_core::contract::EngineEvent;
 use tidemark_core::event_history::EventHistory;
+use tidemark_log::store::format::{self, NewerFormat};
 
+/// The name of the file in a data directory.
+pub(crate) const NAME: &str = "events.jsonl";
+const FORMAT_VERSION: u32 = 1;
 /// Appended bytes after which the file is rewritten, without the events that are no longer kept.
 const REWRITE_AFTER_BYTES: usize = 4 << 20;
 /// The most bytes that are read.
 const MOST_BYTES: u64 = 32 << 20;
 /// A higher sequence number is damage, and counting on from it could overflow.
 const HIGHEST_SEQUENCE: u64 = 1 << 53;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct EventLine<'a> {
+    #[serde(flatten)]
+    event: &'a EngineEvent,
+    format_version: u32,
+}
+
+/// Checks the version of the first line. It is that of all, because each run writes the file anew.
+pub(crate) fn check_format(path: &Path) -> Result<(), NewerFormat> {
+    let first = open(path, OFlags::RDONLY)
+        .ok()
+        .and_then(|file| BufReader::new(file.take(MOST_BYTES)).split(b'\n').next()?.ok());
+    format::check_json(&first.unwrap_or_default(), FORMAT_VERSION)
+}
 
 /// The file, and how much of the history it has.
 #[derive(Debug)]
@@ -30,7 +51,7 @@ pub(crate) struct EventFile {
 impl EventFile {
     /// Reads the file of a data directory; nothing is written.
     pub fn load(data: &Path) -> (Self, EventHistory) {
-        let path = data.join("events.jsonl");
+        let path = data.join(NAME);
         let mut history = EventHistory::default();
         if let Ok(file) = open(&path, OFlags::RDONLY) {
             let lines = BufReader::new(file.take(MOST_BYTES))
@@ -68,7 +89,11 @@ impl EventFile {
         };
         let mut lines = Vec::new();
         for event in events {
-            serde_json::to_writer(&mut lines, event)?;
+            let line = EventLine {
+                event,
+                format_version: FORMAT_VERSION,
+            };
+            serde_json::to_writer(&mut lines, &line)?;
             lines.push(b'\n');
         }
         if let Some(appended) = self.appended.take() {

@@ -22,6 +22,9 @@ use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 use tidemark_core::reason::Reason;
 use tidemark_log::fs::names;
+use tidemark_log::store::format;
+
+use crate::events::event_file;
 
 /// The format version this build reads and writes.
 pub const FORMAT_VERSION: u32 = 1;
@@ -154,6 +157,11 @@ impl DataDirectory {
             None => identity_of_kafka(&logs)?,
         };
         let identity = settle(root, found.clone(), claim)?;
+        let events = root.join(event_file::NAME);
+        event_file::check_format(&events).map_err(|newer| DataDirectoryError::Unreadable {
+            path: events,
+            reason: newer.to_string(),
+        })?;
         make_directory(&logs)?;
         let kafka_lock = lock_out_kafka(&logs)?;
         if found.as_ref() != Some(&identity) || !root.join("identity.json").exists() {
@@ -329,15 +337,6 @@ fn settle(root: &Path, found: Option<Identity>, claim: &Claim) -> Result<Identit
             state_generation: Some(0),
         });
     };
-    if found.format_version > FORMAT_VERSION {
-        return Err(DataDirectoryError::Unreadable {
-            path: root.join("identity.json"),
-            reason: format!(
-                "formatVersion is {}, this build knows up to {FORMAT_VERSION}",
-                found.format_version
-            ),
-        });
-    }
     match &claim.cluster_id {
         Some(configured) if *configured != found.cluster_id && !claim.adopt => {
             Err(DataDirectoryError::IdentityMismatch {
@@ -358,12 +357,14 @@ fn read_identity(path: &Path) -> Result<Option<Identity>, DataDirectoryError> {
     let Some(text) = read_small(path)? else {
         return Ok(None);
     };
+    let unreadable = |reason: String| DataDirectoryError::Unreadable {
+        path: path.to_path_buf(),
+        reason,
+    };
+    format::check_json(text.as_bytes(), FORMAT_VERSION).map_err(|newer| unreadable(newer.to_string()))?;
     serde_json::from_str(&text)
         .map(Some)
-        .map_err(|error| DataDirectoryError::Unreadable {
-            path: path.to_path_buf(),
-            reason: error.to_string(),
-        })
+        .map_err(|error| unreadable(error.to_string()))
 }
 
 /// The identity of a log directory that Kafka wrote: `cluster.id` of its `meta.properties`.

@@ -8,6 +8,7 @@
 //! Retention and start-up never wait for this file to grow. Opening needs no new bytes, a write on a full
 //! disk fails with [`StoreError::Full`] and leaves the old state, and a small reserve file beside the store
 //! is given up once so that the very change that frees the disk can still be recorded.
+pub mod format;
 mod tables;
 mod writer;
 

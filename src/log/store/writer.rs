@@ -4,12 +4,12 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use redb::{Database, Durability, ReadableTable};
+use redb::{Database, Durability, ReadableDatabase, ReadableTable, TableDefinition};
 use tidemark_core::telemetry::failpoints::fail_point;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 
-use super::{Batch, Mutation, StoreError, StoreState, sound};
+use super::{Batch, Mutation, StoreError, StoreState, format, sound};
 use crate::fs::files::with_suffix;
 
 /// Operations after which a shared transaction is closed, so that its writers do not wait forever.
@@ -18,6 +18,11 @@ const MOST_OPERATIONS: usize = 16_384;
 const CACHE_BYTES: usize = 4 << 20;
 /// What is given back to a full disk so that one more change can be recorded.
 const RESERVE_BYTES: usize = 1 << 20;
+
+/// The format version of the tables and their entries, and where it is stored.
+const FORMAT_VERSION: u32 = 1;
+const FORMAT: TableDefinition<'static, &str, u32> = TableDefinition::new("format");
+const VERSION: &str = "version";
 
 #[derive(Debug)]
 pub(super) enum Job {
@@ -152,6 +157,13 @@ fn transact(database: &Database, batches: &[Batch]) -> Result<(), redb::Error> {
     fail_point("store::before-commit");
     let mut transaction = database.begin_write()?;
     transaction.set_durability(Durability::Immediate)?;
+    {
+        // With a write and not when the file is opened, which has to work on a full disk.
+        let mut format = transaction.open_table(FORMAT)?;
+        if format.get(VERSION)?.is_none() {
+            format.insert(VERSION, FORMAT_VERSION)?;
+        }
+    }
     for operation in batches.iter().flat_map(|batch| &batch.operations) {
         match operation {
             Mutation::Put { table, key, value } => {
@@ -189,7 +201,13 @@ pub(super) fn open(path: &Path) -> Result<Database, StoreError> {
     builder.set_cache_size(CACHE_BYTES);
     match fs::symlink_metadata(path) {
         Ok(metadata) if metadata.is_file() => {
-            return builder.open(path).map_err(|error| classify_open(path, error));
+            let database = builder.open(path).map_err(|error| classify_open(path, error))?;
+            let version = format_version(&database).map_err(|error| classify(path, error))?;
+            format::check(version, FORMAT_VERSION).map_err(|newer| StoreError::Unreadable {
+                path: path.to_path_buf(),
+                reason: newer.to_string(),
+            })?;
+            return Ok(database);
         }
         Ok(_) => {
             return Err(StoreError::Unreadable {
@@ -222,6 +240,14 @@ pub(super) fn open(path: &Path) -> Result<Database, StoreError> {
         return Err(error);
     }
     builder.open(path).map_err(|error| classify_open(path, error))
+}
+
+fn format_version(database: &Database) -> Result<u32, redb::Error> {
+    match database.begin_read()?.open_table(FORMAT) {
+        Ok(table) => Ok(table.get(VERSION)?.map_or(1, |version| version.value())),
+        Err(redb::TableError::TableDoesNotExist(_)) => Ok(1),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// Fills the reserve beside the store, if it is not there and there is ample space.

@@ -7,6 +7,8 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use tidemark_log::store::format;
+
 use super::scan::Key;
 use crate::backend::engine::ControlClient;
 use crate::resource::manifest::ValidationError;
@@ -21,6 +23,10 @@ pub const MANIFEST_ANNOTATION: &str = "tidemark.dev/manifest";
 /// The file with the URL of the process that writes the records.
 pub const CONTROL: &str = "control";
 
+/// The file with the format version of the directory. No namespace has a dot in its name.
+const FORMAT: &str = "format.json";
+const FORMAT_VERSION: u32 = 1;
+
 /// The records of a data directory: `DATA/status/<namespace>/<name>.yaml`.
 #[derive(Debug)]
 pub struct StatusFiles {
@@ -31,6 +37,16 @@ impl StatusFiles {
     /// Records under `root`.
     pub fn new(root: PathBuf) -> Self {
         Self { root }
+    }
+
+    /// Checks that this release can read the records.
+    ///
+    /// # Errors
+    /// When they have a newer format version.
+    pub fn check_format(&self) -> io::Result<()> {
+        let path = self.root.join(FORMAT);
+        format::check_json(&fs::read(&path).unwrap_or_default(), FORMAT_VERSION)
+            .map_err(|newer| io::Error::other(format!("{} cannot be read: {newer}", path.display())))
     }
 
     /// Every record that can be read. An unreadable one is skipped, because a status can be computed again.
@@ -70,7 +86,15 @@ impl StatusFiles {
     /// Those of the file system; the old record stays.
     pub fn write(&self, key: &Key, topic: &Topic) -> io::Result<()> {
         let text = serde_yaml::to_string(topic).map_err(io::Error::other)?;
-        self.replace(&self.path(key), text.as_bytes())
+        self.replace(&self.path(key), text.as_bytes())?;
+        let format = self.root.join(FORMAT);
+        if format.exists() {
+            return Ok(());
+        }
+        self.replace(
+            &format,
+            format!("{{\"formatVersion\": {FORMAT_VERSION}}}\n").as_bytes(),
+        )
     }
 
     /// Replaces the list of validation errors; without errors there is no file.
