@@ -4,9 +4,11 @@
 //! of a Topic counts and when an absence is a deletion. A removed Topic gets a deletion mark, as an API
 //! server sets one, and `deletionPolicy` applies. A manifest that is missing when the process starts gets no
 //! mark: nothing is deleted for it.
+mod contest;
 pub(super) mod declared;
 pub(super) mod presence;
 pub mod scan;
+mod scheduled;
 pub(super) mod settings;
 pub mod status_files;
 
@@ -29,6 +31,7 @@ use tokio_util::sync::CancellationToken;
 use self::declared::{DeclaredTopics, uid};
 use self::presence::{Absence, Grace, OldestPresent, Presence, effective};
 use self::scan::{DirectoryId, Key, Scan};
+use self::scheduled::ScheduledTopic;
 pub use self::settings::DirectorySettings;
 use self::status_files::{MANIFEST_ANNOTATION, StatusFiles};
 use super::{RESTARTS_WITHIN, SourceReport};
@@ -69,15 +72,6 @@ impl<S> std::fmt::Debug for DirectorySource<S> {
             .field("settings", &self.settings)
             .finish_non_exhaustive()
     }
-}
-
-#[derive(Debug)]
-struct ScheduledTopic {
-    topic: Topic,
-    due: Option<Instant>,
-    figures: Option<Instant>,
-    /// Where its manifest is; `None` before it was found in this run.
-    presence: Option<Presence>,
 }
 
 fn shown(key: &Key) -> String {
@@ -148,7 +142,9 @@ impl<S: Storage> DirectorySource<S> {
                 () = stop.cancelled() => return,
                 scan = finished(&mut scanning) => {
                     scanning = None;
-                    self.take_scan(scan);
+                    let storage = self.reconciler.storage().as_ref();
+                    let uncreated = contest::uncreated(storage, self.first_seen(&scan)).await;
+                    self.take_scan(scan, &uncreated);
                     scan_at = scan_at.min(Instant::now() + if self.grace_runs() { self.settings.removal_after } else { scan_every });
                 }
                 Some(()) = changes.recv() => {
@@ -213,7 +209,7 @@ impl<S: Storage> DirectorySource<S> {
     }
 
     fn next_due(&self) -> Option<Instant> {
-        self.topics.values().filter_map(|entry| entry.due).min()
+        self.topics.values().filter_map(ScheduledTopic::next).min()
     }
 
     fn grace_runs(&self) -> bool {
@@ -254,8 +250,16 @@ impl<S: Storage> DirectorySource<S> {
         }
     }
 
+    /// The declarations of Topics that this run has not taken up.
+    fn first_seen<'a>(&self, scan: &'a io::Result<Scan>) -> Vec<(&'a Key, &'a contest::Declarations)> {
+        let declared = scan.iter().flat_map(|scan| &scan.declared);
+        declared
+            .filter(|(key, _)| !self.topics.contains_key(*key))
+            .collect()
+    }
+
     /// Takes up what has changed in the directory.
-    fn take_scan(&mut self, scan: io::Result<Scan>) {
+    fn take_scan(&mut self, scan: io::Result<Scan>, uncreated: &BTreeSet<Key>) {
         let mut scan = match scan {
             Ok(scan) => scan,
             Err(error) => {
@@ -278,7 +282,8 @@ impl<S: Storage> DirectorySource<S> {
             self.recall(key);
             let entry = self.topics.get_mut(key);
             let known = entry.and_then(|entry| Some((&entry.topic, entry.presence.as_mut()?)));
-            let effective = effective(key, files, known, &scan, &grace);
+            let effective = effective(key, files, known, uncreated.contains(key), &scan, &grace);
+            self.set_contested(key, effective.disagreement.as_deref());
             for (file, error) in effective.errors {
                 scan.errors.entry(file).or_default().push(error);
             }
@@ -292,6 +297,22 @@ impl<S: Storage> DirectorySource<S> {
         self.named = declared.into_keys().collect();
         self.check_missing(&mut scan, &grace);
         self.report_errors(&scan);
+    }
+
+    fn set_contested(&mut self, key: &Key, disagreement: Option<&str>) {
+        let Some(entry) = self.topics.get_mut(key) else {
+            return;
+        };
+        entry.is_contested = disagreement.is_some();
+        let Some(disagreement) = disagreement else { return };
+        // For the moment at which the files agree again.
+        entry.due = Some(Instant::now());
+        let status = contest::status(&entry.topic, disagreement, &status::time(self.clock.wall_ms()));
+        if entry.topic.status.replace(status.clone()).as_ref() != Some(&status) {
+            keep(&self.records, key, &entry.topic);
+            let (topic, status) = (shown(key), Box::new(status));
+            (self.report)(SourceReport::Status { topic, status });
+        }
     }
 
     /// Marks Topics as deleted whose manifests have gone, and reports for the others why not, or when.
@@ -411,7 +432,7 @@ impl<S: Storage> DirectorySource<S> {
         let due: Vec<Key> = self
             .topics
             .iter()
-            .filter(|(_, entry)| entry.due.is_some_and(|due| due <= now))
+            .filter(|(_, entry)| entry.next().is_some_and(|due| due <= now))
             .map(|(key, _)| key.clone())
             .collect();
         for key in due {
@@ -515,23 +536,6 @@ impl<S: Storage> DirectorySource<S> {
             let (name, reachable) = (S::NAME, !away);
             (self.report)(SourceReport::Storage { name, reachable });
         }
-    }
-}
-
-impl ScheduledTopic {
-    fn due(topic: Topic) -> Self {
-        Self {
-            topic,
-            due: Some(Instant::now()),
-            figures: None,
-            presence: None,
-        }
-    }
-
-    /// As an API server marks a resource whose deletion waits for a finalizer.
-    fn mark_deleted(&mut self, now: &str) {
-        self.topic.metadata.deletion_timestamp = serde_json::from_value(now.into()).ok();
-        self.topic.metadata.finalizers = Some(vec![FINALIZER.to_owned()]);
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::contest;
 use super::scan::{Declaration, DirectoryId, Key, Scan, declared};
 use crate::resource::manifest::ValidationError;
 use crate::resource::topic::Topic;
@@ -144,26 +145,31 @@ pub struct Effective<'a> {
     pub counts: Option<(String, &'a Topic)>,
     /// Validation errors of the others.
     pub errors: Vec<(String, ValidationError)>,
+    /// Why none counts where several disagree; see `contest`.
+    pub disagreement: Option<String>,
 }
 
 /// Picks the declaration that counts: the file that had the Topic keeps it, also when a copy sorts before it.
 /// Another file takes over once the first one has been without the Topic for the grace, or at once where that
-/// changes nothing.
+/// changes nothing. Without such a file, several have to agree, unless the topic `is_uncreated`.
 pub fn effective<'a>(
     key: &Key,
     files: &'a BTreeMap<String, Declaration>,
     known: Option<(&Topic, &mut Presence)>,
+    is_uncreated: bool,
     scan: &Scan,
     grace: &Grace,
 ) -> Effective<'a> {
     let mut effective = Effective::default();
-    let Some(mut counts) = files.iter().next() else {
+    let Some(mut counts) = contest::ranked(files).into_iter().next() else {
         return effective;
     };
+    let mut needs_agreement = !is_uncreated;
     if let Some((topic, presence)) = known {
         if let Some(same) = files.get_key_value(&presence.file) {
             presence.missing = None;
             counts = same;
+            needs_agreement = false;
         } else if let Some(reason) = presence.keeps_topic(topic, counts.1, scan, grace) {
             for (file, declaration) in files {
                 let error = declared(
@@ -175,6 +181,14 @@ pub fn effective<'a>(
             }
             return effective;
         }
+    }
+    if needs_agreement && let Some(disagreement) = contest::disagreement(files) {
+        for (file, declaration) in files {
+            let error = declared(key, declaration.line, disagreement.clone());
+            effective.errors.push((file.clone(), error));
+        }
+        effective.disagreement = Some(disagreement);
+        return effective;
     }
     let (counts, declaration) = counts;
     for (file, other) in files.iter().filter(|(file, _)| *file != counts) {

@@ -386,6 +386,38 @@ async fn a_copy_does_not_take_the_topic_over() {
     scene.stop().await;
 }
 
+/// Without the status file nothing says whose the topic is; a topic that does not exist has nothing to lose.
+#[tokio::test]
+async fn files_that_disagree_create_a_topic_but_change_none() {
+    let limit = |storage: &FakeStorage| {
+        storage.topics.lock()["orders"].in_force.config["retention.ms"]
+            .value
+            .clone()
+    };
+    let mut scene = Scene::start(&[("b.yaml", ORDERS), ("c.yaml", &ORDERS.replace("7d", "9d"))]);
+    scene.ready("default/orders", "Applied").await;
+    let (folder, storage) = scene.stop().await;
+    assert_eq!(limit(&storage), "604800000");
+
+    fs::remove_dir_all(folder.path().join("status")).expect("removes");
+    fs::write(folder.path().join("topics/a.yaml"), ORDERS.replace("7d", "1ms")).expect("writes");
+    let mut scene = Scene::resume(folder, storage);
+    let reported = scene.error("a.yaml").await;
+    assert!(
+        reported.contains("is declared differently in a.yaml and b.yaml"),
+        "{reported}"
+    );
+    scene.outlast_the_grace().await;
+    assert_eq!(limit(&scene.storage), "604800000");
+
+    for file in ["a.yaml", "b.yaml"] {
+        fs::remove_file(scene.topics().join(file)).expect("removes");
+    }
+    scene.ready("default/orders", "Applied").await;
+    assert_eq!(limit(&scene.storage), "777600000");
+    scene.stop().await;
+}
+
 /// `--topics FILE`: an editor puts another file in its place, in which one of two Topics is missing.
 #[tokio::test]
 async fn a_topic_can_be_removed_from_a_single_file() {

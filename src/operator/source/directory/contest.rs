@@ -1,0 +1,76 @@
+//! A Topic that several files declare differently while none of them is known to own it.
+//!
+//! Any of them may be a stale copy with a lower retention, so none is applied to a topic that exists.
+use std::collections::{BTreeMap, BTreeSet};
+
+use tidemark_core::reason::Reason;
+
+use super::scan::{Declaration, Key};
+use crate::backend::storage::Storage;
+use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
+use crate::resource::status::TopicStatus;
+use crate::resource::topic::Topic;
+
+/// The declarations of one Topic, by file.
+pub type Declarations = BTreeMap<String, Declaration>;
+
+/// The files, those nearest to the top of the directory first: copies tend to be put into folders.
+pub fn ranked(files: &Declarations) -> Vec<(&String, &Declaration)> {
+    let mut ranked: Vec<_> = files.iter().collect();
+    ranked.sort_by_key(|(file, _)| file.matches('/').count());
+    ranked
+}
+
+/// Why none of the files counts, as a clause; `None` where it does not matter which one does.
+pub fn disagreement(files: &Declarations) -> Option<String> {
+    let declared = |declaration: &Declaration| {
+        let topic = declaration.topic.as_ref()?;
+        Some((topic.spec.clone(), topic.is_paused()))
+    };
+    let ranked = ranked(files);
+    let ((first, declaration), others) = ranked.split_first()?;
+    let (other, _) = others
+        .iter()
+        .find(|(_, other)| declared(other) != declared(declaration))?;
+    Some(format!(
+        "is declared differently in {first} and {other}, and neither is known to own it: nothing is changed \
+         until one of them is removed"
+    ))
+}
+
+/// Those of the Topics that are declared differently whose topic storage does not have: it has no record to
+/// lose.
+pub async fn uncreated(storage: &impl Storage, declared: Vec<(&Key, &Declarations)>) -> BTreeSet<Key> {
+    let mut uncreated = BTreeSet::new();
+    for (key, files) in declared {
+        let first = ranked(files).first().and_then(|(_, first)| first.topic.as_ref());
+        let Some(topic) = first.filter(|_| disagreement(files).is_some()) else {
+            continue;
+        };
+        match storage.observe(topic.topic_name()).await {
+            Ok(None) => _ = uncreated.insert(key.clone()),
+            Ok(Some(_)) => {}
+            // The next scan tries again.
+            Err(_) => break,
+        }
+    }
+    uncreated
+}
+
+/// The last status of the Topic, with the disagreement as the reason why it is not ready.
+pub fn status(topic: &Topic, disagreement: &str, now: &str) -> TopicStatus {
+    let mut status = topic.status.clone().unwrap_or_default();
+    let before = status.conditions.take().unwrap_or_default();
+    let message = format!("this Topic {disagreement}");
+    let findings = [
+        Finding::new(READY, ConditionStatus::False, Reason::Conflict, &message),
+        Finding::new(STALLED, ConditionStatus::True, Reason::Conflict, &message),
+    ];
+    let generation = topic.metadata.generation.unwrap_or(0);
+    let mut after = conditions::conditions(&before, &findings, generation, now);
+    let others = before.into_iter();
+    after
+        .extend(others.filter(|condition| ![READY, RECONCILING, STALLED].contains(&condition.kind.as_str())));
+    status.conditions = Some(after);
+    status
+}
