@@ -32,6 +32,7 @@ pub enum EngineError {
     /// A control address that other machines can reach, without a token.
     #[error("the control address {address} is not loopback; it needs a bearer token (--control-token-file)")]
     TokenRequired { address: std::net::SocketAddr },
+    /// Never returned: such an address is served, with a warning. Programs may still match it.
     #[error(
         "the control address {address} is not loopback; it needs TLS (--tls-cert and --tls-key), or \
          --control-plaintext where the network is encrypted by other means"

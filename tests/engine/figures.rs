@@ -106,15 +106,14 @@ async fn no_reader_is_left_out_and_what_is_left_out_is_counted() {
     assert_eq!(left_out as i32, GROUPS as i32 * PARTITIONS - 10_000);
 }
 
-/// For one release, under a flag.
 #[tokio::test(flavor = "multi_thread")]
-async fn old_names_are_there_where_they_are_asked_for() {
+async fn old_names_are_there_unless_switched_off() {
     let mut scene = Scene::read_to("g", 25, &Desired::new()).await;
     let old = "group_lag{topic=\"t\",partition=\"0\",group=\"g\"} 75\n";
-    assert!(!scene.metrics().await.contains(&format!("\n{old}")));
-    scene.restart(|config| config.old_metric_names = true).await;
+    assert!(scene.metrics().await.contains(&format!("\n{old}")));
+    scene.restart(|config| config.old_metric_names = false).await;
     let metrics = scene.metrics().await;
-    assert!(metrics.contains(&format!("\n{old}")), "{metrics}");
+    assert!(!metrics.contains(&format!("\n{old}")), "{metrics}");
     let new = "tidemark_reader_lag_records{topic=\"t\",partition=\"0\",reader=\"g\",kind=\"group\"} 75\n";
     assert!(metrics.contains(new), "{metrics}");
 }

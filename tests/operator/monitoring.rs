@@ -46,7 +46,8 @@ fn monitoring_is_taken_and_names_what_there_is() {
     kube.shell(&script("apply -k deploy/monitoring"));
     the_service_is_found(&kube);
 
-    let Secured { home, engine, .. } = Secured::start(&[]);
+    // The old names break Prometheus' naming rules; tests/releases holds them.
+    let Secured { home, engine, .. } = Secured::start(&["--old-metric-names=false"]);
     let operator = Operator::start(&kube, engine.control());
     everything_happens_once(&kube, &engine);
     until("Topics to be counted", TIMEOUT, || {

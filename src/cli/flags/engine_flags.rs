@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use clap::Args;
+use clap::{ArgAction, Args};
 use tidemark_core::{keys, units};
 use tidemark_engine::EngineError;
 use tidemark_engine::config::EngineConfig;
@@ -54,7 +54,8 @@ pub struct EngineFlags {
     /// A file with the bearer token of the control API; required for an address that is not loopback
     #[arg(long, env = "TIDEMARK_CONTROL_TOKEN_FILE", value_name = "FILE")]
     control_token_file: Option<PathBuf>,
-    /// Serve the control API to other machines without TLS; its token can then be read on the network
+    /// Serve the control API to other machines without TLS, and without a warning; its token can then be read
+    /// on the network
     #[arg(long, env = "TIDEMARK_CONTROL_PLAINTEXT")]
     control_plaintext: bool,
     /// Write a random token to --control-token-file if that file does not exist
@@ -92,9 +93,9 @@ pub struct EngineFlags {
     /// Warn about readers that would lose records if they stopped for this long
     #[arg(long, env = "TIDEMARK_HEADROOM_ALERT", default_value = "1h", value_name = "DURATION", value_parser = duration)]
     headroom_alert: Duration,
-    /// Export metrics also under the names of earlier builds, without the prefix tidemark_; the next release
-    /// drops those
-    #[arg(long, env = "TIDEMARK_OLD_METRIC_NAMES")]
+    /// Export metrics also under their old names, without the prefix tidemark_
+    #[arg(long, env = "TIDEMARK_OLD_METRIC_NAMES", value_name = "BOOL", action = ArgAction::Set)]
+    #[arg(num_args = 0..=1, require_equals = true, default_value = "true", default_missing_value = "true")]
     old_metric_names: bool,
     #[command(flatten)]
     authorization: AuthorizationFlags,
@@ -289,6 +290,18 @@ mod tests {
     struct Line {
         #[command(flatten)]
         engine: EngineFlags,
+    }
+
+    #[test]
+    fn old_metric_names_are_on_unless_switched_off() {
+        for (flag, expected) in [
+            ("--kafka-exact", true),
+            ("--old-metric-names", true),
+            ("--old-metric-names=false", false),
+        ] {
+            let line = Line::try_parse_from(["engine", flag]).unwrap();
+            assert_eq!(line.engine.config().unwrap().old_metric_names, expected, "{flag}");
+        }
     }
 
     #[test]

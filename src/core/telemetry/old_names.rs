@@ -1,5 +1,5 @@
-//! The names that the metrics of the engine had in earlier builds, for dashboards that still ask for them:
-//! `--old-metric-names`, for one release.
+//! The names that the metrics of the engine had in release `1beea8c`, for dashboards that still ask for them:
+//! `--old-metric-names`.
 
 /// Name now and name then, without the suffix of the type.
 const RENAMED: &[(&str, &str)] = &[

@@ -33,7 +33,8 @@ pub struct EngineConfig {
     pub control: Option<SocketAddr>,
     /// The bearer token of the control API; required where `control` is not a loopback address.
     pub control_token: Option<Secret>,
-    /// Whether other machines may use the control API without TLS.
+    /// Whether other machines may use the control API without TLS although there is a certificate. Without
+    /// one they may anyway, and this only silences the warning.
     pub control_plaintext: bool,
     /// Time between two retention passes (`log.retention.check.interval.ms`).
     pub check_interval: Duration,
@@ -66,7 +67,7 @@ pub struct EngineConfig {
     pub clock_jump_hold: Duration,
     /// A reader that may stop for less than this before it loses a record is reported.
     pub headroom_alert: Duration,
-    /// Export metrics under the names of the last release too.
+    /// Export metrics under the names of release `1beea8c` too.
     pub old_metric_names: bool,
     /// `None` lets every client do everything.
     pub authorization: Option<AuthorizationConfig>,
@@ -104,7 +105,7 @@ impl EngineConfig {
             producer_id_expiration: Duration::from_secs(24 * 3600),
             clock_jump_hold: Duration::from_secs(3600),
             headroom_alert: Duration::from_secs(3600),
-            old_metric_names: false,
+            old_metric_names: true,
             authorization: None,
             reserved_bytes: 1 << 20,
             clock: Arc::new(SystemClock::new()),

@@ -179,13 +179,19 @@ impl Control {
         if !self.shared.is_loopback && self.shared.token.is_none() {
             return Err(EngineError::TokenRequired { address });
         }
-        let encryption = serve::Encryption {
-            tls: self.shared.credentials.tls.clone(),
-            is_required: !self.shared.is_loopback && !self.shared.allows_plaintext,
-        };
-        if encryption.is_required && encryption.tls.is_none() {
-            return Err(EngineError::TlsRequired { address });
+        let tls = self.shared.credentials.tls.clone();
+        let should_encrypt = !self.shared.is_loopback && !self.shared.allows_plaintext;
+        if should_encrypt && tls.is_none() {
+            tracing::warn!(
+                %address,
+                "the control API has no TLS, so its token can be read on the network; set --tls-cert and \
+                 --tls-key, or --control-plaintext where the network is encrypted by other means"
+            );
         }
+        let encryption = serve::Encryption {
+            is_required: should_encrypt && tls.is_some(),
+            tls,
+        };
         let failed = |cause| EngineError::Listen { address, cause };
         let listener = TcpListener::bind(address).await.map_err(failed)?;
         let bound = listener.local_addr().map_err(failed)?;

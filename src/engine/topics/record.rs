@@ -126,10 +126,17 @@ impl TopicRecord {
     }
 
     /// Whether a resource owns the topic, or kept it when it was deleted: removing a manifest must not be a
-    /// way
-    /// past the guard.
+    /// way past the guard.
     pub fn is_guarded(&self) -> bool {
-        self.owner.is_some() || self.retained_for.is_some()
+        self.owner.is_some() || self.retained_for.is_some() || self.was_reconciled()
+    }
+
+    /// Whether an operator has applied a resource to it. Release `1beea8c` stored no `retained_for`: all that
+    /// is left of the owner of a topic that it kept are the operator's requests, whose ids are UUIDs.
+    fn was_reconciled(&self) -> bool {
+        self.requests
+            .iter()
+            .any(|request| Uuid::try_parse(&request.id).is_ok())
     }
 
     /// Whether any promise holds at `now_ms`.

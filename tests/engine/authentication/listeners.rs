@@ -132,10 +132,6 @@ fn settings_that_would_not_protect_are_errors() {
             "--tls-cert tls/crt --tls-key tls/folded",
             "no private key in it\n",
         ),
-        (
-            "--control 0.0.0.0:0 --control-token-file users/alice",
-            "--control-plaintext",
-        ),
     ] {
         let output = tidemark(["engine"])
             .args(flags.split(' '))
@@ -159,16 +155,17 @@ async fn status(mut stream: impl Stream, host: &str, token: &str) -> String {
 }
 
 #[tokio::test]
-async fn the_control_api_takes_plaintext_from_other_addresses_only_when_allowed() {
+async fn the_control_api_takes_plaintext_from_other_addresses_only_without_a_certificate() {
     for (ip, flags, expected) in [
         ("0.0.0.0", PAIR, ["403", "403"]),
         ("0.0.0.0", "--control-plaintext", ["200", "200"]),
+        ("0.0.0.0", "--log=warn", ["200", "200"]),
         ("127.0.0.1", PAIR, ["200", "403"]),
     ] {
         let ((home, authority), port) = (prepare(), free_port());
         let line =
             format!("engine --listen 127.0.0.1:0 --control {ip}:{port} --control-token-file users/alice");
-        let _engine = tidemark(line.split(' '))
+        let engine = tidemark(line.split(' '))
             .args(flags.split(' '))
             .directory(home.path())
             .spawn(home.path());
@@ -176,6 +173,8 @@ async fn the_control_api_takes_plaintext_from_other_addresses_only_when_allowed(
         until("plaintext from its own address", TIMEOUT, || {
             request(&address, "GET", "/readyz", None, None).is_ok_and(|reply| reply.status == 200)
         });
+        let warns = engine.log().contains("the control API has no TLS");
+        assert_eq!(warns, flags == "--log=warn", "{ip} {flags}");
         for (host, expected) in ["localhost", "tidemark.example"].into_iter().zip(expected) {
             let other = TcpSocket::new_v4().unwrap();
             other.bind(([127, 0, 0, 2], 0).into()).unwrap();
