@@ -19,6 +19,7 @@ mod manage;
 mod oldest;
 mod orders;
 mod readers;
+mod releases;
 mod rights;
 mod security;
 mod three_brokers;

@@ -11,9 +11,11 @@
 mod book;
 mod ci_templates;
 mod embedded;
+mod install;
 mod questions;
 mod reference;
 mod release;
+mod releases;
 mod terminal;
 mod tutorial;
 

@@ -1,0 +1,204 @@
+//! The records of releases in `tests/releases/NAME/`: what each offered, a fact a line, and what it stored.
+//!
+//! The code that compares this build with the records also writes them, when `tests/releases/record` points
+//! it at the binary and the checkout of a release.
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use regex::Regex;
+use serde_json::Value;
+
+use super::peers::{checkout, source};
+use super::process::Start;
+
+/// Statements about a release that every later one has to make too.
+pub type Facts = BTreeSet<String>;
+
+/// Fields whose values programs branch on. Of all others only the type is a fact.
+pub const DISCRIMINANTS: [&str; 6] = ["apiVersion", "code", "kind", "reason", "type", "verdict"];
+
+/// A binary, and the checkout that it was built from.
+#[derive(Debug, Clone)]
+pub struct Build {
+    pub binary: PathBuf,
+    pub checkout: PathBuf,
+}
+
+impl Build {
+    /// The one under test.
+    pub fn current() -> Self {
+        Self {
+            binary: super::tidemark::binary().into(),
+            checkout: checkout().to_owned(),
+        }
+    }
+
+    /// `tidemark ARGS`, without colours and without a console on its default port.
+    pub fn tidemark<A: Into<OsString>>(&self, args: impl IntoIterator<Item = A>) -> Start {
+        Start::new("tidemark", &self.binary)
+            .env("NO_COLOR", "1")
+            .env("TIDEMARK_CONSOLE", "off")
+            .args(args)
+    }
+}
+
+/// The release that is being recorded, and the folder of its records.
+pub fn recording() -> Option<(Build, PathBuf)> {
+    let variable = |name| std::env::var_os(name).map(PathBuf::from);
+    let build = Build {
+        binary: variable("RECORD_BINARY")?,
+        checkout: variable("RECORD_CHECKOUT")?,
+    };
+    Some((build, variable("RECORD_INTO")?))
+}
+
+/// The file of this name of each release that has one; there is at least one.
+#[track_caller]
+pub fn records(name: &str) -> Vec<PathBuf> {
+    let releases = fs::read_dir(source("tests/releases")).expect("a folder of the source tree");
+    let files = releases.map(|release| release.expect("an entry").path().join(name));
+    let mut files: Vec<PathBuf> = files.filter(|file| file.exists()).collect();
+    assert!(!files.is_empty(), "no release has a record {name}");
+    files.sort();
+    files
+}
+
+/// Fails unless this build has every fact that a release has recorded in its file `name`. While a release is
+/// being recorded, writes that file instead.
+#[track_caller]
+pub fn hold(name: &str, facts_of: impl FnOnce(&Build) -> Facts) {
+    if let Some((build, folder)) = recording() {
+        return write_facts(&folder.join(name), &facts_of(&build));
+    }
+    let facts = facts_of(&Build::current());
+    for record in records(name) {
+        assert_holds(&record, &facts);
+    }
+}
+
+#[track_caller]
+pub fn write_facts(record: &Path, facts: &Facts) {
+    assert!(!facts.is_empty(), "nothing to record in {}", record.display());
+    let lines: String = facts.iter().flat_map(|fact| [fact, "\n"]).collect();
+    fs::write(record, lines).expect("a file of the source tree");
+}
+
+/// Fails unless each line of `record` is among the facts.
+#[track_caller]
+pub fn assert_holds(record: &Path, facts: &Facts) {
+    let recorded = fs::read_to_string(record).expect("a record");
+    let broken = broken(&recorded, facts);
+    assert!(
+        broken.is_empty(),
+        "this build breaks {}:\n{}",
+        record.display(),
+        broken.join("\n")
+    );
+}
+
+/// The recorded lines that do not hold, each with the new facts that differ from it in the last word only.
+pub fn broken(recorded: &str, facts: &Facts) -> Vec<String> {
+    let recorded: BTreeSet<&str> = recorded.lines().collect();
+    let subject = |fact: &str| fact.rsplit_once(' ').map(|(subject, _)| subject.to_owned());
+    let mut lines = Vec::new();
+    for gone in recorded.iter().filter(|fact| !facts.contains(**fact)) {
+        lines.push(format!("- {gone}"));
+        let added = facts.iter().filter(|fact| !recorded.contains(fact.as_str()));
+        let instead = added.filter(|fact| subject(fact) == subject(gone));
+        lines.extend(instead.map(|fact| format!("+ {fact}")));
+    }
+    lines
+}
+
+/// Each scalar and each empty list or object in a document, with its path after `prefix`.
+pub fn leaves<'a>(prefix: &str, value: &'a Value) -> Vec<(String, &'a Value)> {
+    match value {
+        Value::Object(fields) if !fields.is_empty() => fields
+            .iter()
+            .flat_map(|(name, field)| leaves(&format!("{prefix}.{name}"), field))
+            .collect(),
+        Value::Array(items) if !items.is_empty() => items
+            .iter()
+            .enumerate()
+            .flat_map(|(index, item)| leaves(&format!("{prefix}[{index}]"), item))
+            .collect(),
+        _ => vec![(prefix.to_owned(), value)],
+    }
+}
+
+/// `PATH = VALUE` for each leaf of a document.
+pub fn values(prefix: &str, value: &Value) -> Facts {
+    let leaves = leaves(prefix, value).into_iter();
+    leaves.map(|(path, leaf)| format!("{path} = {leaf}")).collect()
+}
+
+/// The type at each path of a document, with `[]` for every item of a list.
+pub fn shape(subject: &str, document: &Value) -> Facts {
+    let index = Regex::new(r"\[\d+\]").expect("a pattern");
+    let fact = |(path, leaf): (String, &Value)| {
+        let path = index.replace_all(&path, "[]");
+        let is_discriminant = DISCRIMINANTS.contains(&path.rsplit('.').next()?);
+        let kind = match leaf {
+            Value::String(_) if is_discriminant => return Some(format!("{subject}: {path} = {leaf}")),
+            Value::String(_) => "string",
+            Value::Number(_) => "number",
+            Value::Bool(_) => "boolean",
+            Value::Null | Value::Array(_) | Value::Object(_) => return None,
+        };
+        Some(format!("{subject}: {path} is a {kind}"))
+    };
+    leaves("", document).into_iter().filter_map(fact).collect()
+}
+
+/// The documents of a YAML stream, without the empty ones.
+#[track_caller]
+pub fn documents(yaml: &str) -> Vec<Value> {
+    let parse = |text: &str| serde_yaml::from_str::<Value>(text).expect("YAML");
+    yaml.split("\n---\n")
+        .map(parse)
+        .filter(Value::is_object)
+        .collect()
+}
+
+/// Writes the folders `data` and `topics` of `home` to a `.tar.zst`, with the times of their files.
+#[track_caller]
+pub fn pack(home: &Path, archive: &Path) {
+    let write = || {
+        let mut tar = tar::Builder::new(zstd::Encoder::new(File::create(archive)?, 19)?);
+        for folder in ["data", "topics"] {
+            tar.append_dir_all(folder, home.join(folder))?;
+        }
+        tar.into_inner()?.finish()
+    };
+    write().unwrap_or_else(|e| panic!("cannot write {}: {e}", archive.display()));
+}
+
+#[track_caller]
+pub fn unpack(archive: &Path, home: &Path) {
+    let read = || tar::Archive::new(zstd::Decoder::new(File::open(archive)?)?).unpack(home);
+    read().unwrap_or_else(|e| panic!("cannot unpack {}: {e}", archive.display()));
+}
+
+/// The types, labels and buckets on a page of metrics, by the names that queries use.
+pub fn metrics(page: &str) -> Facts {
+    let label = Regex::new(r#"(\w+)="((?:[^"\\]|\\.)*)""#).expect("a pattern");
+    let (mut facts, mut kind) = (Facts::new(), "");
+    for line in page.lines() {
+        if let Some(family) = line.strip_prefix("# TYPE ") {
+            // OpenMetrics has a type for what is a gauge in the text format, and spells bounds otherwise.
+            kind = match family.rsplit(' ').next().unwrap_or_default() {
+                "info" => "gauge",
+                kind => kind,
+            };
+        } else if let Some((name, rest)) = line.split_once(['{', ' ']).filter(|(name, _)| *name != "#") {
+            facts.insert(format!("{name} is a {kind}"));
+            facts.extend(label.captures_iter(rest).map(|found| match &found[1] {
+                "le" => format!("{name} has bucket {}", found[2].parse::<f64>().expect("a bound")),
+                label => format!("{name} has label {label}"),
+            }));
+        }
+    }
+    facts
+}

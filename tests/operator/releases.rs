@@ -1,0 +1,193 @@
+//! Topics and KafkaClusters as the operator of a release left them: this build's CRDs keep every field, and
+//! its operator reconciles them.
+use std::path::Path;
+
+use kafka_protocol::messages::FindCoordinatorRequest;
+use serde_json::{Value, json};
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_protocol::client::{Client, ClientRecord};
+
+use crate::running::{NAMESPACE, TIMEOUT, apply, condition, kubectl, pause, ready, topic};
+use crate::support::kafka::Kafka;
+use crate::support::kube::KubeApi;
+use crate::support::ports::free_port;
+use crate::support::process::ProcessGuard;
+use crate::support::releases::{Build, recording, records, values};
+use crate::support::temp::TempDir;
+use crate::support::tidemark::Tidemark;
+use crate::support::wait::{eventually, until};
+
+const DAY_MS: i64 = 86_400_000;
+
+#[test]
+fn stored_resources_are_kept_whole_and_reconciled() {
+    let (kube, kafka) = (KubeApi::start(), Kafka::start(&[]));
+    kube.kubectl(["create", "namespace", NAMESPACE]).run();
+    if let Some((build, folder)) = recording() {
+        return record(&build, &kube, &kafka, &folder.join("resources.json"));
+    }
+    let build = Build::current();
+    install_crds(&build, &kube);
+    let mut stored: Vec<Value> = Vec::new();
+    for file in records("resources.json") {
+        let release = file.parent().and_then(Path::file_name).unwrap().to_string_lossy();
+        // Names get the release as a suffix, so that those of all releases fit into one namespace.
+        let text = std::fs::read_to_string(&file)
+            .unwrap()
+            .replace("-stored", &format!("-{release}"));
+        let text = text.replace("BOOTSTRAP", kafka.bootstrap());
+        stored.extend(serde_json::from_str::<Vec<Value>>(&text).unwrap());
+    }
+    for resource in &stored {
+        let kept = restore(&kube, resource);
+        let mut lost = &values("", resource) - &values("", &kept);
+        // kubectl writes its own annotation anew.
+        lost.retain(|fact| !fact.contains("last-applied-configuration") && !fact.ends_with(" = null"));
+        assert!(lost.is_empty(), "{lost:#?}");
+    }
+
+    // Storage is empty, so a Topic that is reconciled gets a topic with another id.
+    let home = TempDir::new("release");
+    let engine = Tidemark::engine(home.path(), &[]);
+    let _operator = start_operator(&build, &kube, &engine);
+    let is_active =
+        |resource: &&Value| resource["kind"] == "Topic" && condition(resource, "Paused") != "True/Paused";
+    for resource in stored.iter().filter(is_active) {
+        eventually("a stored Topic to be reconciled", TIMEOUT, || {
+            let now = topic(&kube, resource["metadata"]["name"].as_str().unwrap());
+            let is_new = now["status"]["topicId"] != resource["status"]["topicId"];
+            (is_new && condition(&now, "Ready") == "True/Applied")
+                .then_some(())
+                .ok_or(now)
+        });
+    }
+}
+
+/// Creates a resource with its status; returns what the API server has then.
+fn restore(kube: &KubeApi, resource: &Value) -> Value {
+    let send = |verb: &[&str], object: &Value| -> Value {
+        let kubectl = kube.kubectl(verb.iter().copied()).args(["-f", "-", "-o", "json"]);
+        serde_json::from_str(&kubectl.run_with(object.to_string().as_bytes())).unwrap()
+    };
+    send(&["create"], resource);
+    let status = json!({"apiVersion": resource["apiVersion"], "kind": resource["kind"], "status": resource["status"],
+        "metadata": {"name": resource["metadata"]["name"], "namespace": NAMESPACE}});
+    // As the operator of the release wrote it: a condition can be removed only by its field manager.
+    let manager = "--field-manager=tidemark-operator";
+    send(
+        &["apply", "--server-side", "--subresource=status", manager],
+        &status,
+    )
+}
+
+/// Returns the names of the CRDs.
+fn install_crds(build: &Build, kube: &KubeApi) -> Vec<String> {
+    let crds = build.tidemark(["crd"]).run();
+    let applied = kube.kubectl(["apply", "--server-side", "-f", "-", "-o", "name"]);
+    let applied = applied.run_with(crds.as_bytes());
+    kube.kubectl([
+        "wait",
+        "--for=condition=Established",
+        "--timeout=300s",
+        "crd",
+        "--all",
+    ])
+    .run();
+    applied
+        .lines()
+        .filter_map(|line| Some(line.split_once('/')?.1.to_owned()))
+        .collect()
+}
+
+fn start_operator(build: &Build, kube: &KubeApi, engine: &Tidemark) -> ProcessGuard {
+    build
+        .tidemark([
+            "operator",
+            "--namespace",
+            NAMESPACE,
+            "--lease-namespace",
+            NAMESPACE,
+        ])
+        .args([
+            "--identity",
+            "operator",
+            "--control",
+            &format!("http://{}", engine.control()),
+        ])
+        .args(["--probes", &format!("127.0.0.1:{}", free_port())])
+        .env("KUBECONFIG", kube.kubeconfig())
+        .spawn(kube.home())
+}
+
+fn record(build: &Build, kube: &KubeApi, kafka: &Kafka, file: &Path) {
+    let crds = install_crds(build, kube);
+    let home = TempDir::new("release");
+    let engine = Tidemark::engine_by(build.tidemark(["engine"]), home.path(), &[]);
+    let mut operator = start_operator(build, kube, &engine);
+    let overrides = "{partitions: 3, deletionPolicy: Delete, config: {retention.ms: 30d, retention.bytes: 2Gi}, \
+        partitionConfig: [{partition: 1, config: {retention.ms: 20d}}], \
+        readers: {headroom: 20m, required: [billing], ignored: [{group: 'tmp-*', reason: ad hoc}]}}";
+    apply(kube, "orders-stored", overrides);
+    ready(kube, "orders-stored", "True/Applied");
+    lower(
+        kube,
+        engine.bootstrap(),
+        "blocked-stored",
+        json!({}),
+        "SlowReader",
+    );
+    lower(
+        kube,
+        engine.bootstrap(),
+        "clamped-stored",
+        json!({"readers": {"onLoss": "Clamp"}}),
+        "Clamped",
+    );
+    lower(kube, engine.bootstrap(), "paused-stored", json!({}), "SlowReader");
+    pause(kube, "paused-stored", true);
+    until("the pause", TIMEOUT, || {
+        condition(&topic(kube, "paused-stored"), "Paused") == "True/Paused"
+    });
+    if crds.iter().any(|crd| crd.starts_with("kafkaclusters")) {
+        let cluster = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "KafkaCluster",
+            "metadata": {"name": "prod-stored", "namespace": NAMESPACE},
+            "spec": {"bootstrapServers": [kafka.bootstrap()], "mode": "Manage", "poll": "1s"}});
+        kube.apply(&cluster.to_string());
+        let spec = json!({"clusterRef": {"name": "prod-stored"}, "readers": {"onLoss": "Clamp"}});
+        lower(kube, kafka.bootstrap(), "on-kafka-stored", spec, "Clamped");
+    }
+    operator.stop();
+
+    let list = kubectl(kube, ["get", &crds.join(","), "-o", "json"]).run();
+    let mut list: Value = serde_json::from_str(&list.replace(kafka.bootstrap(), "BOOTSTRAP")).unwrap();
+    for resource in list["items"].as_array_mut().unwrap() {
+        let metadata = resource["metadata"].as_object_mut().unwrap();
+        // The API server sets these anew.
+        metadata.retain(|field, _| {
+            !["creationTimestamp", "generation", "resourceVersion", "uid"].contains(&&**field)
+        });
+    }
+    std::fs::write(file, format!("{:#}\n", list["items"])).unwrap();
+}
+
+/// Lowers a Topic from a week to a day while `billing` has not read records that are two days old.
+fn lower(kube: &KubeApi, bootstrap: &str, name: &str, mut spec: Value, reason: &str) {
+    spec["config"] = json!({"retention.ms": "7d"});
+    apply(kube, name, &spec.to_string());
+    ready(kube, name, "True/Applied");
+    let batch = vec![ClientRecord::new(SystemClock::new().wall_ms() - 2 * DAY_MS, "unread"); 10];
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    eventually("a leader and a coordinator", TIMEOUT, || {
+        runtime.block_on(async {
+            let mut client = Client::connect(bootstrap, "app").await?;
+            // The first search for a group's coordinator creates it.
+            let search = FindCoordinatorRequest::default().with_key("billing".into());
+            client.call(3, &search).await?;
+            client.produce(name, 0, &batch).await?;
+            client.commit("billing", name, 0, 3).await
+        })
+    });
+    spec["config"] = json!({"retention.ms": "1d"});
+    apply(kube, name, &spec.to_string());
+    ready(kube, name, &format!("False/{reason}"));
+}

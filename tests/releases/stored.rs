@@ -1,0 +1,365 @@
+//! What a release stored opens whole.
+//!
+//! Records age and commits expire, so a directory is opened in this process, with a clock that stands at the
+//! time of its recording.
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use kafka_protocol::messages::describe_producers_request::TopicRequest;
+use kafka_protocol::messages::{
+    DescribeProducersRequest, ListGroupsRequest, MetadataRequest, OffsetFetchRequest, TopicName,
+};
+use serde_json::{Value, json};
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_engine::Engine;
+use tidemark_engine::config::EngineConfig;
+use tidemark_kafka::apply::managed::ManagedTopics;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::resource::kafka_cluster::KafkaCluster;
+use tidemark_operator::resource::topic::Topic;
+use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
+use tokio::runtime::Runtime;
+use tokio_util::sync::CancellationToken;
+
+use crate::clients::{Connection, DAY_MS, text};
+use crate::site::{Site, declare, manifest, status_file, until_reason};
+use crate::support::manual_clock::ManualClock;
+use crate::support::releases::{
+    Build, Facts, assert_holds, leaves, pack, recording, records, unpack, values, write_facts,
+};
+use crate::support::temp::TempDir;
+use crate::support::tidemark::{Tidemark, request, tidemark};
+use crate::support::wait::{TIMEOUT, until};
+
+const OUT_OF_ORDER_SEQUENCE_NUMBER: i16 = 45;
+const POLICY_VIOLATION: i16 = 44;
+
+/// Fields that are for people, or computed from other fields, the clock or the machine.
+const NOT_STORED: &[&str] = &[
+    "atMs",
+    "behindMs",
+    "freeBytes",
+    "headroomBytes",
+    "headroomMs",
+    "leastHeadroomMs",
+    "message",
+    "nextPassMs",
+    "slowest",
+    "totalBytes",
+    "volumeBytes",
+];
+
+/// This build's engine on a directory of a release.
+pub struct Opened {
+    runtime: Runtime,
+    engine: Arc<Engine>,
+    clock: Arc<ManualClock>,
+    stop: CancellationToken,
+    pub kafka: Connection,
+    pub home: TempDir,
+}
+
+impl Opened {
+    pub fn new(archive: &Path) -> Self {
+        let home = TempDir::new("stored");
+        unpack(archive, home.path());
+        let recorded_ms = std::fs::read_to_string(sibling(archive, "clock")).unwrap();
+        let clock = Arc::new(ManualClock::at(recorded_ms.trim().parse().unwrap()));
+        let mut config = EngineConfig::new(home.join("data"));
+        config.listen = ([127, 0, 0, 1], 0).into();
+        config.control = Some(([127, 0, 0, 1], 0).into());
+        config.clock = clock.clone();
+        let runtime = Runtime::new().unwrap();
+        let engine = runtime.block_on(Engine::start(config)).unwrap();
+        Self {
+            kafka: Connection::open(&engine.listening().unwrap().to_string()),
+            stop: CancellationToken::new(),
+            runtime,
+            engine,
+            clock,
+            home,
+        }
+    }
+
+    /// Reconciles the manifests from here on, as `tidemark run` does.
+    pub fn start_operator(&self) {
+        let settings = DirectorySettings::new(self.home.join("topics"), self.home.join("data/status"));
+        let _entered = self.runtime.enter();
+        let storage = Arc::new(ControlClient::new(&self.control(), None).unwrap());
+        let source = DirectorySource::new(settings, storage, self.clock.clone(), Arc::new(drop));
+        self.runtime.spawn(source.run(self.stop.clone()));
+    }
+
+    fn control(&self) -> String {
+        self.engine.control_address().unwrap().to_string()
+    }
+
+    /// Of partition 0 after a retention pass: `retention.ms` in whole days, and the log start.
+    pub fn retained(&self, topic: &str) -> (i64, i64) {
+        let pass = request(&self.control(), "POST", "/v1/retention/pass", None, None).unwrap();
+        assert_eq!(pass.json(200)["held"], Value::Null);
+        let topic = get(&self.control(), &format!("/v1/topics/{topic}"));
+        let in_force = &topic["inForce"];
+        let is_clamped = in_force["partitionConfig"][0]["partition"] == 0;
+        let layer = if is_clamped {
+            &in_force["partitionConfig"][0]
+        } else {
+            in_force
+        };
+        let retention = layer["config"]["retention.ms"]["value"].as_str().unwrap();
+        let log_start = topic["partitions"][0]["logStart"].as_i64().unwrap();
+        (retention.parse::<i64>().unwrap() / DAY_MS, log_start)
+    }
+}
+
+impl Drop for Opened {
+    fn drop(&mut self) {
+        self.stop.cancel();
+        self.runtime.block_on(self.engine.shutdown());
+    }
+}
+
+/// `stopped.txt` for `stopped.tar.zst`.
+fn sibling(archive: &Path, extension: &str) -> PathBuf {
+    archive.with_extension("").with_extension(extension)
+}
+
+fn get(control: &str, path: &str) -> Value {
+    request(control, "GET", path, None, None).unwrap().json(200)
+}
+
+#[test]
+fn data_directories_of_a_clean_stop_open_whole() {
+    open_whole("stopped.tar.zst", |run| assert!(run.stop().success()));
+}
+
+#[test]
+fn data_directories_of_a_kill_open_whole() {
+    open_whole("killed.tar.zst", Tidemark::kill);
+}
+
+fn open_whole(name: &str, end: fn(&mut Tidemark)) {
+    if let Some((build, folder)) = recording() {
+        return record(&build, &folder.join(name), end);
+    }
+    for archive in records(name) {
+        // Reading makes a reader, so each part has a copy of its own.
+        let mut opened = Opened::new(&archive);
+        assert_holds(
+            &sibling(&archive, "txt"),
+            &content(&opened.control(), &mut opened.kafka),
+        );
+        let mut opened = Opened::new(&archive);
+        the_producer_goes_on(&mut opened);
+        pending_changes_wait_for_their_readers(&mut opened);
+        the_kept_topic_is_guarded_and_handed_back(&mut opened);
+
+        let home = TempDir::new("at-rest");
+        unpack(&archive, home.path());
+        tidemark(["inspect", "data", "--verify"])
+            .directory(home.path())
+            .run();
+    }
+}
+
+/// The measure is what the release itself finds in the directory: what any restart forgets is not lost by an
+/// upgrade.
+fn record(build: &Build, archive: &Path, end: fn(&mut Tidemark)) {
+    let mut site = Site::start(build);
+    site.remove_kept();
+    site.run.pass();
+    end(&mut site.run);
+    pack(site.home.path(), archive);
+    let now_ms = SystemClock::new().wall_ms();
+    std::fs::write(sibling(archive, "clock"), format!("{now_ms}\n")).unwrap();
+    let engine = Tidemark::engine_by(build.tidemark(["engine"]), site.home.path(), &[]);
+    let content = content(engine.control(), &mut Connection::open(engine.bootstrap()));
+    write_facts(&sibling(archive, "txt"), &content);
+}
+
+/// All that an engine shows of its data directory.
+fn content(control: &str, kafka: &mut Connection) -> Facts {
+    let metadata = kafka.send(12, &MetadataRequest::default().with_topics(None));
+    let mut facts = Facts::from([format!("cluster id {}", metadata.cluster_id.unwrap())]);
+    let topics = metadata
+        .topics
+        .into_iter()
+        .map(|topic| topic.name.unwrap().to_string());
+    let topics: Vec<String> = topics.filter(|topic| !topic.starts_with("__")).collect();
+    for topic in &topics {
+        for (subject, path) in [("topic", ""), ("readers of", "/readers")] {
+            let document = get(control, &format!("/v1/topics/{topic}{path}"));
+            facts.extend(
+                leaves(&format!("{subject} {topic} "), &document)
+                    .into_iter()
+                    .filter_map(stored),
+            );
+        }
+    }
+    for group in kafka.send(5, &ListGroupsRequest::default()).groups {
+        let name = group.group_id.as_str();
+        facts.insert(format!("group {name} has type {:?}", group.group_type.as_str()));
+        facts.insert(format!(
+            "group {name} has protocol type {:?}",
+            group.protocol_type.as_str()
+        ));
+        let all = OffsetFetchRequest::default()
+            .with_group_id(group.group_id.clone())
+            .with_topics(None);
+        for topic in kafka.send(7, &all).topics {
+            for partition in &topic.partitions {
+                let commit = json!([partition.committed_offset, partition.metadata.as_deref()]);
+                let (topic, index) = (topic.name.as_str(), partition.partition_index);
+                facts.insert(format!("group {name} on {topic}-{index} committed {commit}"));
+            }
+        }
+    }
+    facts.insert(format!("producer of wire {:?}", producer(kafka)));
+    let metrics = request(control, "GET", "/metrics", None, None).unwrap().body;
+    let losses = metrics
+        .lines()
+        .filter(|line| line.contains("loss_accepted_records_total{"));
+    facts.extend(losses.filter(|line| !line.ends_with(" 0")).map(str::to_owned));
+    for topic in &topics {
+        let log_start = get(control, &format!("/v1/topics/{topic}"))["partitions"][0]["logStart"].as_i64();
+        facts.extend(batches(kafka, topic, log_start.unwrap()));
+    }
+    facts
+}
+
+/// The fact of a field, unless it is not stored or says nothing.
+fn stored((path, value): (String, &Value)) -> Option<String> {
+    if path.split('.').any(|field| NOT_STORED.contains(&field)) || value.is_null() {
+        return None;
+    }
+    // The limit of a clamp follows the clock.
+    let limit = value.as_str().and_then(|text| text.parse::<i64>().ok());
+    if let Some(ms) = limit.filter(|ms| path.contains("retention.ms") && *ms > 0 && ms % DAY_MS != 0) {
+        return Some(format!("{path} in whole days = {}", ms / DAY_MS));
+    }
+    Some(format!("{path} = {value}"))
+}
+
+/// The records of partition 0, ten to a fact.
+fn batches(kafka: &mut Connection, topic: &str, log_start: i64) -> Facts {
+    let mut records = kafka.fetch(topic, log_start);
+    while let Some(next) = records.last().map(|last| last.offset + 1) {
+        match kafka.fetch(topic, next) {
+            more if more.is_empty() => break,
+            more => records.extend(more),
+        }
+    }
+    let shown = |bytes: &Option<bytes::Bytes>| bytes.as_deref().unwrap_or(b"-").escape_ascii().to_string();
+    let fact = |batch: &[tidemark_protocol::client::ClientRecord]| {
+        let pairs = batch
+            .iter()
+            .map(|record| format!("{}: {}", shown(&record.key), shown(&record.value)));
+        let (first, pairs) = (&batch[0], pairs.collect::<Vec<_>>().join(", "));
+        format!(
+            "records of {topic} from {:02} at {}: {pairs}",
+            first.offset, first.timestamp_ms
+        )
+    };
+    records.chunks(10).map(fact).collect()
+}
+
+/// Id and last sequence of the idempotent producer.
+fn producer(kafka: &mut Connection) -> (i64, i32) {
+    let topic = TopicRequest::default()
+        .with_name(TopicName(text("wire")))
+        .with_partition_indexes(vec![0]);
+    let response = kafka.send(0, &DescribeProducersRequest::default().with_topics(vec![topic]));
+    let producer = &response.topics[0].partitions[0].active_producers[0];
+    (producer.producer_id.0, producer.last_sequence)
+}
+
+fn the_producer_goes_on(opened: &mut Opened) {
+    let (kafka, now_ms) = (&mut opened.kafka, opened.clock.wall_ms());
+    let (id, _) = producer(kafka);
+    let results = [2, 3, 9].map(|sequence| kafka.produce_in_sequence("wire", id, sequence, now_ms));
+    assert_eq!(results, [Ok(2), Ok(3), Err(OUT_OF_ORDER_SEQUENCE_NUMBER)]);
+    assert!(kafka.new_producer_id() > id);
+}
+
+fn pending_changes_wait_for_their_readers(opened: &mut Opened) {
+    let home = opened.home.path().to_owned();
+    let identity = |topic| {
+        let metadata = status_file(&home, topic).unwrap()["metadata"].take();
+        ["uid", "generation", "creationTimestamp"].map(|field| metadata[field].clone())
+    };
+    let before = ["orders", "blocked", "clamped"].map(identity);
+    opened.start_operator();
+    // Once a later Topic is reconciled, the stored ones have been too.
+    declare(&home, &manifest("z", "1d", "Refuse"));
+    until_reason(&home, "z", "Ready", "Applied");
+    assert_eq!(
+        ["blocked", "paused"].map(|topic| opened.retained(topic)),
+        [(30, 0); 2]
+    );
+    assert_eq!(opened.retained("clamped"), (7, 20));
+
+    std::thread::scope(|scope| {
+        let member = scope.spawn(|| opened.kafka.commit_as_classic_member("billing", "blocked", 100));
+        until("the delay of the first rebalance to pass", TIMEOUT, || {
+            opened.clock.advance_ms(200);
+            member.is_finished()
+        });
+    });
+    opened.kafka.commit_as_consumer_member("reports", "clamped", 100);
+    declare(&home, &manifest("paused", "5d", "Refuse"));
+    for topic in ["blocked", "clamped", "paused"] {
+        until("the change to be applied", TIMEOUT, || {
+            opened.clock.advance_ms(1_000);
+            opened.retained(topic) == (5, 50)
+        });
+        until_reason(&home, topic, "Ready", "Applied");
+    }
+    assert_eq!(["orders", "blocked", "clamped"].map(identity), before);
+}
+
+fn the_kept_topic_is_guarded_and_handed_back(opened: &mut Opened) {
+    assert_eq!(opened.kafka.delete_topic("kept"), POLICY_VIOLATION);
+    declare(opened.home.path(), &manifest("kept", "31d", "Refuse"));
+    until_reason(opened.home.path(), "kept", "Ready", "Applied");
+    assert_eq!(opened.retained("kept"), (31, 0));
+    // A topic that no Topic ever declared is its clients' own.
+    opened.kafka.commit("slow", "wire", 0);
+    assert_eq!(opened.kafka.delete_topic("wire"), 0);
+}
+
+/// `tests/cluster/releases.rs` records these directories, and runs on them.
+#[test]
+fn directories_of_run_with_kafka_are_read_whole() {
+    for archive in records("run-kafka.tar.zst") {
+        let home = TempDir::new("run-kafka");
+        unpack(&archive, home.path());
+        let status = tidemark(["status", "--data", "data", "-o", "json"]).directory(home.path());
+        let status = serde_json::from_str(&status.run()).unwrap();
+        assert_holds(&sibling(&archive, "txt"), &values("", &status));
+
+        let managed = ManagedTopics::open(&home.join("data/cluster.store")).unwrap();
+        assert!(managed.get("blocked").pending.is_some());
+        assert!(managed.get("blocked").owned_keys.contains("retention.ms"));
+        assert!(managed.get("clamped").clamped.is_some());
+        assert!(managed.get("paused").paused);
+        assert_eq!(managed.get("kept").retained_for.unwrap().name, "kept");
+    }
+}
+
+/// `tests/operator/releases.rs` records these resources, and has an API server and an operator take them.
+#[test]
+fn stored_resources_are_read_whole() {
+    for file in records("resources.json") {
+        let resources: Vec<Value> = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+        for stored in resources {
+            let read = if stored["kind"] == "Topic" {
+                json!(serde_json::from_value::<Topic>(stored.clone()).unwrap())
+            } else {
+                json!(serde_json::from_value::<KafkaCluster>(stored.clone()).unwrap())
+            };
+            let mut lost = &values("", &stored) - &values("", &read);
+            lost.retain(|fact| !fact.ends_with(" = null"));
+            assert!(lost.is_empty(), "{}: {lost:#?}", file.display());
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! A program that was written against a release keeps working: a build may add facts, and loses none.
+mod command_line;
+mod files;
+mod responses;
+mod schemas;
+
+use crate::support::releases::{Facts, broken, hold};
+
+#[test]
+fn commands_flags_variables_and_defaults() {
+    hold("command-line.txt", command_line::commands);
+}
+
+#[test]
+fn reasons() {
+    hold("reasons.txt", command_line::reasons);
+}
+
+#[test]
+fn fields_of_the_crds() {
+    hold("crds.txt", schemas::crds);
+}
+
+#[test]
+fn routes_and_schemas_of_the_control_api() {
+    hold("control-api.txt", schemas::control_api);
+}
+
+#[test]
+fn exit_codes_statuses_and_json() {
+    hold("responses.txt", responses::responses);
+}
+
+#[test]
+fn metrics() {
+    hold("metrics.txt", responses::metrics);
+}
+
+#[test]
+fn chart_values_and_kustomize_paths() {
+    hold("deploy.txt", files::deploy);
+}
+
+#[test]
+fn only_additions_are_allowed() {
+    let recorded = "--data default ./data\n--listen\n";
+    let of = |facts: &[&str]| {
+        broken(
+            recorded,
+            &facts.iter().map(ToString::to_string).collect::<Facts>(),
+        )
+    };
+    assert_eq!(of(&["--data default ./data", "--listen", "--new"]), [""; 0]);
+    assert_eq!(of(&["--data default ./data"]), ["- --listen"]);
+    assert_eq!(
+        of(&["--data default /data", "--listen"]),
+        ["- --data default ./data", "+ --data default /data"]
+    );
+}
