@@ -3,7 +3,7 @@
 //!
 //! Not asked at all: former leader epochs, since a single node that is restarted elects a new leader twice in
 //! Kafka and none here.
-use crate::script::Step;
+use crate::script::{Flaw, Step};
 
 /// A wanted difference.
 struct Wanted {
@@ -34,6 +34,22 @@ const WANTED: &[Wanted] = &[
             };
             let is_fetch = matches!(step, Step::Fetch { .. });
             is_fetch && kafka.1 == -1 && ours.1 >= 0 && kafka.0 == ours.0 && kafka.2 == ours.2
+        },
+    },
+    Wanted {
+        reason: "of a batch that claims LogAppendTime and is refused for its times, we name the records whose own \
+                 timestamp is out of range; Kafka takes the batch's largest for each (DefaultRecord) and names all",
+        is: |step, kafka, ours| {
+            let Step::Produce { batch, .. } = step else {
+                return false;
+            };
+            let (Some(kafka), Some(ours)) = (kafka.split_once(" bad "), ours.split_once(" bad ")) else {
+                return false;
+            };
+            let all: Vec<usize> = (0..batch.ages.len()).collect();
+            let refused_alike = kafka.0 == ours.0 && kafka.0.starts_with("32 ");
+            let claims_append_time = matches!(batch.flaw, Some(Flaw::AppendTimeBit));
+            claims_append_time && refused_alike && kafka.1 == format!("{all:?}") && ours.1 != "[]"
         },
     },
 ];
