@@ -2,7 +2,7 @@
 //!
 //! Each child leads a process group of its own, which is killed when the guard is dropped. When the whole
 //! test process is killed no destructor runs, so children also ask the kernel to be killed with their parent
-//! (`setpriv --pdeathsig`). The kernel means the parent *thread*, hence the one thread below that starts them
+//! (`PR_SET_PDEATHSIG`). The kernel means the parent *thread*, hence the one thread below that starts them
 //! all and lives as long as the process.
 use std::ffi::OsString;
 use std::fs::File;
@@ -13,7 +13,7 @@ use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::{LazyLock, Mutex, mpsc};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group, set_parent_process_death_signal};
 
 use super::wait::{TIMEOUT, eventually};
 
@@ -80,12 +80,17 @@ impl Start {
     }
 
     fn command(&self) -> Command {
-        let mut command = Command::new("setpriv");
-        command
-            .args(["--pdeathsig", "KILL", "--"])
-            .arg(&self.program)
-            .args(&self.args)
-            .process_group(0);
+        let mut command = Command::new(&self.program);
+        command.args(&self.args).process_group(0);
+        let die_with_parent = || Ok(set_parent_process_death_signal(Some(Signal::KILL))?);
+        // SAFETY: between fork and exec the closure makes one system call; it neither allocates nor locks.
+        #[allow(
+            unsafe_code,
+            reason = "the standard library has no safe way to run code before exec"
+        )]
+        unsafe {
+            command.pre_exec(die_with_parent);
+        }
         command.envs(self.env.iter().map(|(key, value)| (key, value)));
         if let Some(directory) = &self.directory {
             command.current_dir(directory);

@@ -14,31 +14,28 @@ pub struct Volume {
 }
 
 impl Volume {
-    /// In a folder of its own; `None` without the right to mount.
+    /// In a folder of its own.
     #[track_caller]
-    pub fn new(name: &str, megabytes: u32) -> Option<Self> {
+    pub fn new(name: &str, megabytes: u32) -> Self {
         let home = TempDir::new(name);
-        let mut volume = Self::on(home.path(), megabytes)?;
+        let mut volume = Self::on(home.path(), megabytes);
         volume._home = Some(home);
-        Some(volume)
+        volume
     }
 
-    /// On a folder that is made where it is not there; `None` without the right to mount.
+    /// On a folder that is made where it is not there.
     #[track_caller]
-    pub fn on(path: &Path, megabytes: u32) -> Option<Self> {
-        if !rustix::process::geteuid().is_root() {
-            println!("mounting needs root: this one is left out");
-            return None;
-        }
+    pub fn on(path: &Path, megabytes: u32) -> Self {
+        assert!(rustix::process::geteuid().is_root(), "mounting needs root");
         std::fs::create_dir_all(path).expect("a folder in our own");
         mount(
             path,
             &["-t", "tmpfs", "-o", &format!("size={megabytes}m"), "tmpfs"],
         );
-        Some(Self {
+        Self {
             path: path.to_path_buf(),
             _home: None,
-        })
+        }
     }
 
     pub fn path(&self) -> &Path {

@@ -16,8 +16,7 @@ use crate::leader_epochs::announced;
 use crate::scene::{DAY, Desired, MINUTE, Scene, T, code, http_get};
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{Tidemark, binary, refused, request, tidemark};
-use crate::support::volume::Volume;
+use crate::support::tidemark::{Tidemark, refused, request, tidemark};
 use crate::support::wait::{TIMEOUT, eventually};
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
@@ -52,40 +51,7 @@ async fn alive(scene: &Scene) -> u16 {
     reply.split(' ').nth(1).unwrap().parse().unwrap()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_refuses_records_and_frees_itself_once_retention_is_lowered() {
-    let Some(volume) = Volume::new("full-disk", 24) else {
-        return;
-    };
-    let data = volume.path().join("data");
-    let mut scene = Scene::with(|config| config.data = data).await;
-    let base = Desired::new()
-        .set("internal.segment.bytes", 600_000)
-        .set("retention.ms", -1);
-    scene.apply("t", &base).await;
-    for age in (1..=8).rev() {
-        let records = vec![ClientRecord::new(T - age * DAY, vec![b'v'; 50_000]); 10];
-        scene.kafka.produce("t", 0, &records).await.unwrap();
-    }
-    let filler = volume.fill();
-    scene.ready(200, "DiskFull").await;
-    assert_eq!(code(produce(&mut scene, "t").await).0, KAFKA_STORAGE_ERROR);
-    assert_eq!(scene.observe("t").await.health.reason, "DiskFull");
-    assert_eq!(scene.kafka.fetch("t", 0, 3, 0).await.unwrap()[0].offset, 3);
-    // The very change that frees it can still be recorded; and the pass does not wait for its turn.
-    let verdict = scene
-        .apply("t", &base.set("retention.ms", 2 * DAY + DAY / 2))
-        .await;
-    assert_eq!(verdict.reason, "SlowReader", "{}", verdict.message);
-    scene.kafka.fetch("t", 0, 80, 0).await.unwrap();
-    scene.ready(200, "Healthy").await;
-    assert_eq!(scene.log_start("t", 0).await, 60);
-    assert_eq!(produce(&mut scene, "t").await.unwrap(), 80);
-    std::fs::remove_file(filler).unwrap();
-    scene.engine.shutdown().await;
-}
-
-/// The same on a file system that only says so: nothing but records needs space.
+/// A file system that only says that it is full: nothing but records needs space.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_volume_without_space_refuses_records_and_takes_them_again() {
     let files = FaultyFiles::new(DiskFiles::shared());
@@ -127,64 +93,6 @@ async fn a_volume_without_space_refuses_records_and_takes_them_again() {
     })
     .await;
     assert_eq!(offset, 100);
-}
-
-/// F3: full to the last byte, killed, and no mark of a clean stop.
-#[test]
-fn an_engine_starts_on_a_full_disk_and_frees_it() {
-    let Some(volume) = Volume::new("full-at-start", 64) else {
-        return;
-    };
-    let mut engine = Tidemark::engine(volume.path(), &["--check-interval", "1h"]);
-    let body =
-        r#"{"partitions": 1, "config": {"internal.segment.bytes": "3000000", "retention.ms": "604800000"}}"#;
-    engine.http("PUT", "/v1/topics/t", Some(body)).json(200);
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .unwrap();
-    let bootstrap = engine.bootstrap().to_owned();
-    let now = std::time::SystemTime::now()
-        .duration_since(std::time::UNIX_EPOCH)
-        .unwrap();
-    let now = i64::try_from(now.as_millis()).unwrap();
-    let produce = |age_days: i64, count: usize| {
-        let bootstrap = bootstrap.clone();
-        runtime.block_on(async move {
-            let mut client = Client::connect(&bootstrap, "full").await.unwrap();
-            for _ in 0..count / 10 {
-                let record = ClientRecord::new(now - age_days * DAY, vec![b'v'; 29_000]);
-                client.produce("t", 0, &vec![record; 10]).await.unwrap();
-            }
-        });
-    };
-    produce(8, 100);
-    produce(8, 100);
-    produce(0, 50);
-    let segments = engine.get("/v1/topics/t/partitions/0/segments");
-    let bases: Vec<i64> = segments["segments"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|segment| segment["baseOffset"].as_i64().unwrap())
-        .collect();
-    assert_eq!(bases, [0, 100, 200]);
-    engine.kill();
-    volume.fill();
-    engine.start_unready();
-    engine.wait_ready();
-    let observed = eventually("retention to free the disk", TIMEOUT, || {
-        let observed = engine.get("/v1/topics/t");
-        let freed = observed["partitions"][0]["logStart"] == 200 && observed["health"]["reason"] == "Healthy";
-        if freed {
-            Ok(observed)
-        } else {
-            Err(observed.to_string())
-        }
-    });
-    assert_eq!(observed["partitions"][0]["logEnd"], 250);
-    produce(0, 10);
-    engine.kill();
 }
 
 /// F8: the mount turns read-only under a running engine and comes back.
@@ -322,7 +230,11 @@ async fn a_log_directory_that_is_gone_is_seen_and_so_is_its_return() {
 /// F1: a fresh volume as it is mounted: `lost+found` is accessible only to root.
 #[test]
 fn a_fresh_volume_with_lost_and_found_is_taken() {
-    use std::os::unix::fs::{MetadataExt, PermissionsExt};
+    start_beside_lost_and_found(tidemark(["engine"]));
+}
+
+fn start_beside_lost_and_found(program: Start) {
+    use std::os::unix::fs::PermissionsExt;
     let home = TempDir::new("fresh");
     let mut folders = Vec::new();
     for parent in ["data", "data/logs"] {
@@ -337,14 +249,6 @@ fn a_fresh_volume_with_lost_and_found_is_taken() {
     for folder in &folders {
         allow(folder, 0);
     }
-    // Root itself is kept out only without its powers.
-    let root = std::fs::metadata(home.path()).unwrap().uid() == 0;
-    let program = if root {
-        let powers = "--bounding-set=-dac_override,-dac_read_search";
-        Start::new("tidemark", "setpriv").args([powers, binary(), "engine"])
-    } else {
-        tidemark(["engine"])
-    };
     let mut engine = Tidemark::engine_by(program, home.path(), &[]);
     engine
         .http("PUT", "/v1/topics/t", Some(r#"{"partitions": 1}"#))
@@ -550,4 +454,107 @@ async fn a_start_without_a_file_descriptor_for_a_topic_id_fails() {
         matches!(&error, EngineError::Log(cause) if cause.is_passing()),
         "{error}"
     );
+}
+
+mod needs_root {
+    use super::*;
+    use crate::support::tidemark::binary;
+    use crate::support::volume::Volume;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root, to mount a small volume"]
+    async fn a_full_disk_refuses_records_and_frees_itself_once_retention_is_lowered() {
+        let volume = Volume::new("full-disk", 24);
+        let data = volume.path().join("data");
+        let mut scene = Scene::with(|config| config.data = data).await;
+        let base = Desired::new()
+            .set("internal.segment.bytes", 600_000)
+            .set("retention.ms", -1);
+        scene.apply("t", &base).await;
+        for age in (1..=8).rev() {
+            let records = vec![ClientRecord::new(T - age * DAY, vec![b'v'; 50_000]); 10];
+            scene.kafka.produce("t", 0, &records).await.unwrap();
+        }
+        let filler = volume.fill();
+        scene.ready(200, "DiskFull").await;
+        assert_eq!(code(produce(&mut scene, "t").await).0, KAFKA_STORAGE_ERROR);
+        assert_eq!(scene.observe("t").await.health.reason, "DiskFull");
+        assert_eq!(scene.kafka.fetch("t", 0, 3, 0).await.unwrap()[0].offset, 3);
+        // The very change that frees it can still be recorded; and the pass does not wait for its turn.
+        let verdict = scene
+            .apply("t", &base.set("retention.ms", 2 * DAY + DAY / 2))
+            .await;
+        assert_eq!(verdict.reason, "SlowReader", "{}", verdict.message);
+        scene.kafka.fetch("t", 0, 80, 0).await.unwrap();
+        scene.ready(200, "Healthy").await;
+        assert_eq!(scene.log_start("t", 0).await, 60);
+        assert_eq!(produce(&mut scene, "t").await.unwrap(), 80);
+        std::fs::remove_file(filler).unwrap();
+        scene.engine.shutdown().await;
+    }
+
+    /// F3: full to the last byte, killed, and no mark of a clean stop.
+    #[test]
+    #[ignore = "needs root, to mount a small volume"]
+    fn an_engine_starts_on_a_full_disk_and_frees_it() {
+        let volume = Volume::new("full-at-start", 64);
+        let mut engine = Tidemark::engine(volume.path(), &["--check-interval", "1h"]);
+        let body = r#"{"partitions": 1, "config": {"internal.segment.bytes": "3000000", "retention.ms": "604800000"}}"#;
+        engine.http("PUT", "/v1/topics/t", Some(body)).json(200);
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
+        let bootstrap = engine.bootstrap().to_owned();
+        let now = std::time::SystemTime::now()
+            .duration_since(std::time::UNIX_EPOCH)
+            .unwrap();
+        let now = i64::try_from(now.as_millis()).unwrap();
+        let produce = |age_days: i64, count: usize| {
+            let bootstrap = bootstrap.clone();
+            runtime.block_on(async move {
+                let mut client = Client::connect(&bootstrap, "full").await.unwrap();
+                for _ in 0..count / 10 {
+                    let record = ClientRecord::new(now - age_days * DAY, vec![b'v'; 29_000]);
+                    client.produce("t", 0, &vec![record; 10]).await.unwrap();
+                }
+            });
+        };
+        produce(8, 100);
+        produce(8, 100);
+        produce(0, 50);
+        let segments = engine.get("/v1/topics/t/partitions/0/segments");
+        let bases: Vec<i64> = segments["segments"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|segment| segment["baseOffset"].as_i64().unwrap())
+            .collect();
+        assert_eq!(bases, [0, 100, 200]);
+        engine.kill();
+        volume.fill();
+        engine.start_unready();
+        engine.wait_ready();
+        let observed = eventually("retention to free the disk", TIMEOUT, || {
+            let observed = engine.get("/v1/topics/t");
+            let freed =
+                observed["partitions"][0]["logStart"] == 200 && observed["health"]["reason"] == "Healthy";
+            if freed {
+                Ok(observed)
+            } else {
+                Err(observed.to_string())
+            }
+        });
+        assert_eq!(observed["partitions"][0]["logEnd"], 250);
+        produce(0, 10);
+        engine.kill();
+    }
+
+    /// Root itself is kept out only without its capabilities.
+    #[test]
+    #[ignore = "needs root and setpriv"]
+    fn a_lost_and_found_that_is_closed_to_root_is_no_obstacle() {
+        let without = "--bounding-set=-dac_override,-dac_read_search";
+        start_beside_lost_and_found(Start::new("tidemark", "setpriv").args([without, binary(), "engine"]));
+    }
 }

@@ -17,6 +17,7 @@ use kafka_protocol::messages::{
     CreateTopicsRequest, DescribeConfigsRequest, DescribeGroupsRequest, GroupId, MetadataRequest,
     OffsetCommitRequest, OffsetFetchRequest, ProduceRequest,
 };
+use rustix::process::{Resource, getrlimit, setrlimit};
 use tidemark::log::batch::{BatchHeader, attributes, encode};
 use tidemark::log::compression::{Codec, compress};
 use tidemark::log::records::RecordWriter;
@@ -34,6 +35,13 @@ use crate::support::wait::eventually;
 
 /// Only a hang takes so long.
 const DEADLINE: Duration = Duration::from_secs(300);
+
+/// Many machines start a process with 1,024 files, fewer than the connections of a test.
+fn allow_many_files() {
+    let mut files = getrlimit(Resource::Nofile);
+    files.current = files.maximum;
+    setrlimit(Resource::Nofile, files).unwrap();
+}
 
 /// The most memory that the process has had so far.
 fn peak_mib(engine: &mut Tidemark) -> u64 {
@@ -222,6 +230,7 @@ async fn short_requests_for_long_answers_stay_within_the_memory_there_is() {
 /// Half of a frame costs no more than a few KiB, however many there are.
 #[tokio::test]
 async fn half_frames_are_not_kept_without_room_for_them() {
+    allow_many_files();
     let home = TempDir::new("half-frames");
     let mut engine = Tidemark::engine(home.path(), &["--memory", "1Gi"]);
     let mut client = Client::connect(engine.bootstrap(), "honest").await.unwrap();
@@ -276,8 +285,10 @@ async fn one_byte_after_a_large_request_does_not_keep_its_buffer() {
 #[tokio::test]
 async fn partitions_take_records_however_few_files_a_process_may_have() {
     const PARTITIONS: i32 = 60;
+    allow_many_files();
     let home = TempDir::new("few-files");
-    let program = Start::new("tidemark", "prlimit").args(["--nofile=256:1024", binary(), "engine"]);
+    let limited = r#"ulimit -Sn 256 && ulimit -Hn 1024 && exec "$0" "$@""#;
+    let program = Start::new("tidemark", "sh").args(["-c", limited, binary(), "engine"]);
     let mut engine = Tidemark::engine_by(program, home.path(), &["--check-interval", "1s"]);
     let mut client = Client::connect(engine.bootstrap(), "writer").await.unwrap();
     create(&mut client, vec![topic("t", PARTITIONS, &[("segment.ms", "1")])]).await;
@@ -313,6 +324,7 @@ async fn partitions_take_records_however_few_files_a_process_may_have() {
 /// An idle connection is not kept, and there are places for others meanwhile.
 #[test]
 fn idle_connections_do_not_close_the_control_api() {
+    allow_many_files();
     let home = TempDir::new("idle-control");
     let engine = Tidemark::engine(home.path(), &[]);
     let idle: Vec<TcpStream> = (0..500)

@@ -1,10 +1,9 @@
 //! A whole log directory: its lock, its marker of a clean stop, one bad partition among good ones. The
 //! numbers are those of the scenarios in the log's tests.
+use rustix::fs::{FlockOperation, fcntl_lock};
 use tidemark::wire::client::{Client, ClientRecord};
 
 use crate::scene::run;
-#[cfg(feature = "peers")]
-use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, refused};
 
@@ -39,35 +38,23 @@ fn s065_a_directory_has_one_engine_at_a_time() {
 }
 
 /// Kafka's own lock is honoured, and taken: whichever came first, the other one does not start.
-#[cfg(feature = "peers")]
 #[test]
 fn s065_kafkas_lock_on_the_log_directory_is_honoured() {
     let home = TempDir::new("kafkas-lock");
     let mut engine = Tidemark::engine(home.path(), &[]);
-    let lock = engine.data().join("logs/.lock");
+    let path = engine.data().join("logs/.lock");
+    let lock = std::fs::File::options().write(true).open(path).unwrap();
     // What a broker does: an exclusive POSIX lock over the whole file.
-    let take = "import fcntl, sys, time\nf = open(sys.argv[1], 'r+')\nfcntl.lockf(f, fcntl.LOCK_EX | fcntl.LOCK_NB)\n\
-                open(sys.argv[2], 'w').close()\ntime.sleep(600)\n";
-    let held = home.join("held");
-    let broker = Start::new("broker", "python3")
-        .args(["-c", take])
-        .arg(&lock)
-        .arg(&held);
-    assert!(
-        !broker.output().status.success(),
-        "the lock was not taken by the engine"
-    );
+    let take = || fcntl_lock(&lock, FlockOperation::NonBlockingLockExclusive);
+    assert!(take().is_err(), "the lock was not taken by the engine");
     engine.stop();
-    let mut holding = broker.spawn(home.path());
-    crate::support::wait::until("the lock to be held", crate::support::wait::TIMEOUT, || {
-        held.exists()
-    });
+    take().unwrap();
     let said = refused(home.path());
     assert!(
         said.contains("a Kafka broker") && said.contains(".lock"),
         "{said}"
     );
-    holding.kill();
+    drop(lock);
     engine.start_again();
 }
 

@@ -1,4 +1,5 @@
 //! PLAIN and SCRAM, and the session that follows.
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::{ApiVersionsRequest, SaslHandshakeRequest};
@@ -8,10 +9,21 @@ use tokio::net::TcpStream;
 
 use super::peer::*;
 use crate::support::issuer::claims;
-use crate::support::process::Start;
 use crate::support::secured::{PASSWORD, Secured, mount};
 
 const MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
+
+/// What can be read as text in all files below `path`.
+fn text_of_files(path: &Path) -> String {
+    if !path.is_dir() {
+        // The engine runs, so a temporary file may be gone by now.
+        return String::from_utf8_lossy(&std::fs::read(path).unwrap_or_default()).into_owned();
+    }
+    let entries = std::fs::read_dir(path).unwrap();
+    entries
+        .map(|entry| text_of_files(&entry.unwrap().path()))
+        .collect()
+}
 
 #[tokio::test]
 async fn only_the_right_password_is_accepted_and_no_secret_is_kept() {
@@ -49,6 +61,8 @@ async fn only_the_right_password_is_accepted_and_no_secret_is_kept() {
     let shown = ["/metrics", "/v1/events/history"].map(|path| secured.engine.http("GET", path, None).body);
     let shown = shown.concat() + &secured.engine.process().log();
     assert!(shown.contains("User:alice") && shown.contains("wrong password of user"));
+    let stored = text_of_files(&secured.engine.data());
+    assert!(stored.contains("SCRAM-SHA-512"), "the name of a topic is stored");
     let key = std::fs::read_to_string(secured.home.join("tls/tls.key")).unwrap();
     let parts = tokens.iter().flat_map(|token| token.split('.'));
     // The last two are "horse" in hexadecimal and as a list of bytes.
@@ -60,10 +74,7 @@ async fn only_the_right_password_is_accepted_and_no_secret_is_kept() {
         "104, 111, 114, 115, 101",
     ]) {
         assert!(!shown.contains(secret), "{secret}");
-        let stored = Start::new("grep", "grep")
-            .args(["-rqFe", secret])
-            .arg(secured.engine.data());
-        assert_eq!(stored.output().status.code(), Some(1), "{secret}");
+        assert!(!stored.contains(secret), "{secret}");
     }
 }
 

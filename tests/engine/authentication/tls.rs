@@ -1,6 +1,4 @@
 //! TLS on the Kafka listeners.
-use std::io::Write;
-
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{FetchRequest, ProduceRequest};
@@ -14,7 +12,6 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 use super::peer::*;
 use crate::support::authority::{Authority, Signed};
-use crate::support::process::Start;
 use crate::support::secured::{Secured, mount};
 
 async fn admits(secured: &Secured, shown: Option<&Signed>) -> bool {
@@ -151,35 +148,43 @@ async fn frames_of_any_size_pass_through_unchanged() {
     assert_eq!(rest(&mut stream).await, b"");
 }
 
-#[tokio::test]
-async fn downgrade_and_renegotiation_are_refused() {
-    let secured = Secured::start(&["--tls-client-auth", "none"]);
-    let openssl = |options: &str| {
-        let command = format!(
-            "exec timeout 240 openssl s_client -connect {} {options} 2>&1",
-            secured.ssl
-        );
-        Start::new("openssl", "sh").args(["-c", &command])
-    };
-    for (options, is_accepted) in [
-        ("-tls1_3", true),
-        ("-tls1_2", true),
-        ("-tls1_1 -cipher ALL@SECLEVEL=0", false),
-        ("-tls1 -cipher ALL@SECLEVEL=0", false),
-        ("-tls1_2 -cipher eNULL:SHA1@SECLEVEL=0", false),
-    ] {
-        assert_eq!(
-            openssl(options).output_with(b"").status.success(),
-            is_accepted,
-            "{options}"
-        );
-    }
-    assert!(!is_served(&mut connect(&secured.ssl).await).await, "plaintext");
-    secured.await_metric(&format!("{FAILURES}{{mechanism=\"TLS\"}}"), |found| found == 4);
+mod needs_peers {
+    use std::io::Write;
 
-    let mut client = openssl("-tls1_2").piped();
-    let mut commands = client.stdin.take().unwrap();
-    commands.write_all(b"R\n").unwrap();
-    let output = String::from_utf8(client.wait_with_output().unwrap().stdout).unwrap();
-    assert!(output.contains("no renegotiation"), "{output}");
+    use super::*;
+    use crate::support::process::Start;
+
+    #[tokio::test]
+    #[ignore = "needs openssl"]
+    async fn downgrade_and_renegotiation_are_refused() {
+        let secured = Secured::start(&["--tls-client-auth", "none"]);
+        let openssl = |options: &str| {
+            let command = format!(
+                "exec timeout 240 openssl s_client -connect {} {options} 2>&1",
+                secured.ssl
+            );
+            Start::new("openssl", "sh").args(["-c", &command])
+        };
+        for (options, is_accepted) in [
+            ("-tls1_3", true),
+            ("-tls1_2", true),
+            ("-tls1_1 -cipher ALL@SECLEVEL=0", false),
+            ("-tls1 -cipher ALL@SECLEVEL=0", false),
+            ("-tls1_2 -cipher eNULL:SHA1@SECLEVEL=0", false),
+        ] {
+            assert_eq!(
+                openssl(options).output_with(b"").status.success(),
+                is_accepted,
+                "{options}"
+            );
+        }
+        assert!(!is_served(&mut connect(&secured.ssl).await).await, "plaintext");
+        secured.await_metric(&format!("{FAILURES}{{mechanism=\"TLS\"}}"), |found| found == 4);
+
+        let mut client = openssl("-tls1_2").piped();
+        let mut commands = client.stdin.take().unwrap();
+        commands.write_all(b"R\n").unwrap();
+        let output = String::from_utf8(client.wait_with_output().unwrap().stdout).unwrap();
+        assert!(output.contains("no renegotiation"), "{output}");
+    }
 }

@@ -5,21 +5,17 @@ use std::sync::Arc;
 use axum::http::{HeaderMap, StatusCode, Uri};
 use parking_lot::Mutex;
 use ring::hmac;
-use ring::signature::{Ed25519KeyPair, KeyPair, RsaKeyPair, RsaPublicKeyComponents};
 use serde_json::{Value, json};
 use tidemark::wire::http::serve_connection;
 use tidemark::wire::sasl::jwks_source::JwksSource;
 use tidemark::wire::sasl::token_verifier::{OauthConfig, TokenVerifier};
 use tidemark::wire::tls::server_tls::{ServerTls, ServerTlsConfig};
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::pki_types::PrivatePkcs8KeyDer;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 use super::peer::*;
 use crate::support::authority::Authority;
-use crate::support::issuer::{ISSUER, Issuer, base64, claims, token};
+use crate::support::issuer::{ISSUER, Issuer, claims, token};
 use crate::support::ports::free_port;
-use crate::support::process::Start;
 use crate::support::secured::Secured;
 use crate::support::tidemark::tidemark;
 
@@ -76,50 +72,6 @@ async fn forged_and_foreign_tokens_are_rejected() {
         (1..=930_000).contains(&response.session_lifetime_ms),
         "{response:?}"
     );
-}
-
-#[tokio::test]
-async fn rsa_and_ed25519_keys_replace_a_withdrawn_one() {
-    let mut secured = Secured::start(&[
-        "--oauth-principal-claim",
-        "client",
-        "--oauth-audience",
-        "kafka",
-        "--log",
-        "debug",
-    ]);
-    let mut valid = claims("app", 900);
-    (valid["client"], valid["aud"]) = (json!("ledger"), json!("kafka"));
-    assert_eq!(code(&secured, &secured.issuer.sign(&valid)).await, Some(0));
-    let pem = Start::new("openssl", "openssl")
-        .args(["genpkey", "-algorithm", "RSA"])
-        .run();
-    let der = PrivatePkcs8KeyDer::from_pem_slice(pem.as_bytes()).unwrap();
-    let rsa = RsaKeyPair::from_pkcs8(der.secret_pkcs8_der()).unwrap();
-    let RsaPublicKeyComponents::<Vec<u8>> { n, e } = rsa.public().into();
-    let edwards = Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap();
-    let keys = json!({"keys": [
-        {"kty": "future"},
-        {"kty": "RSA", "kid": "r", "alg": "RS256", "use": "sig", "n": base64(n), "e": base64(e)},
-        {"kty": "OKP", "kid": "e", "crv": "Ed25519", "x": base64(edwards.public_key())},
-    ]});
-    fs::write(secured.home.join("jwks.json"), keys.to_string()).unwrap();
-    fs::write(secured.home.join("rsa.pem"), pem).unwrap();
-    for (algorithm, hash, expected) in [("RS256", "-sha256", 0), ("RS512", "-sha512", FAILED)] {
-        let sign = Start::new("openssl", "openssl")
-            .args(["dgst", hash, "-sign"])
-            .arg(secured.home.join("rsa.pem"));
-        let token = token(&json!({"alg": algorithm, "kid": "r"}), &valid, |text| {
-            sign.output_with(text).stdout
-        });
-        assert_eq!(code(&secured, &token).await, Some(expected), "{algorithm}");
-    }
-    let token = token(&json!({"alg": "EdDSA", "kid": "e"}), &valid, |text| {
-        edwards.sign(text)
-    });
-    assert_eq!(code(&secured, &token).await, Some(0));
-    assert_eq!(code(&secured, &secured.issuer.sign(&valid)).await, Some(FAILED));
-    assert!(secured.engine.process().log().contains("User:ledger"));
 }
 
 /// Serves `keys` and the issuer over TLS to clients with the token `second`.
@@ -212,5 +164,60 @@ async fn a_fetch_that_is_dropped_is_made_again_for_those_who_wait() {
             _ = server.accept() => {}
             () = refresh => panic!("it returns without a fetch"),
         }
+    }
+}
+
+mod needs_peers {
+    use ring::signature::{Ed25519KeyPair, KeyPair, RsaKeyPair, RsaPublicKeyComponents};
+    use tokio_rustls::rustls::pki_types::PrivatePkcs8KeyDer;
+    use tokio_rustls::rustls::pki_types::pem::PemObject;
+
+    use super::*;
+    use crate::support::issuer::base64;
+    use crate::support::process::Start;
+
+    #[tokio::test]
+    #[ignore = "needs openssl"]
+    async fn rsa_and_ed25519_keys_replace_a_withdrawn_one() {
+        let mut secured = Secured::start(&[
+            "--oauth-principal-claim",
+            "client",
+            "--oauth-audience",
+            "kafka",
+            "--log",
+            "debug",
+        ]);
+        let mut valid = claims("app", 900);
+        (valid["client"], valid["aud"]) = (json!("ledger"), json!("kafka"));
+        assert_eq!(code(&secured, &secured.issuer.sign(&valid)).await, Some(0));
+        let pem = Start::new("openssl", "openssl")
+            .args(["genpkey", "-algorithm", "RSA"])
+            .run();
+        let der = PrivatePkcs8KeyDer::from_pem_slice(pem.as_bytes()).unwrap();
+        let rsa = RsaKeyPair::from_pkcs8(der.secret_pkcs8_der()).unwrap();
+        let RsaPublicKeyComponents::<Vec<u8>> { n, e } = rsa.public().into();
+        let edwards = Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap();
+        let keys = json!({"keys": [
+            {"kty": "future"},
+            {"kty": "RSA", "kid": "r", "alg": "RS256", "use": "sig", "n": base64(n), "e": base64(e)},
+            {"kty": "OKP", "kid": "e", "crv": "Ed25519", "x": base64(edwards.public_key())},
+        ]});
+        fs::write(secured.home.join("jwks.json"), keys.to_string()).unwrap();
+        fs::write(secured.home.join("rsa.pem"), pem).unwrap();
+        for (algorithm, hash, expected) in [("RS256", "-sha256", 0), ("RS512", "-sha512", FAILED)] {
+            let sign = Start::new("openssl", "openssl")
+                .args(["dgst", hash, "-sign"])
+                .arg(secured.home.join("rsa.pem"));
+            let token = token(&json!({"alg": algorithm, "kid": "r"}), &valid, |text| {
+                sign.output_with(text).stdout
+            });
+            assert_eq!(code(&secured, &token).await, Some(expected), "{algorithm}");
+        }
+        let token = token(&json!({"alg": "EdDSA", "kid": "e"}), &valid, |text| {
+            edwards.sign(text)
+        });
+        assert_eq!(code(&secured, &token).await, Some(0));
+        assert_eq!(code(&secured, &secured.issuer.sign(&valid)).await, Some(FAILED));
+        assert!(secured.engine.process().log().contains("User:ledger"));
     }
 }
