@@ -9,6 +9,7 @@
 
 mod architecture;
 mod demo;
+mod help;
 mod hostile_names;
 mod manners;
 mod plan_against_apply;
@@ -18,5 +19,7 @@ mod readme;
 mod reasons;
 mod runner;
 mod selftest;
+mod snapshot;
+mod status;
 
 use tidemark_testkit as support;

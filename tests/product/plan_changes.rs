@@ -3,13 +3,15 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use serde_json::Value;
+use insta::assert_snapshot;
 use tidemark::engine::Engine;
 use tidemark::engine::config::EngineConfig;
 use tidemark::operator::control_client::ControlClient;
 use tidemark::operator::storage::Storage as _;
 use tidemark::resource::contract::{DesiredTopic, Owner};
 use tidemark::wire::client::{Client, ClientRecord};
+
+use crate::snapshot::redacted;
 
 const HOUR_MS: i64 = 3600 * 1000;
 
@@ -42,7 +44,8 @@ async fn fill(engine: &Engine) {
     let mut client = Client::connect(engine.listening().unwrap(), "test")
         .await
         .unwrap();
-    let written = jiff::Timestamp::now().as_millisecond() - 10 * HOUR_MS;
+    // Shown as 10d for half an hour.
+    let written = jiff::Timestamp::now().as_millisecond() - 10 * 24 * HOUR_MS - HOUR_MS / 2;
     for topic in ["orders", "audit"] {
         let records: Vec<_> = (0..10)
             .map(|number| ClientRecord::new(written + number, "a record"))
@@ -98,45 +101,17 @@ fn a_pull_request_is_planned_against_its_base() {
         "{printed}{}",
         String::from_utf8_lossy(&planned.stderr)
     );
-    assert!(
-        printed.starts_with("orders (new/orders.yaml): retention.ms 30d → 1h\n"),
-        "{printed}"
-    );
-    assert!(printed.ends_with("\n2 refused, 1 apply\n"), "{printed}");
     let read = |file: &str| std::fs::read_to_string(home.path().join(file)).unwrap();
-    let json: Value = serde_json::from_str(&read("plan.json")).unwrap();
-    let outcomes: Vec<(&str, &str)> = json
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|one| (one["topic"].as_str().unwrap(), one["verdict"].as_str().unwrap()))
-        .collect();
-    assert_eq!(
-        outcomes,
-        [("orders", "Refused"), ("audit", "Refused"), ("clicks", "Applied")]
-    );
-    assert!(
-        read("plan.md").starts_with("<!-- tidemark-plan -->\n"),
-        "{}",
-        read("plan.md")
-    );
-    assert!(
-        read("plan.txt").starts_with("::error file=new/orders.yaml,line=8,"),
-        "{}",
-        read("plan.txt")
-    );
-    let sarif: Value = serde_json::from_str(&read("plan.sarif")).unwrap();
-    assert_eq!(sarif["runs"][0]["results"].as_array().map(Vec::len), Some(2));
-    assert!(
-        read("plan.xml").contains("tests=\"3\" failures=\"2\""),
-        "{}",
-        read("plan.xml")
-    );
-    assert_eq!(
-        json[1]["file"], "new/more/audit.yaml",
-        "where the change removes it"
-    );
-    assert!(printed.contains("\naudit (new/more/audit.yaml)\n"), "{printed}");
+    assert_snapshot!("table", redacted(&printed));
+    for (format, file) in [
+        ("json", "plan.json"),
+        ("markdown", "plan.md"),
+        ("github", "plan.txt"),
+        ("sarif", "plan.sarif"),
+        ("junit", "plan.xml"),
+    ] {
+        assert_snapshot!(format, redacted(&read(file)), file);
+    }
     assert!(engine.observe("clicks").is_ok(), "a plan changes nothing");
 
     // An invalid Topic hides no verdict, and a file that is gone is only noted where that was asked for.
@@ -150,12 +125,7 @@ fn a_pull_request_is_planned_against_its_base() {
         String::from_utf8_lossy(&mixed.stderr),
     );
     assert_eq!(mixed.status.code(), Some(1), "{printed}{errors}");
-    assert!(
-        printed.contains("applies safely")
-            && errors.contains("broken.yaml: line 8: spec.config.retention.ms")
-            && errors.contains("note: gone.yaml"),
-        "{printed}{errors}"
-    );
+    assert_snapshot!("invalid_and_missing", format!("{printed}--- stderr\n{errors}"));
 
     let mut piped = Command::new(env!("CARGO_BIN_EXE_tidemark"))
         .args(["plan", "-f", "-", "--control", &control])

@@ -1,21 +1,19 @@
 //! The command line as a user meets it who has just installed it: typos, pipes, terminals, interruptions.
 use std::collections::BTreeSet;
-use std::io::Write as _;
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::Output;
 
 use rustix::process::Signal;
 
-use crate::support::ports::free_port;
+use crate::help::{HIDDEN, commands_in};
+use crate::status::left_by_a_run;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::terminal::on_a_terminal;
 use crate::support::tidemark::{Tidemark, binary, tidemark};
 use crate::support::wait::{TIMEOUT, eventually, until};
 
-/// The commands that users do not type, and so are not listed.
-const HIDDEN: [&str; 3] = ["man", "probe", "release-topics"];
+mod needs_peers;
 
 fn stdout(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
@@ -28,21 +26,12 @@ fn stderr(output: &Output) -> String {
 /// Runs a shell command in `home`; `tidemark` is the binary under test.
 fn shell(home: &Path, command: &str) -> Start {
     let binary = binary();
-    let script = format!("set -o pipefail; tidemark() {{ timeout 300 '{binary}' \"$@\"; }}; {command}");
-    Start::new("shell", "bash").args(["-c", &script]).directory(home)
+    let script = format!("tidemark() {{ timeout 300 '{binary}' \"$@\"; }}; {command}");
+    Start::new("shell", "sh").args(["-c", &script]).directory(home)
 }
 
 fn listed_commands() -> Vec<String> {
-    let help = tidemark(["--help"]).run();
-    let commands = help
-        .split("Commands:\n")
-        .nth(1)
-        .unwrap()
-        .split("\n\n")
-        .next()
-        .unwrap();
-    let names = commands.lines().filter_map(|line| line.split_whitespace().next());
-    names.filter(|name| *name != "help").map(str::to_owned).collect()
+    commands_in(&tidemark(["--help"]).run())
 }
 
 #[test]
@@ -103,37 +92,22 @@ fn the_version_reports_the_release_and_the_commit() {
 }
 
 #[test]
-fn manual_pages_and_completions_know_every_command() {
+fn every_command_has_a_manual_page_and_every_shell_a_completion_script() {
     let home = TempDir::new("man");
     tidemark(["man"]).arg(home.path()).run();
     let pages: BTreeSet<String> = std::fs::read_dir(home.path())
         .unwrap()
         .map(|entry| entry.unwrap().file_name().to_string_lossy().into_owned())
         .collect();
-    let scripts: Vec<String> = ["bash", "zsh", "fish", "elvish", "powershell"]
-        .map(|shell| tidemark(["completions", shell]).run())
-        .into();
-    for script in &scripts {
-        assert!(script.contains("TIDEMARK_COMPLETE"), "{script}");
-    }
-    // As bash does it when a user types `tidemark ` and the key.
-    std::fs::write(home.join("script"), &scripts[0]).unwrap();
-    let bin = Path::new(binary()).parent().unwrap().display();
-    let typed =
-        "COMP_WORDS=(tidemark ''); COMP_CWORD=1; COMP_TYPE=9; _clap_complete_tidemark tidemark '' tidemark";
-    let completed = format!(
-        "PATH=\"{bin}:$PATH\"; unset -f tidemark; source ./script; {typed}; printf '%s\\n' \"${{COMPREPLY[@]}}\""
-    );
-    let completed = shell(home.path(), &completed).run();
     for command in listed_commands() {
         assert!(
             pages.contains(&format!("tidemark-{command}.1")),
             "{command}: {pages:?}"
         );
-        assert!(
-            completed.lines().any(|word| word == command),
-            "{command}: {completed}"
-        );
+    }
+    for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
+        let script = tidemark(["completions", shell]).run();
+        assert!(script.contains("TIDEMARK_COMPLETE"), "{script}");
     }
 }
 
@@ -277,13 +251,10 @@ fn a_reader_that_goes_is_no_error_and_a_full_disk_is() {
         "demo",
         "run --help",
     ] {
-        let ended = shell(home.path(), &format!("tidemark {command} | head -n 1")).output();
-        assert!(
-            ended.status.success(),
-            "{command}: {} {}",
-            ended.status,
-            stderr(&ended)
-        );
+        let piped = format!("{{ tidemark {command}; echo $? >code; }} | head -n 1");
+        let ended = shell(home.path(), &piped).output();
+        let code = std::fs::read_to_string(home.join("code")).unwrap();
+        assert_eq!(code, "0\n", "{command}: {}", stderr(&ended));
         assert_eq!(stderr(&ended), "", "{command}");
         assert_eq!(stdout(&ended).lines().count(), 1, "{command}");
     }
@@ -296,104 +267,6 @@ fn a_reader_that_goes_is_no_error_and_a_full_disk_is() {
             "{command}: {reported}"
         );
     }
-}
-
-/// A directory that `tidemark run` has left: `orders` in force, `faulty` blocked by a reader that is not
-/// known.
-fn left_by_a_run(home: &Path) {
-    let topics = home.join("topics");
-    std::fs::create_dir_all(&topics).unwrap();
-    let manifest = |name: &str, spec: &str| {
-        let text = format!(
-            "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: {name}}}\nspec: {spec}\n"
-        );
-        std::fs::write(topics.join(format!("{name}.yaml")), text).unwrap();
-    };
-    manifest("orders", "{partitions: 2, config: {retention.ms: 7d}}");
-    manifest("a.b", "{}");
-    let mut run = Tidemark::run(home, &[]);
-    let status = |wanted: &[&str]| {
-        eventually(&format!("a status with {wanted:?}"), TIMEOUT, || {
-            let printed = stdout(&tidemark(["status"]).directory(home).output());
-            let all = wanted.iter().all(|words| printed.contains(words));
-            if all { Ok(()) } else { Err(printed) }
-        });
-    };
-    status(&["orders", "a.b"]);
-    // The same name to a metric as `a.b`, so it is refused.
-    manifest("clashing", "{topicName: a_b}");
-    status(&["NameCollision"]);
-    manifest("bad", "{config: {retention.ms: 1.5d}}");
-    status(&["bad.yaml"]);
-    assert!(run.stop().success());
-}
-
-#[test]
-fn status_is_reported_for_people_and_for_scripts() {
-    let home = TempDir::new("status");
-    left_by_a_run(home.path());
-    let ended = tidemark(["status"]).directory(home.path()).output();
-    let table = stdout(&ended);
-    assert!(
-        stderr(&ended).starts_with("note: `tidemark run` is not running on ./data"),
-        "{}",
-        stderr(&ended)
-    );
-    let rows: Vec<&str> = table.lines().collect();
-    assert!(
-        rows[0].starts_with("NAME       PARTITIONS   RETENTION"),
-        "{table}"
-    );
-    let column = rows[0].find("READY").unwrap();
-    for row in &rows[1..4] {
-        assert!(
-            ["True", "False"]
-                .iter()
-                .any(|state| row[column..].starts_with(state)),
-            "{table}"
-        );
-    }
-    // Why it is not ready is below, with the command that says what to do; the command works.
-    let why = table.split("\n\n").nth(1).unwrap();
-    assert!(why.starts_with("clashing: "), "{table}");
-    let page = why.trim().rsplit("What to do: ").next().unwrap();
-    let page = stdout(&shell(home.path(), page).output());
-    assert!(page.starts_with("# NameCollision\n"), "{page}");
-
-    let not_taken = table.split("\n\n").nth(2).unwrap();
-    assert!(
-        not_taken.starts_with("bad.yaml: invalid: line 4: spec.config.retention.ms: \"1.5d\": "),
-        "{table}"
-    );
-
-    let wide = tidemark(["status", "-o", "wide"]).directory(home.path()).run();
-    assert!(wide.lines().next().unwrap().ends_with("MESSAGE"), "{wide}");
-    assert_eq!(wide.split("\n\n").next().unwrap().lines().count(), 4, "{wide}");
-    let json = tidemark(["status", "-o", "json"]).directory(home.path()).run();
-    let listed: serde_json::Value = serde_json::from_str(&json).unwrap();
-    assert_eq!(listed["kind"], "List");
-    assert_eq!(listed["items"].as_array().map(Vec::len), Some(3));
-    let json = tidemark(["status", "orders", "-o", "json"])
-        .directory(home.path())
-        .run();
-    let one: serde_json::Value = serde_json::from_str(&json).unwrap();
-    assert_eq!(
-        (&one["kind"], &one["metadata"]["name"]),
-        (&"Topic".into(), &"orders".into())
-    );
-    let yaml = tidemark(["status", "orders", "-o", "yaml"])
-        .directory(home.path())
-        .output();
-    assert!(
-        stdout(&yaml).contains("observedGeneration: 1"),
-        "{}",
-        stdout(&yaml)
-    );
-    assert_eq!(stderr(&yaml), "", "a script gets nothing on standard error");
-
-    let nobody = tidemark(["status", "order"]).directory(home.path()).output();
-    assert_eq!(nobody.status.code(), Some(1));
-    assert!(stderr(&nobody).contains("no Topic order"), "{}", stderr(&nobody));
 }
 
 /// A manifest that is never completely written, there from the start: the others are read, and a signal ends
@@ -418,118 +291,13 @@ fn a_pipe_among_the_manifests_hangs_nobody() {
 }
 
 #[test]
-fn watching_shows_each_change_once_under_the_same_headers() {
-    let home = TempDir::new("watch");
-    left_by_a_run(home.path());
-    let mut run = Tidemark::run(home.path(), &[]);
-    let watch = tidemark(["status", "--watch"])
-        .directory(home.path())
-        .spawn(&home.path().join("topics"));
-    until("the first table", TIMEOUT, || watch.log().contains("orders"));
-    let raised = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: orders}\nspec: {config: {retention.ms: 9d}}\n";
-    std::fs::write(home.join("topics/orders.yaml"), raised).unwrap();
-    until("the change", TIMEOUT, || watch.log().contains("9d"));
-    let log = watch.log();
-    assert_eq!(log.matches("NAME ").count(), 1, "{log}");
-    assert!(!log.contains("note:"), "something runs: {log}");
-    let place = |needle: &str| log.lines().find_map(|line| line.find(needle)).unwrap();
-    assert_eq!(place("7d"), place("9d"), "{log}");
-    drop(watch);
-    assert!(run.stop().success());
-}
-
-#[test]
-fn colour_is_for_terminals_that_want_it() {
-    let home = TempDir::new("colour");
+fn a_pipe_gets_no_colour() {
+    let home = TempDir::new("no-colour");
     left_by_a_run(home.path());
     let escape = '\u{1b}';
-    assert!(on_a_terminal(home.path(), 100, &[], "status").contains(escape));
-    assert!(
-        on_a_terminal(home.path(), 100, &[], "plan").contains(escape),
-        "errors too"
-    );
-    for plain in [("NO_COLOR", "1"), ("TERM", "dumb")] {
-        for command in ["status", "plan", "--help"] {
-            let shown = on_a_terminal(home.path(), 100, &[plain], command);
-            assert!(!shown.contains(escape), "{plain:?} {command}: {shown:?}");
-        }
-    }
     for command in ["status", "plan", "--help"] {
         let ended = shell(home.path(), &format!("tidemark {command} 2>&1 | cat")).output();
         assert!(!stdout(&ended).contains(escape), "{command}: {}", stdout(&ended));
-    }
-}
-
-#[test]
-fn a_narrow_terminal_is_filled_and_not_overrun() {
-    let home = TempDir::new("narrow");
-    left_by_a_run(home.path());
-    let plain = [("NO_COLOR", "1")];
-    let status = on_a_terminal(home.path(), 60, &plain, "status");
-    let why = status.split("\n\n").nth(1).unwrap();
-    assert!(
-        why.lines().count() > 2
-            && status.contains("REASON")
-            && status.lines().all(|line| line.chars().count() <= 60),
-        "{status}"
-    );
-    let demo = on_a_terminal(home.path(), 60, &plain, "demo");
-    assert!(demo.contains("No reader lost a record."), "{demo}");
-    for line in demo.lines() {
-        assert!(line.chars().count() <= 60, "{line}\n{demo}");
-    }
-}
-
-/// `tidemark run` on a terminal of 60 columns: where to connect, what happens, and how it ends with Ctrl-C.
-#[test]
-fn run_shows_a_terminal_what_it_does() {
-    let home = TempDir::new("terminal");
-    std::fs::create_dir(home.join("topics")).unwrap();
-    let manifest = |name: &str, spec: &str| {
-        let text = format!(
-            "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: {name}}}\nspec: {spec}\n"
-        );
-        std::fs::write(home.join(format!("topics/{name}.yaml")), text).unwrap();
-    };
-    manifest("orders", "{topicName: Orders.v1, config: {retention.ms: 7d}}");
-    let address = || format!("127.0.0.1:{}", free_port());
-    let (kafka, control) = (address(), address());
-    let binary = binary();
-    let command = format!("stty cols 60; exec '{binary}' run --listen {kafka} --control {control}");
-    let mut script = Start::new("script", "script")
-        .args(["-fqec", &command, "shown"])
-        .directory(home.path())
-        .env("TERM", "xterm")
-        .env("SHELL", "/bin/sh")
-        .env("NO_COLOR", "1")
-        .piped();
-    let shown = || {
-        std::fs::read_to_string(home.join("shown"))
-            .unwrap_or_default()
-            .replace('\r', "")
-    };
-    let shows = |words: &str| {
-        eventually(&format!("{words:?} on the terminal"), TIMEOUT, || {
-            let shown = shown();
-            if shown.contains(words) { Ok(()) } else { Err(shown) }
-        });
-    };
-    shows(&format!("Kafka clients   {kafka}\n"));
-    shows(&format!("  echo hello | kcat -b {kafka} -t Orders.v1 -P\n"));
-    shows("orders: Ready (Applied), in force 7d / unlimited\n");
-    manifest("bad", "{config: {retention.ms: 1.5d}}");
-    shows("! bad.yaml: line 4: spec.config.retention.ms:");
-    std::fs::remove_file(home.join("topics/bad.yaml")).unwrap();
-    shows("  bad.yaml: removed\n");
-    script.stdin.take().unwrap().write_all(b"\x03").unwrap();
-    assert!(script.wait().unwrap().success(), "{}", shown());
-    shows("stopping: finishing requests and closing logs\n");
-    assert!(
-        home.join("data/logs/.kafka_cleanshutdown").exists(),
-        "it did not close cleanly"
-    );
-    for line in shown().lines().filter(|line| !line.starts_with("Script ")) {
-        assert!(line.chars().count() <= 60, "{line}\n{}", shown());
     }
 }
 

@@ -1,0 +1,20 @@
+//! Output is compared whole with the files in `snapshots/`. After an intended change,
+//! `INSTA_UPDATE=always cargo test --test product` renews them; review the result with `git diff`.
+use regex::Regex;
+
+/// `text` with placeholders for pages of the manual and for what differs between runs, machines or releases.
+pub fn redacted(text: &str) -> String {
+    let placeholders = [
+        (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z", "[TIME]"),
+        (r#"(topicId"?: )"?[\w-]+"?"#, "${1}[ID]"),
+        (r#"((volumeBytes|behindMs)"?: )\d+"#, "${1}[NUMBER]"),
+        // The lowest safe retention grows with the age of the records.
+        (r#"("retention.ms",\s+"value": )\d+"#, "${1}[NUMBER]"),
+        (r##""# (\w+)\\n.*""##, "[PAGE OF $1]"),
+    ];
+    let text = text.replace(env!("CARGO_PKG_VERSION"), "[VERSION]");
+    placeholders.iter().fold(text, |text, (pattern, placeholder)| {
+        let pattern = Regex::new(pattern).unwrap();
+        pattern.replace_all(&text, *placeholder).into_owned()
+    })
+}

@@ -1,0 +1,117 @@
+//! `tidemark status` on a directory, for people and for scripts.
+use std::path::Path;
+
+use insta::assert_snapshot;
+use serde_json::Value;
+use tidemark_protocol::client::{Client, ClientRecord};
+
+use crate::snapshot::redacted;
+use crate::support::temp::TempDir;
+use crate::support::tidemark::{Tidemark, tidemark};
+use crate::support::wait::{TIMEOUT, eventually, until};
+
+fn declare(home: &Path, name: &str, spec: &str) {
+    let text =
+        format!("apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: {name}}}\nspec: {spec}\n");
+    std::fs::create_dir_all(home.join("topics")).unwrap();
+    std::fs::write(home.join(format!("topics/{name}.yaml")), text).unwrap();
+}
+
+fn await_status(home: &Path, wanted: &[&str]) {
+    eventually(&format!("a status with {wanted:?}"), TIMEOUT, || {
+        let output = tidemark(["status"]).directory(home).output();
+        let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+        let all = wanted.iter().all(|words| printed.contains(words));
+        if all { Ok(()) } else { Err(printed) }
+    });
+}
+
+/// The exit code and both outputs of `tidemark ARGUMENTS`.
+fn transcript(home: &Path, arguments: &str) -> String {
+    let output = tidemark(arguments.split(' ')).directory(home).output();
+    let code = output.status.code().unwrap();
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    redacted(&format!(
+        "exit code {code}\n--- stdout\n{stdout}--- stderr\n{stderr}"
+    ))
+}
+
+/// A directory that `tidemark run` has left: `orders` and `a.b` in force, `clashing` refused, `bad` invalid.
+pub fn left_by_a_run(home: &Path) {
+    declare(home, "orders", "{partitions: 2, config: {retention.ms: 7d}}");
+    declare(home, "a.b", "{}");
+    let mut run = Tidemark::run(home, &[]);
+    await_status(home, &["orders", "a.b"]);
+    // The same name to a metric as `a.b`, so it is refused.
+    declare(home, "clashing", "{topicName: a_b}");
+    await_status(home, &["NameCollision"]);
+    declare(home, "bad", "{config: {retention.ms: 1.5d}}");
+    await_status(home, &["bad.yaml: invalid: line 4"]);
+    assert!(run.stop().success());
+}
+
+#[test]
+fn status_is_reported_for_people_and_for_scripts() {
+    let home = TempDir::new("status");
+    let home = home.path();
+    left_by_a_run(home);
+    let table = transcript(home, "status");
+    assert_snapshot!("table", table);
+    assert_snapshot!("wide", transcript(home, "status -o wide"));
+    assert_snapshot!("yaml", transcript(home, "status orders -o yaml"));
+    assert_snapshot!("unknown_topic", transcript(home, "status order"));
+
+    // The command that says what to do works.
+    let advice = table
+        .lines()
+        .find_map(|line| line.split_once("What to do: tidemark "));
+    let page = tidemark(advice.unwrap().1.split(' ')).run();
+    assert!(page.starts_with("# NameCollision\n"), "{page}");
+
+    let printed = |arguments: &str| tidemark(arguments.split(' ')).directory(home).run();
+    let listed: Value = serde_json::from_str(&printed("status -o json")).unwrap();
+    assert_eq!(listed["kind"], "List");
+    assert_eq!(listed["items"].as_array().map(Vec::len), Some(3));
+    let json: Value = serde_json::from_str(&printed("status orders -o json")).unwrap();
+    let yaml: Value = serde_yaml::from_str(&printed("status orders -o yaml")).unwrap();
+    assert_eq!(json, yaml);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_blocked_change_names_its_reader_and_what_it_would_lose() {
+    let home = TempDir::new("blocked");
+    let home = home.path();
+    declare(home, "orders", "{config: {retention.ms: 30d}}");
+    let mut run = Tidemark::run(home, &[]);
+    await_status(home, &["orders", "True"]);
+    let written = jiff::Timestamp::now() - jiff::SignedDuration::from_mins(10 * 24 * 60 + 30);
+    let records = vec![ClientRecord::new(written.as_millisecond(), "an order"); 10];
+    let mut client = Client::connect(run.bootstrap(), "status").await.unwrap();
+    client.produce("orders", 0, &records).await.unwrap();
+    client.commit("billing", "orders", 0, 3).await.unwrap();
+    declare(home, "orders", "{config: {retention.ms: 1d}}");
+    await_status(home, &["SlowReader"]);
+    assert_snapshot!("blocked", transcript(home, "status"));
+    assert!(run.stop().success());
+}
+
+#[test]
+fn watching_shows_each_change_once_under_the_same_headers() {
+    let home = TempDir::new("watch");
+    left_by_a_run(home.path());
+    let mut run = Tidemark::run(home.path(), &[]);
+    let watch = tidemark(["status", "--watch"])
+        .directory(home.path())
+        .spawn(&home.path().join("topics"));
+    until("the first table", TIMEOUT, || watch.log().contains("orders"));
+    let raised = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: orders}\nspec: {config: {retention.ms: 9d}}\n";
+    std::fs::write(home.join("topics/orders.yaml"), raised).unwrap();
+    until("the change", TIMEOUT, || watch.log().contains("9d"));
+    let log = watch.log();
+    assert_eq!(log.matches("NAME ").count(), 1, "{log}");
+    assert!(!log.contains("note:"), "something runs: {log}");
+    let place = |needle: &str| log.lines().find_map(|line| line.find(needle)).unwrap();
+    assert_eq!(place("7d"), place("9d"), "{log}");
+    drop(watch);
+    assert!(run.stop().success());
+}
