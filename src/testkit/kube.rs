@@ -127,6 +127,8 @@ impl KubeApi {
             ])
             // Faster to stop, and no reconciling of a Service that nothing here uses.
             .args(["--endpoint-reconciler-type=none", "--shutdown-delay-duration=0s"])
+            // Else a stop waits a minute for open watches.
+            .arg("--shutdown-watch-termination-grace-period=2s")
             .arg(format!("--secure-port={}", self.port))
             .args(self.extra.iter());
         let mut process = start.spawn(self.home.path());

@@ -1,19 +1,20 @@
 //! What the guard promised holds in every pass after it, however fast records arrive.
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use tidemark::resource::contract::{OnLoss, Outcome};
 use tidemark::wire::client::{Client, ClientRecord};
+use tokio::sync::Semaphore;
 
 use crate::scene::{Desired, MINUTE, Scene, T};
 
-/// Produces to every partition as fast as it can until asked to stop.
-fn produce(scene: &Scene, partitions: i32, stop: &Arc<AtomicBool>) -> tokio::task::JoinHandle<()> {
-    let (address, stop) = (scene.engine.listening().unwrap(), Arc::clone(stop));
+/// Produces a batch to every partition for each permit, as fast as it can, until the semaphore is closed.
+fn produce(scene: &Scene, partitions: i32, permits: &Arc<Semaphore>) -> tokio::task::JoinHandle<()> {
+    let (address, permits) = (scene.engine.listening().unwrap(), Arc::clone(permits));
     tokio::spawn(async move {
         let mut client = Client::connect(address, "producer").await.unwrap();
         let records = vec![ClientRecord::new(T, vec![b'v'; 2_500]); 2];
-        while !stop.load(Ordering::Relaxed) {
+        while let Ok(permit) = permits.acquire().await {
+            permit.forget();
             for partition in 0..partitions {
                 client.produce("t", partition, &records).await.unwrap();
             }
@@ -41,9 +42,12 @@ async fn a_clamped_size_limit_never_passes_a_reader_while_records_arrive() {
         .apply_expecting("t", &clamp, Outcome::Clamped, "Clamped")
         .await;
 
-    let stop = Arc::new(AtomicBool::new(false));
-    let producer = produce(&scene, PARTITIONS, &stop);
+    let permits = Arc::new(Semaphore::new(0));
+    let producer = produce(&scene, PARTITIONS, &permits);
     for pass in 0..300_i64 {
+        // The whole limit arrives while the pass runs. Without a bound the log grows with the time that the
+        // test takes, and the test with the log.
+        permits.add_permits(2);
         let engine = Arc::clone(&scene.engine);
         tokio::task::spawn_blocking(move || engine.retention_pass())
             .await
@@ -59,7 +63,7 @@ async fn a_clamped_size_limit_never_passes_a_reader_while_records_arrive() {
             scene.kafka.commit("billing", "t", partition, next).await.unwrap();
         }
     }
-    stop.store(true, Ordering::Relaxed);
+    permits.close();
     producer.await.unwrap();
     assert!(scene.log_start("t", 0).await >= 40, "what was read goes");
 }
