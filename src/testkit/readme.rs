@@ -14,3 +14,15 @@ pub fn blocks(language: &str) -> Vec<String> {
         .map(|block| block.text)
         .collect()
 }
+
+/// The lines of the first shell block with this text in it. A line that is added fails the test until it is
+/// run.
+#[track_caller]
+pub fn commands<const COUNT: usize>(text: &str) -> [String; COUNT] {
+    let block = blocks("sh").into_iter().find(|block| block.contains(text));
+    let block = block.unwrap_or_else(|| panic!("the README has no command with {text:?}"));
+    let lines: Vec<String> = block.lines().map(str::to_owned).collect();
+    lines
+        .try_into()
+        .unwrap_or_else(|lines| panic!("not {COUNT} commands: {lines:#?}"))
+}

@@ -5,6 +5,7 @@ use tidemark::cluster::managed::ManagedTopics;
 
 use crate::support::ports::free_port;
 use crate::support::process::Start;
+use crate::support::readme;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{binary, request, tidemark};
 use crate::support::wait::{TIMEOUT, eventually, until};
@@ -35,27 +36,20 @@ fn write_manifest(home: &TempDir, folder: &str, kind: &str, name: &str, spec: &s
 /// `billing` has read the old records of `orders`. Only addresses differ from the README.
 pub async fn of_the_readme(bootstrap: &str) {
     let (home, metrics) = (TempDir::new("readme"), format!("127.0.0.1:{}", free_port()));
+    let [readers, plan, exporter, run] = readme::commands(" --kafka ");
     let typed = |line: &str| {
         let line = line.replace("localhost:9092", bootstrap);
         tidemark(line.split(' ').skip(1)).directory(home.path())
     };
-    until_printed(
-        &typed("tidemark readers --kafka localhost:9092"),
-        0,
-        "orders 0 billing 20 20",
-    );
-    until_printed(
-        &typed("tidemark plan --kafka localhost:9092 --topic orders --set retention.ms=1d"),
-        0,
-        "not atomic",
-    );
-    let exporter = typed("tidemark exporter --kafka localhost:9092");
+    until_printed(&typed(&readers), 0, "orders 0 billing 20 20");
+    until_printed(&typed(&plan), 0, "not atomic");
+    let exporter = typed(&exporter);
     let _exporter = exporter.env("TIDEMARK_METRICS", &metrics).spawn(home.path());
     until("the metrics of a reader", TIMEOUT, || {
         request(&metrics, "GET", "/metrics", None, None).is_ok_and(|page| page.body.contains("billing"))
     });
     write_manifest(&home, "topics", TOPIC, "clicks", "{config: {retention.ms: 3d}}");
-    let run = typed("tidemark run --kafka localhost:9092 --topics ./topics");
+    let run = typed(&run);
 
     // With the data directory of another cluster, nothing is applied.
     std::fs::create_dir(home.join("other")).unwrap();

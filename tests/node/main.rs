@@ -89,16 +89,14 @@ spec:
 }
 
 fn install_as_the_readme_says(node: &Node) {
-    node.shell("kubectl apply -k deploy/cluster");
-    let output = node
-        .command("bash")
-        .args(["-euc", "kubectl apply -k deploy/"])
-        .output();
+    let [crds, install, wait, examples] = support::readme::commands("kubectl apply");
+    node.shell(&crds);
+    let output = node.command("bash").args(["-euc", &install]).output();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}");
     assert_eq!(said, "", "nothing in deploy/ is warned about");
-    node.shell("kubectl -n tidemark wait --for=jsonpath='{.status.readyReplicas}'=1 statefulset/tidemark --timeout=5m");
-    node.shell("kubectl -n tidemark apply -f deploy/examples/");
+    node.shell(&wait);
+    node.shell(&examples);
     node.shell("kubectl -n tidemark get topics");
     topics_are_ready(node);
     let shown = node.shell("kubectl -n tidemark get topics");

@@ -64,22 +64,6 @@ fn every_function_of_the_table_is_where_it_says() {
     }
 }
 
-/// The README's other blocks are run by the tier `tools`.
-#[test]
-fn commands_for_kafka_and_kubernetes_are_those_of_their_tiers() {
-    let blocks = readme::blocks("sh");
-    for (tier, mark) in [("cluster", " --kafka "), ("node", "kubectl ")] {
-        let files = std::fs::read_dir(source("tests").join(tier)).unwrap();
-        let tests: String = files
-            .filter_map(|file| std::fs::read_to_string(file.unwrap().path()).ok())
-            .collect();
-        let block = blocks.iter().find(|block| block.contains(mark)).unwrap();
-        for command in block.lines() {
-            assert!(tests.contains(command), "tests/{tier} does not run: {command}");
-        }
-    }
-}
-
 #[test]
 fn every_folder_of_deploy_has_its_line() {
     let listed = std::fs::read_to_string(source("deploy/README.md")).unwrap();
