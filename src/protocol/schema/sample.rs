@@ -1,4 +1,5 @@
 //! Well-formed bodies of a shape, for tests.
+#![allow(clippy::unwrap_used, reason = "only tests use it")]
 use fastrand::Rng;
 
 use super::{Kind, Schema, SchemaField};
