@@ -1,7 +1,7 @@
 //! What runs Tidemark ends without a word, and comes back.
 use crate::client::Client;
 use crate::support::node::Node;
-use crate::{another_pod_is_ready, claim_uid, installed, pod_uid, produce_orders, topics_are_ready};
+use crate::{another_pod_is_ready, claim_uid, installed, metrics, pod_uid, produce_orders, topics_are_ready};
 
 #[test]
 fn records_survive_the_end_of_whatever_runs_them() {
@@ -41,8 +41,16 @@ fn kill_the_pod(node: &Node) {
 /// The operator may not list Topics and never becomes ready. Clients do not notice, and a drain does not wait
 /// for it.
 fn take_a_right_of_the_operator(node: &Node, client: &mut Client, kept: &[String]) {
+    metrics(node, "/metrics", "the operator to lead", |text| {
+        text.contains("tidemark_operator_leader 1")
+    });
     node.shell("kubectl -n tidemark patch role tidemark --type=json -p '[{\"op\": \"remove\", \"path\": \"/rules/0\"}]'");
+    let holder = "jsonpath={.spec.holderIdentity}";
+    let holder = ["-n", "tidemark", "get", "lease", "tidemark", "-o", holder];
+    let killed = node.kubectl(holder).run();
     node.kill_process("/tidemark operator");
+    // Until the lease of the killed process runs out, the next one is a standby, and ready as such.
+    node.eventually("the next process to lead", &holder, |holder| holder != killed);
     let ready = "jsonpath={.status.conditions[?(@.type==\"Ready\")].status}";
     let ready = ["-n", "tidemark", "get", "pod", "tidemark-0", "-o", ready];
     node.eventually("the pod to be not ready", &ready, |status| status == "False");

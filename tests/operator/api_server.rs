@@ -8,8 +8,10 @@ fn objects_survive_restarts_and_rights_are_enforced() {
     let mut kube = KubeApi::start();
     let version = kube.kubectl(["version", "-o", "json"]).run();
     let version: serde_json::Value = serde_json::from_str(&version).expect("JSON");
+    let newest = std::env::var("TIDEMARK_KUBERNETES").is_ok_and(|which| which == "newest");
+    let pinned = if newest { "v1.36.3" } else { "v1.34.3" };
     for side in ["clientVersion", "serverVersion"] {
-        assert_eq!(version[side]["gitVersion"], "v1.36.3", "{side}");
+        assert_eq!(version[side]["gitVersion"], pinned, "{side}");
     }
     kube.apply("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: kept}\ndata: {key: value}\n");
     kube.apply("apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: nobody}\n");
