@@ -98,7 +98,8 @@ impl Scene {
 
     fn declare(&self, name: &str, is_paused: bool, spec: Value) {
         let metadata = json!({"name": name, "annotations": {"tidemark.dev/paused": is_paused.to_string()}});
-        let topic = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic", "metadata": metadata, "spec": spec});
+        let topic = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic",
+            "metadata": metadata, "spec": spec});
         std::fs::write(self.home.join("next"), topic.to_string()).unwrap();
         std::fs::rename(
             self.home.join("next"),

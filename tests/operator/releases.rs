@@ -70,7 +70,8 @@ fn restore(kube: &KubeApi, resource: &Value) -> Value {
         serde_json::from_str(&kubectl.run_with(object.to_string().as_bytes())).unwrap()
     };
     send(&["create"], resource);
-    let status = json!({"apiVersion": resource["apiVersion"], "kind": resource["kind"], "status": resource["status"],
+    let status = json!({"apiVersion": resource["apiVersion"], "kind": resource["kind"],
+        "status": resource["status"],
         "metadata": {"name": resource["metadata"]["name"], "namespace": NAMESPACE}});
     // As the operator of the release wrote it: a condition can be removed only by its field manager.
     let manager = "--field-manager=tidemark-operator";
@@ -124,7 +125,8 @@ fn record(build: &Build, kube: &KubeApi, kafka: &Kafka, file: &Path) {
     let home = TempDir::new("release");
     let engine = Tidemark::engine_by(build.tidemark(["engine"]), home.path(), &[]);
     let mut operator = start_operator(build, kube, &engine);
-    let overrides = "{partitions: 3, deletionPolicy: Delete, config: {retention.ms: 30d, retention.bytes: 2Gi}, \
+    let overrides = "{partitions: 3, deletionPolicy: Delete, \
+        config: {retention.ms: 30d, retention.bytes: 2Gi}, \
         partitionConfig: [{partition: 1, config: {retention.ms: 20d}}], \
         readers: {headroom: 20m, required: [billing], ignored: [{group: 'tmp-*', reason: ad hoc}]}}";
     apply(kube, "orders-stored", overrides);

@@ -27,7 +27,8 @@ const IMMUTABLE: [(&str, &[&str]); 5] = [
 ];
 
 /// Values that turn on every optional object of the chart.
-const EVERYTHING: &str = "admission.enabled=true,console.enabled=true,external.advertise=kafka.example.org:9094,\
+const EVERYTHING: &str = "admission.enabled=true,console.enabled=true,\
+    external.advertise=kafka.example.org:9094,\
     monitoring.dashboard=true,monitoring.rules=true,monitoring.serviceMonitor=true,\
     operator.namespaces={shop},secure.enabled=true,secure.issuerRef.name=internal";
 
