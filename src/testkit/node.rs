@@ -1,7 +1,7 @@
 //! A whole Kubernetes node: etcd, API server, controller manager, scheduler, containerd, kubelet and
 //! kube-proxy, with pods, volumes and Services. Needs root.
 //!
-//! All of it runs in namespaces of its own (processes, mounts, network) whose first process is [`SCRIPT`]:
+//! All of it runs in namespaces of its own (processes, mounts, network) whose first process is `node.sh`:
 //! the end of that process is the end of every process, mount and interface, however the test ends. Only the
 //! empty control groups are left then, and removed here.
 use std::path::{Path, PathBuf};
