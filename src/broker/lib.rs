@@ -1,9 +1,8 @@
-//! The Kafka protocol: frames, the table of APIs, and one file per API.
+//! A Kafka broker without its storage: connections, one file an API, authentication, access and [`groups`].
 //!
-//! Nothing here knows how topics and groups are stored: the engine implements [`broker::Broker`], the
+//! The [`apis`] do not know how topics and groups are stored: the engine implements [`broker::Broker`], the
 //! consumer groups implement [`group_coordinator::GroupCoordinator`]. Every length that comes from the
-//! network is checked before memory is allocated for it. [`accept`], [`http`] and [`web`] serve the listeners
-//! of other protocols too.
+//! network is checked before memory is allocated for it.
 pub mod api_error;
 pub mod apis;
 pub mod authentication;

@@ -3,17 +3,15 @@
 //! [`Engine`] wires components together; each is a struct with the dependencies it needs, in the file of its
 //! name. From top to bottom:
 //!
-//! | component | what it does |
+//! | folder | what it does |
 //! |---|---|
-//! | `control`, `kafka_broker` | serve the control API and Kafka clients |
-//! | `bound_listeners`, `credential_store` | the sockets for Kafka clients; certificate, users and token keys |
-//! | `housekeeping` | the loop for periodic work |
-//! | `observer`, `scrape`, `reader_summaries` | what the engine shows of itself |
-//! | `retention_passes` | delete what the rules let go |
-//! | `guard` | the one way for every change that could delete unread records |
+//! | `control`, [`clients`] | serve the control API and Kafka clients |
+//! | [`upkeep`] | periodic work: retention passes, removals, the checks of clock and volume |
+//! | [`observe`] | what the engine shows of itself |
+//! | [`guard`] | the one way for every change that could delete unread records |
 //! | `readers` | who reads a topic, and how long each reader may stop |
-//! | `topics` | topics and their partitions, created, changed and deleted crash-safe |
-//! | `log_starts`, `removals`, `health`, `clock_guard`, `state_check`, `producer_ids`, `events` | state of one thing each |
+//! | [`topics`] | topics and their partitions, created, changed and deleted crash-safe |
+//! | [`state`], [`events`] | the data directory, and what is remembered in it |
 //!
 //! Invariant: what decides about deletion is durable before the first byte is deleted, and a full disk can
 //! always be freed.

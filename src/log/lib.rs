@@ -1,8 +1,9 @@
 //! One partition's log on disk, in Kafka's own format in both directions.
 //!
-//! From the bytes up: [`files`] is the only access to the file system; [`batch`], [`records`] and [`record`]
-//! know what a record batch is; checkpoints, leader epochs, producers and transactions each have a file
-//! format of their own.
+//! From the bytes up: [`fs`] is the only access to the file system, [`record`] knows what a record batch is,
+//! and [`segment`], [`index`] and [`producer`] have the files of a partition. [`store`] keeps what Kafka's
+//! files do not.
+//!
 //! [`partition::PartitionLog`] puts the components of one partition's log together:
 //!
 //! | component | what it owns |

@@ -1,8 +1,8 @@
 //! Reconciles Topics: observe, plan, act, report.
 //!
 //! Level-triggered: each reconciliation depends only on the resource and on the state of storage, not on the
-//! event that caused it. The same code serves a cluster and a directory of manifests; storage is reached
-//! through [`storage::Storage`] only.
+//! event that caused it. The same code serves Kubernetes and a directory of manifests ([`source`]); storage is
+//! reached through [`backend::storage::Storage`] only.
 pub mod admission;
 pub mod backend;
 pub mod backoff;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tidemark_core::telemetry::text;
 
 /// Who created a group or a topic. Each creator may take only a share of what is free, see
-/// [`tidemark_net::connection_limit`].
+/// `tidemark_net::connection_limit`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Creator {

@@ -1,6 +1,6 @@
 //! Kafka's error codes: those of the protocol crate, which has all of Apache Kafka 4.4.
 //!
-//! The modules below have errors of their own, which [`tidemark_broker::api_error`] maps to codes in exhaustive
+//! Log and engine have errors of their own, which `tidemark_broker::api_error` maps to codes in exhaustive
 //! matches.
 pub use kafka_protocol::ResponseError as ErrorCode;
 

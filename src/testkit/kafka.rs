@@ -76,7 +76,7 @@ pub struct Kafka {
 }
 
 impl Kafka {
-    /// A broker on fresh folders. `properties` are added to, or replace, the ones of [`Kafka::properties`]; a
+    /// A broker on fresh folders. `properties` are added to, or replace, the ones of `Kafka::properties`; a
     /// value that begins with a comma is put behind the one that is there.
     #[track_caller]
     pub fn start(properties: &[(&str, &str)]) -> Self {

@@ -11,6 +11,7 @@
     clippy::print_stderr,
     reason = "what a test needs it takes, or fails; it prints what it found"
 )]
+#![allow(clippy::new_without_default, reason = "keys and folders are no default value")]
 #![allow(missing_debug_implementations, reason = "no test prints a peer")]
 
 pub mod authority;

@@ -4,7 +4,7 @@
 //! a state machine without I/O, through the `runtime`, whose `position_writer` makes records durable
 //! before a response is sent. Invariant: a position that a client or the guard can read is on stable storage.
 //!
-//! The modules from top to bottom; each imports only from those below it (`tests/product/architecture.rs`):
+//! The modules from top to bottom:
 //! `standalone`, `runtime`, `position_writer`, `codec`, `coordinator`, `group`, `classic` and `consumer`,
 //! then the state and types they share.
 pub mod classic;

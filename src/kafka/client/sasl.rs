@@ -48,7 +48,7 @@ pub enum Credentials {
 pub(super) enum Exchange {
     Plain,
     Bearer,
-    Scram(ScramClient),
+    Scram(Box<ScramClient>),
 }
 
 impl Credentials {
@@ -87,7 +87,7 @@ impl Credentials {
                 password,
             } => {
                 let (client, first) = ScramClient::start(mechanism.name(), username, password.expose())?;
-                Ok((Exchange::Scram(client), first.into()))
+                Ok((Exchange::Scram(Box::new(client)), first.into()))
             }
             Credentials::TokenFile(file) => {
                 let token = read_small(file)?;

@@ -1,7 +1,7 @@
 //! All access to files and directories, behind one small trait.
 //!
 //! The log never calls `std::fs`: it gets a [`Files`], so that a test can pass one that fails, tears
-//! or crashes at any call (`tests/support/faulty_files.rs`). Two rules hold for every implementation:
+//! or crashes at any call (`faulty_files`). Two rules hold for every implementation:
 //!
 //! * A final path component that is a symbolic link is never followed, neither when it is opened nor when its
 //!   metadata is read: a link in a data directory must not lead to files elsewhere.

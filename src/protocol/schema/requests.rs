@@ -1,5 +1,5 @@
 //! The shapes of the requests served here, one constant per API; the versions served are in the table of
-//! [`tidemark_broker::apis`].
+//! `tidemark_broker::apis`.
 //!
 //! Produce and Fetch are walked by hand where they are handled. Each constant is compared with the protocol
 //! crate, version by version, in the tests of this module.

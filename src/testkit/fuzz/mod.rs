@@ -224,7 +224,7 @@ const NAMES: [&str; 10] = [
 /// A partition directory that anyone may have written: inspected, opened, read, searched, appended to,
 /// trimmed, closed and opened again.
 ///
-/// The input is a row of files, each a number into [`NAMES`], a length of two bytes, and so much content; a
+/// The input is a row of files, each a number into `NAMES`, a length of two bytes, and so much content; a
 /// first byte says whether the last stop was clean and where the checkpoints stand.
 pub fn partition_directory(bytes: &[u8]) {
     let Some((head, mut rest)) = bytes.split_first() else {
