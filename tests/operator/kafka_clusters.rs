@@ -3,11 +3,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use tidemark::cluster::change::overrides;
-use tidemark::cluster::client::{ClusterClient as _, ConnectOptions, KafkaClient};
-use tidemark::telemetry::clock::{Clock as _, SystemClock};
-use tidemark::wire::broker::{ConfigEdit, ConfigOperation, ConfigResource};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_kafka::apply::change::overrides;
+use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource};
+use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
 
 use crate::admission::Scene;
@@ -247,11 +247,11 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     cluster.kafka.start_again();
     ready(kube, "orders", "False/SlowReader");
     a_blocked_change_is_described_once(kube);
-    the_name_of_a_secret_stays_text(kube);
 
     // Sooner than the resync, which is longer than the test waits.
     kubectl(kube, ["delete", "kafkacluster", "prod"]).run();
     ready(kube, "orders", "Unknown/ClusterUnreachable");
+    the_name_of_a_secret_stays_text(kube);
     operator.stop();
 }
 
@@ -445,6 +445,8 @@ fn a_blocked_change_is_described_once(kube: &KubeApi) {
 }
 
 fn the_name_of_a_secret_stays_text(kube: &KubeApi) {
+    let role = kubectl(kube, ["get", "role", "tidemark", "-o", "json"]).run();
+    kube.apply(&role.replace("\"secrets\"", "\"limitranges\""));
     let spec = "{bootstrapServers: ['127.0.0.1:1'], tls: {caSecretRef: {name: 'a;id'}}}";
     declare_cluster(kube, "odd", spec);
     let status = cluster_ready(kube, "odd", "False/NotAuthorized")["status"].to_string();
