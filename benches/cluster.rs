@@ -18,17 +18,17 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt, stream};
 use kafka_protocol::messages::FindCoordinatorRequest;
 use kafka_protocol::protocol::StrBytes;
-use tidemark::cluster::client::{ClusterClient, ConnectOptions, KafkaClient, Traffic};
-use tidemark::cluster::exporter::Exporter;
-use tidemark::cluster::managed::{ManagedTopic, ManagedTopics};
-use tidemark::cluster::metrics::ClusterMetrics;
-use tidemark::cluster::{ClusterState, plan};
-use tidemark::operator::cluster_storage::ClusterStorage;
-use tidemark::resource::contract::{DesiredTopic, Owner};
-use tidemark::telemetry::clock::{Clock, SystemClock};
-use tidemark::telemetry::exposition::Exposition;
-use tidemark::wire::broker::NewTopic;
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::contract::{DesiredTopic, Owner};
+use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_core::telemetry::exposition::Exposition;
+use tidemark_kafka::apply::managed::{ManagedTopic, ManagedTopics};
+use tidemark_kafka::client::{ClusterClient, ConnectOptions, KafkaClient, Traffic};
+use tidemark_kafka::exporter::Exporter;
+use tidemark_kafka::exporter::metrics::ClusterMetrics;
+use tidemark_kafka::{ClusterState, plan};
+use tidemark_operator::backend::kafka::ClusterStorage;
+use tidemark_protocol::admin::NewTopic;
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use tidemark_testkit as support;
 

@@ -11,13 +11,13 @@ use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::{GroupId, OffsetCommitRequest};
-use tidemark::groups::Groups;
-use tidemark::groups::config::GroupConfig;
-use tidemark::groups::topics::TopicImage;
-use tidemark::store::Store;
-use tidemark::telemetry::clock::SystemClock;
-use tidemark::wire::apis::{text, topic_name};
-use tidemark::wire::group_coordinator::{ClientIdentity, GroupCoordinator as _, RequestContext};
+use tidemark_broker::apis::{text, topic_name};
+use tidemark_broker::group_coordinator::{ClientIdentity, GroupCoordinator as _, RequestContext};
+use tidemark_broker::groups::Groups;
+use tidemark_broker::groups::config::GroupConfig;
+use tidemark_broker::groups::topics::TopicImage;
+use tidemark_core::telemetry::clock::SystemClock;
+use tidemark_log::store::Store;
 use uuid::Uuid;
 
 const ALONE: usize = 200;
@@ -41,7 +41,7 @@ async fn commit(positions: &Groups, reader: usize, offset: usize) {
         id: Arc::from("bench"),
         host: Arc::from("/127.0.0.1"),
         connection: reader as u64,
-        principal: tidemark::wire::principal::Principal::anonymous(),
+        principal: tidemark_net::principal::Principal::anonymous(),
     };
     let context = RequestContext {
         permissions: Default::default(),

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 
 use kube::ResourceExt as _;
 use serde::Deserialize;
-use tidemark::resource::topic::Topic;
+use tidemark_operator::resource::topic::Topic;
 
 use crate::running::{NAMESPACE, Operator};
 use crate::support::kube::KubeApi;
@@ -26,9 +26,7 @@ use crate::support::tidemark::Tidemark;
 
 use tidemark_testkit as support;
 use tidemark_testkit::operator::fleet;
-use tidemark_testkit::operator::proxy;
 use tidemark_testkit::operator::running;
-use tidemark_testkit::operator::stub;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

@@ -4,8 +4,8 @@
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-use tidemark::resource::contract::{ReaderKind, ReadersPolicy};
-use tidemark::retention::{
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::retention::{
     CheckPeriod, Decision, PartitionView, PassView, PositionState, ProjectedPartition, Proposed, Reader,
     Rules, SegmentFacts, SegmentProfile, Watch, check_readers,
 };

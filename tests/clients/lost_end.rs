@@ -1,7 +1,7 @@
 //! A consumer that has read an end of the log which a power loss took, and whose offsets were reused: it
 //! reads what is there now.
 use serde_json::json;
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::adapter::{Adapter, Cell};
 use crate::matrix::{java, python};

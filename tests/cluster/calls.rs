@@ -3,15 +3,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use tidemark::cluster::ClusterState;
-use tidemark::cluster::client::{
+use tidemark_core::contract::ReaderKind;
+use tidemark_kafka::ClusterState;
+use tidemark_kafka::client::{
     ClusterClient, ClusterError, ConnectOptions, GroupType, KafkaClient, OffsetAt, TopicPartition,
 };
-use tidemark::log::batch;
-use tidemark::resource::contract::ReaderKind;
-use tidemark::wire::broker::{ConfigEdit, ConfigOperation, ConfigResource, ConfigSource, NewTopic};
-use tidemark::wire::client::{Client, ClientRecord};
-use tidemark::wire::error_code::ErrorCode;
+use tidemark_log::record::batch;
+use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource, ConfigSource, NewTopic};
+use tidemark_protocol::client::{Client, ClientRecord};
+use tidemark_protocol::error_code::ErrorCode;
 
 use crate::support::kafka::{CLUSTER_ID, CONSOLE_CONSUMER, Kafka, NODE_ID, tool_on};
 use crate::support::process::ProcessGuard;

@@ -1,11 +1,11 @@
 //! A clamp that no longer follows its readers, and a cleanup policy that others change.
-use tidemark::cluster::apply::edits;
-use tidemark::cluster::client::ClusterClient;
-use tidemark::operator::storage::Storage;
-use tidemark::resource::contract::{DeleteTopic, DeletionPolicy, OnLoss};
-use tidemark::resource::reason::Reason;
-use tidemark::resource::settings::Overrides;
-use tidemark::wire::broker::ConfigResource;
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy, OnLoss};
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+use tidemark_kafka::apply::steps::edits;
+use tidemark_kafka::client::ClusterClient;
+use tidemark_operator::backend::storage::Storage;
+use tidemark_protocol::admin::ConfigResource;
 
 use crate::orders::{HOUR, Orders, declared};
 use crate::support::kafka::Kafka;

@@ -1,6 +1,6 @@
 //! Settings that other clients change on the cluster.
-use tidemark::operator::storage::Storage;
-use tidemark::resource::reason::Reason;
+use tidemark_core::reason::Reason;
+use tidemark_operator::backend::storage::Storage;
 
 use crate::orders::{FIRST_NEW, HOUR, Orders, declared};
 

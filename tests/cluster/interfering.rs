@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tidemark::cluster::client::*;
-use tidemark::wire::broker::{ConfigEdit, ConfigResource, NewTopic};
+use tidemark_kafka::client::*;
+use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
 use uuid::Uuid;
 
 /// A moment in which the test may act.

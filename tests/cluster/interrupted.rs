@@ -3,11 +3,11 @@
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use tidemark::cluster::client::ClusterError;
-use tidemark::operator::storage::Storage;
-use tidemark::resource::contract::{DeleteTopic, DeletionPolicy, Outcome};
-use tidemark::resource::reason::Reason;
-use tidemark::wire::error_code::ErrorCode;
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Outcome};
+use tidemark_core::reason::Reason;
+use tidemark_kafka::client::ClusterError;
+use tidemark_operator::backend::storage::Storage;
+use tidemark_protocol::error_code::ErrorCode;
 use tokio::runtime::Handle;
 
 use crate::interfering::Moment;

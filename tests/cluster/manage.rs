@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
-use tidemark::cluster::change::overrides;
-use tidemark::cluster::client::{ClusterClient, ConnectOptions, KafkaClient};
-use tidemark::telemetry::clock::{Clock, SystemClock};
-use tidemark::wire::broker::{ConfigEdit, ConfigOperation, ConfigResource};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_kafka::apply::change::overrides;
+use tidemark_kafka::client::{ClusterClient, ConnectOptions, KafkaClient};
+use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::support::kafka::{Kafka, NODE_ID};
 use crate::support::process::ProcessGuard;

@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use tidemark::resource::contract::Outcome;
+use tidemark_core::contract::Outcome;
 
 use crate::orders::{FIRST_NEW, HOUR, Orders};
 use crate::support::kafka::{Kafka, Release};

@@ -3,17 +3,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark::cluster::apply::{Note, edits};
-use tidemark::cluster::change::overrides;
-use tidemark::cluster::client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
-use tidemark::cluster::managed::ManagedTopics;
-use tidemark::operator::cluster_storage::ClusterStorage;
-use tidemark::operator::storage::Storage;
-use tidemark::resource::contract::{DesiredTopic, Owner, Verdict, WhenNone};
-use tidemark::resource::settings::Overrides;
-use tidemark::telemetry::clock::{Clock, SystemClock};
-use tidemark::wire::broker::{ConfigResource, NewTopic};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::contract::{DesiredTopic, Owner, Verdict, WhenNone};
+use tidemark_core::settings::Overrides;
+use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_kafka::apply::change::overrides;
+use tidemark_kafka::apply::managed::ManagedTopics;
+use tidemark_kafka::apply::steps::{Note, edits};
+use tidemark_kafka::client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_operator::backend::kafka::ClusterStorage;
+use tidemark_operator::backend::storage::Storage;
+use tidemark_protocol::admin::{ConfigResource, NewTopic};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::interfering::Interfering;
 use crate::support::temp::TempDir;

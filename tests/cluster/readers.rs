@@ -3,11 +3,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::StreamExt as _;
-use tidemark::cluster::client::{ClusterClient as _, GroupType};
-use tidemark::cluster::metrics::ClusterMetrics;
-use tidemark::operator::storage::Storage as _;
-use tidemark::resource::contract::{EventKind, Outcome};
-use tidemark::telemetry::exposition::Exposition;
+use tidemark_core::contract::{EventKind, Outcome};
+use tidemark_core::telemetry::exposition::Exposition;
+use tidemark_kafka::client::{ClusterClient as _, GroupType};
+use tidemark_kafka::exporter::metrics::ClusterMetrics;
+use tidemark_operator::backend::storage::Storage as _;
 use tokio::runtime::Handle;
 
 use crate::commands::until_printed;

@@ -2,12 +2,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tidemark::cluster::client::{CommandConfig, KafkaClient};
-use tidemark::operator::cluster_storage::ClusterStorage;
-use tidemark::operator::storage::{Storage as _, StorageError};
-use tidemark::resource::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, Verdict};
-use tidemark::resource::reason::Reason;
-use tidemark::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_kafka::client::{CommandConfig, KafkaClient};
+use tidemark_operator::backend::kafka::ClusterStorage;
+use tidemark_operator::backend::storage::{Storage as _, StorageError};
 
 use crate::commands::until_printed;
 use crate::orders::{FIRST_NEW, HOUR, Orders, declared};

@@ -2,7 +2,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use tidemark::cluster::client::{ClusterClient, ClusterError, CommandConfig, KafkaClient};
+use tidemark_kafka::client::{ClusterClient, ClusterError, CommandConfig, KafkaClient};
 
 use crate::certificates::Certificates;
 use crate::support::kafka::{CLUSTER_ID, Kafka};

@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex};
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{DescribeQuorumRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use tidemark::cluster::client::{ClusterClient, TopicPartition};
-use tidemark::operator::storage::Storage as _;
-use tidemark::resource::contract::Outcome;
-use tidemark::wire::client::Client;
+use tidemark_core::contract::Outcome;
+use tidemark_kafka::client::{ClusterClient, TopicPartition};
+use tidemark_operator::backend::storage::Storage as _;
+use tidemark_protocol::client::Client;
 use tokio::task::JoinHandle;
 
 use crate::interfering::Moment;

@@ -1,6 +1,6 @@
 //! The same pages for a topic of an Apache Kafka cluster, with bounds instead of segments.
-use tidemark::cluster::client::{ClusterClient as _, ConnectOptions, KafkaClient};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::{DAY_MS, Scene, assert_shows, lowest_safe, serving};
 use crate::support::kafka::Kafka;

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use tidemark::wire::client::{Client, ClientRecord, encode_batch};
+use tidemark_protocol::client::{Client, ClientRecord, encode_batch};
 
 use crate::scene::{assert_shows, console_of};
 use crate::support::temp::TempDir;

@@ -1,7 +1,7 @@
 //! A topic with ten days of records, and two readers.
 use std::path::Path;
 
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::support::ports::free_port;
 use crate::support::process::{ProcessGuard, Start};

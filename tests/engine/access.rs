@@ -1,8 +1,8 @@
 //! What access rules do beyond Kafka's ACLs, with which `tests/kafka/authorization` compares them.
 use kafka_protocol::messages::*;
 use serde_json::{Value, json};
-use tidemark::wire::apis::{text, topic_name};
-use tidemark::wire::client::{Client, ClientError, ClientRecord};
+use tidemark_broker::apis::{text, topic_name};
+use tidemark_protocol::client::{Client, ClientError, ClientRecord};
 
 use crate::support::peer::{AuthenticatePlain as _, FAILED, becomes};
 use crate::support::secured::{PASSWORD, Secured, mount};

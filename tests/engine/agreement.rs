@@ -5,15 +5,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark::operator::source::directory::{DirectorySettings, DirectorySource};
-use tidemark::operator::storage::Storage;
-use tidemark::resource::contract::{
+use tidemark_core::contract::{
     ObservedTopic, Outcome, Owner, ReaderAtRisk, ReaderList, SegmentList, Verdict,
 };
-use tidemark::resource::desired::desired;
-use tidemark::resource::status::TopicStatus;
-use tidemark::resource::topic::Topic;
-use tidemark::telemetry::clock::Clock;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_operator::backend::storage::Storage;
+use tidemark_operator::resource::desired::desired;
+use tidemark_operator::resource::status::TopicStatus;
+use tidemark_operator::resource::topic::Topic;
+use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 use tokio_util::sync::CancellationToken;
 
 use crate::scene::{DAY, HOUR, MINUTE, Scene, eventually};

@@ -1,7 +1,7 @@
 //! Small requests that would cost the product of two of their parts, or leave something behind each time.
 use kafka_protocol::messages::*;
-use tidemark::wire::apis::{text, topic_name};
-use tidemark::wire::client::Client;
+use tidemark_broker::apis::{text, topic_name};
+use tidemark_protocol::client::Client;
 
 use crate::support::peer::create;
 use crate::support::temp::TempDir;

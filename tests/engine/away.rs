@@ -1,6 +1,6 @@
 //! Readers that are away, or that an engine which has just started has not heard of yet: they count as
 //! before.
-use tidemark::resource::contract::{Outcome, Verdict};
+use tidemark_core::contract::{Outcome, Verdict};
 
 use crate::groups::in_time;
 use crate::members::{Consumer, Member, assignment};

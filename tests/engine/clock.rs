@@ -2,7 +2,7 @@
 //! meanwhile.
 use std::time::Duration;
 
-use tidemark::resource::contract::{OnLoss, Outcome, PassReport, ReaderList};
+use tidemark_core::contract::{OnLoss, Outcome, PassReport, ReaderList};
 
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T, eventually};
 

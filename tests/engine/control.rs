@@ -1,10 +1,10 @@
 //! The control API as HTTP: who may ask, the error format, and the stream of events.
 use futures::StreamExt as _;
-use tidemark::engine::{Engine, EngineError};
-use tidemark::operator::control_client::ControlClient;
-use tidemark::operator::storage::Storage;
-use tidemark::resource::contract::{EventKind, Problem};
-use tidemark::wire::secret::Secret;
+use tidemark_core::contract::{EventKind, Problem};
+use tidemark_engine::{Engine, EngineError};
+use tidemark_net::secret::Secret;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::storage::Storage;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::scene::{DAY, Desired, Scene, T};

@@ -1,7 +1,7 @@
 //! The process dies at named points of a change. Whatever the point: at the next start a topic is whole or
 //! not there, settings are the old or the new ones entirely, and nothing beyond the rule in force is gone.
 use serde_json::{Value, json};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::run;
 use crate::support::temp::TempDir;

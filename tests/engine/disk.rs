@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
 use futures::StreamExt as _;
-use tidemark::engine::health::{AskFileSystem, file_system};
-use tidemark::engine::{Engine, EngineError, Platform};
-use tidemark::log::files::DiskFiles;
-use tidemark::log::open_log::Durability;
-use tidemark::operator::storage::Storage as _;
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_engine::upkeep::health::{AskFileSystem, file_system};
+use tidemark_engine::{Engine, EngineError, Platform};
+use tidemark_log::fs::files::DiskFiles;
+use tidemark_log::open_log::Durability;
+use tidemark_operator::backend::storage::Storage as _;
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::leader_epochs::announced;
 use crate::scene::{DAY, Desired, MINUTE, Scene, T, code, http_get};
@@ -37,7 +37,7 @@ fn breakable() -> (FaultyFiles, Arc<AtomicBool>, Platform) {
     (files, read_only, platform)
 }
 
-async fn produce(scene: &mut Scene, topic: &str) -> Result<i64, tidemark::wire::client::ClientError> {
+async fn produce(scene: &mut Scene, topic: &str) -> Result<i64, tidemark_protocol::client::ClientError> {
     scene
         .kafka
         .produce(topic, 0, &[ClientRecord::new(T, vec![b'v'; 10])])
@@ -300,7 +300,7 @@ async fn what_is_not_ours_is_left_alone() {
     assert_eq!(
         scene
             .control
-            .get::<tidemark::resource::contract::TopicList>("/v1/topics")
+            .get::<tidemark_core::contract::TopicList>("/v1/topics")
             .await
             .unwrap()
             .topics

@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
     DescribeConfigsRequest, FetchRequest, IncrementalAlterConfigsRequest, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
-use tidemark::resource::contract::OnLoss;
+use tidemark_core::contract::OnLoss;
 
 use crate::scene::{DAY, Desired, Scene, T};
 

@@ -4,8 +4,8 @@ use kafka_protocol::messages::offset_commit_request::{
 };
 use kafka_protocol::messages::{GroupId, OffsetCommitRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use tidemark::resource::contract::Outcome;
-use tidemark::telemetry::clock::Clock;
+use tidemark_core::contract::Outcome;
+use tidemark_core::telemetry::clock::Clock;
 
 use crate::scene::{DAY, Desired, HOUR, Scene};
 

@@ -1,7 +1,7 @@
 //! What is wrong with a partition that serves is in its state and in the metrics, not only in the log.
 use std::path::{Path, PathBuf};
 
-use tidemark::engine::config::EngineConfig;
+use tidemark_engine::config::EngineConfig;
 
 use crate::doors::delete_records;
 use crate::scene::{DAY, Desired, HOUR, Scene, T};
@@ -139,7 +139,7 @@ async fn a_timestamp_of_the_future_is_reported_with_the_bytes_that_it_holds_back
     scene.segment("t", 0, 10, T - HOUR).await;
     scene.pass().await;
     let partition = scene.observe("t").await.partitions.remove(0);
-    let segments: tidemark::resource::contract::SegmentList = scene
+    let segments: tidemark_core::contract::SegmentList = scene
         .control
         .get("/v1/topics/t/partitions/0/segments")
         .await

@@ -1,7 +1,7 @@
 //! A6: timestamps of the future keep segments from expiring, and a setting lets retention pass over them.
 //! Turning it on takes records, so the guard checks every path through which it can come.
-use tidemark::resource::contract::{OnLoss, Outcome, Verdict};
-use tidemark::wire::client::ClientRecord;
+use tidemark_core::contract::{OnLoss, Outcome, Verdict};
+use tidemark_protocol::client::ClientRecord;
 
 use crate::doors::set;
 use crate::scene::{DAY, Desired, Scene, T};

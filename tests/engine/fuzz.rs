@@ -170,7 +170,7 @@ fn push_file(input: &mut Vec<u8>, name: u8, content: &[u8]) {
 }
 
 fn sound_batches() -> Vec<Vec<u8>> {
-    use tidemark::wire::client::{ClientRecord, encode_batch};
+    use tidemark_protocol::client::{ClientRecord, encode_batch};
     let records = |count: usize| -> Vec<ClientRecord> {
         (0..count)
             .map(|at| ClientRecord::new(1_700_000_000_000 + at as i64, format!("value {at}")))
@@ -183,8 +183,9 @@ fn sound_batches() -> Vec<Vec<u8>> {
 
 /// The same records compressed with each codec.
 fn compressed_batches() -> Vec<Vec<u8>> {
-    use tidemark::log::batch::{self, HEADER_LEN};
-    use tidemark::log::compression::{Codec, compress};
+    use tidemark_log::record::batch;
+    use tidemark_log::record::batch::HEADER_LEN;
+    use tidemark_log::record::compression::{Codec, compress};
     let plain = &sound_batches()[1];
     [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd]
         .into_iter()

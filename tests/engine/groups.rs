@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest,
 };
-use tidemark::operator::storage::Storage;
-use tidemark::resource::contract::{DeleteTopic, DeletionPolicy, Outcome};
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Outcome};
+use tidemark_operator::backend::storage::Storage;
 
 use crate::members::{Consumer, Member, assignment, committed, group_id};
 use crate::scene::{DAY, Desired, Scene, eventually};
@@ -44,7 +44,7 @@ pub async fn in_time<T>(scene: &Scene, answer: impl Future<Output = T>) -> T {
 }
 
 async fn members_state(scene: &Scene) -> String {
-    let mut kafka = tidemark::wire::client::Client::connect(address(scene), "describer")
+    let mut kafka = tidemark_protocol::client::Client::connect(address(scene), "describer")
         .await
         .unwrap();
     let request = DescribeGroupsRequest::default().with_groups(vec![group_id("g")]);
@@ -260,7 +260,7 @@ async fn members_of_the_newer_protocol_share_and_go_on_after_a_restart() {
     scene.restart(|_| {}).await;
     let (before_a, before_b) = (a.partitions(), b.partitions());
     for member in [&mut a, &mut b] {
-        member.kafka = tidemark::wire::client::Client::connect(address(&scene), "consumer")
+        member.kafka = tidemark_protocol::client::Client::connect(address(&scene), "consumer")
             .await
             .unwrap();
     }

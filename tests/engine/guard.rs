@@ -1,6 +1,6 @@
 //! The guard's scenes: a change under which a reader would lose records, and what becomes of it.
-use tidemark::resource::contract::{OnLoss, Outcome, ReaderKind, ReaderList, WhenNone};
-use tidemark::wire::client::ClientRecord;
+use tidemark_core::contract::{OnLoss, Outcome, ReaderKind, ReaderList, WhenNone};
+use tidemark_protocol::client::ClientRecord;
 
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T, eventually};
 
@@ -290,7 +290,7 @@ async fn clamp_goes_as_low_as_is_safe_and_steps_down_with_the_reader() {
         .await;
     assert!(verdict.pending);
     // The reader is in segment 20-29, which is 8 days old: that is the least that keeps it.
-    let clamped = |observed: &tidemark::resource::contract::ObservedTopic| {
+    let clamped = |observed: &tidemark_core::contract::ObservedTopic| {
         observed.in_force.partition_config[0].config["retention.ms"]
             .value
             .clone()

@@ -3,7 +3,7 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
@@ -46,7 +46,7 @@ async fn with_topic(home: &TempDir) -> Tidemark {
     let engine = Tidemark::engine(home.path(), &[]);
     let mut client = Client::connect(engine.bootstrap(), "tests").await.unwrap();
     let topic = CreatableTopic::default()
-        .with_name(tidemark::wire::apis::topic_name("events"))
+        .with_name(tidemark_broker::apis::topic_name("events"))
         .with_num_partitions(1)
         .with_replication_factor(1);
     let request = CreateTopicsRequest::default()
@@ -120,7 +120,7 @@ async fn ten_thousand_idle_connections_cost_little_and_keep_no_one_out() {
 async fn members_keep_what_they_said_and_not_the_frame_it_came_in() {
     use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
     use kafka_protocol::messages::{GroupId, JoinGroupRequest, ListGroupsRequest};
-    use tidemark::wire::apis::text;
+    use tidemark_broker::apis::text;
     let home = TempDir::new("large-joins");
     let mut engine = with_topic(&home).await;
     is_served(&engine).await;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use parking_lot::Mutex;
-use tidemark::wire::client::Client;
+use tidemark_protocol::client::Client;
 
 use crate::members::{committed, topic_name};
 use crate::scene::eventually;

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::kill_load::{committed, now_ms};
 use crate::scene::eventually;

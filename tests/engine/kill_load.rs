@@ -15,7 +15,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafka_protocol::records::{
     Compression, NO_PARTITION_LEADER_EPOCH, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType,
 };
-use tidemark::wire::client::Client;
+use tidemark_protocol::client::Client;
 
 use crate::scene::eventually;
 use crate::support::random::{Random, fresh_seed};

@@ -8,7 +8,7 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
 };
 use kafka_protocol::messages::{FetchRequest, MetadataRequest, OffsetForLeaderEpochRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::run;
 use crate::support::temp::TempDir;

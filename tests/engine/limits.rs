@@ -18,14 +18,15 @@ use kafka_protocol::messages::{
     OffsetCommitRequest, OffsetFetchRequest, ProduceRequest,
 };
 use rustix::process::{Resource, getrlimit, setrlimit};
-use tidemark::log::batch::{BatchHeader, attributes, encode};
-use tidemark::log::compression::{Codec, compress};
-use tidemark::log::records::RecordWriter;
-use tidemark::telemetry::clock::{Clock, SystemClock};
-use tidemark::wire::apis::{text, topic_name};
-use tidemark::wire::broker::{Broker, NewTopic};
-use tidemark::wire::client::{Client, ClientRecord};
-use tidemark::wire::creator::Creator;
+use tidemark_broker::apis::{text, topic_name};
+use tidemark_broker::broker::Broker;
+use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_log::record::batch::{BatchHeader, attributes, encode};
+use tidemark_log::record::compression::{Codec, compress};
+use tidemark_log::record::records::RecordWriter;
+use tidemark_protocol::admin::NewTopic;
+use tidemark_protocol::client::{Client, ClientRecord};
+use tidemark_protocol::creator::Creator;
 
 use crate::scene::{Desired, Scene};
 use crate::support::process::Start;
@@ -456,7 +457,7 @@ async fn the_work_and_the_answer_of_a_produce_request_are_bounded() {
     );
 
     let future = vec![ClientRecord::new(i64::MAX / 2, ""); 100];
-    let answers = repeated(tidemark::wire::client::encode_batch(&future).unwrap(), 2_000).await;
+    let answers = repeated(tidemark_protocol::client::encode_batch(&future).unwrap(), 2_000).await;
     let (first, last) = (&answers[0], &answers[1_999]);
     assert_eq!((first.record_errors.len(), last.record_errors.len()), (100, 0));
     assert_eq!(first.error_code, last.error_code);
@@ -531,7 +532,7 @@ fn an_engine_with_many_partitions_stops_cleanly() {
     println!("{topics},000 partitions stopped in {:?}", began.elapsed());
     assert!(
         home.join("data/logs")
-            .join(tidemark::log::names::CLEAN_SHUTDOWN)
+            .join(tidemark_log::fs::names::CLEAN_SHUTDOWN)
             .exists()
     );
 }

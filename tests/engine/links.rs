@@ -2,9 +2,9 @@
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use tidemark::engine::config::EngineConfig;
-use tidemark::operator::storage::{Storage, StorageError};
-use tidemark::resource::contract::{DeleteTopic, DeletionPolicy};
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy};
+use tidemark_engine::config::EngineConfig;
+use tidemark_operator::backend::storage::{Storage, StorageError};
 
 use crate::scene::{DAY, Desired, Scene, T, eventually};
 
@@ -12,7 +12,7 @@ fn base() -> Desired {
     Desired::new()
         .set("retention.ms", 30 * DAY)
         .set("file.delete.delay.ms", 0)
-        .readers(|readers| readers.on_loss = tidemark::resource::contract::OnLoss::Allow)
+        .readers(|readers| readers.on_loss = tidemark_core::contract::OnLoss::Allow)
 }
 
 /// Every file below a directory with its content.
@@ -98,7 +98,7 @@ async fn a_link_made_under_a_running_engine_is_not_followed() {
     std::fs::rename(&link, scene.config.data.join("aside")).unwrap();
     symlink(elsewhere.path(), &link).unwrap();
     // A new segment would be made, and the old ones deleted, under the name of the directory.
-    let record = tidemark::wire::client::ClientRecord::new(T, vec![b'v'; 5_000]);
+    let record = tidemark_protocol::client::ClientRecord::new(T, vec![b'v'; 5_000]);
     for _ in 0..2 {
         let _ = scene.kafka.produce("t", 0, std::slice::from_ref(&record)).await;
     }

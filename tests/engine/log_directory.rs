@@ -1,7 +1,7 @@
 //! A whole log directory: its lock, its marker of a clean stop, one bad partition among good ones. The
 //! numbers are those of the scenarios in the log's tests.
 use rustix::fs::{FlockOperation, fcntl_lock};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::run;
 use crate::support::temp::TempDir;

@@ -16,7 +16,7 @@ use kafka_protocol::messages::{
     SyncGroupRequest, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
-use tidemark::wire::client::Client;
+use tidemark_protocol::client::Client;
 
 pub fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())

@@ -1,10 +1,10 @@
 //! A directory that a broker with transactions left in the middle of one.
 use std::path::Path;
 
-use tidemark::log::batch::{BatchHeader, attributes, encode};
-use tidemark::log::compression::Codec;
-use tidemark::log::records::RecordWriter;
-use tidemark::resource::contract::Outcome;
+use tidemark_core::contract::Outcome;
+use tidemark_log::record::batch::{BatchHeader, attributes, encode};
+use tidemark_log::record::compression::Codec;
+use tidemark_log::record::records::RecordWriter;
 
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T};
 

@@ -1,8 +1,8 @@
 //! What the guard promised holds in every pass after it, however fast records arrive.
 use std::sync::Arc;
 
-use tidemark::resource::contract::{OnLoss, Outcome};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::contract::{OnLoss, Outcome};
+use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::sync::Semaphore;
 
 use crate::scene::{Desired, MINUTE, Scene, T};

@@ -5,7 +5,7 @@ use kafka_protocol::messages::OffsetCommitRequest;
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use tidemark::resource::contract::{IgnoredReader, Outcome, ReaderKind, ReaderList};
+use tidemark_core::contract::{IgnoredReader, Outcome, ReaderKind, ReaderList};
 
 use crate::members::{committed, group_id, topic_name};
 use crate::scene::{DAY, Desired, HOUR, Scene, T, eventually};
@@ -47,13 +47,13 @@ async fn a_commit_on_an_earlier_topic_is_an_unknown_position() {
     scene.segment("t", 0, 10, T - 9 * DAY).await;
     scene.kafka.commit("g", "t", 0, 10).await.unwrap();
     let first_id = scene.observe("t").await.id;
-    let delete = tidemark::resource::contract::DeleteTopic {
+    let delete = tidemark_core::contract::DeleteTopic {
         owner: "uid-1".to_owned(),
-        policy: Some(tidemark::resource::contract::DeletionPolicy::Delete),
+        policy: Some(tidemark_core::contract::DeletionPolicy::Delete),
         request_id: "d".to_owned(),
-        ..tidemark::resource::contract::DeleteTopic::default()
+        ..tidemark_core::contract::DeleteTopic::default()
     };
-    use tidemark::operator::storage::Storage;
+    use tidemark_operator::backend::storage::Storage;
     let verdict = scene.control.delete("t", &delete).await.unwrap();
     assert_eq!(verdict.verdict, Outcome::Applied, "{}", verdict.message);
     scene.apply("t", &Desired::new()).await;

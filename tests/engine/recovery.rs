@@ -4,12 +4,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustix::process::Signal;
-use tidemark::operator::control_client::ControlClient;
-use tidemark::operator::source::SourceReport;
-use tidemark::operator::source::directory::{DirectorySettings, DirectorySource};
-use tidemark::telemetry::clock::SystemClock;
+use tidemark_core::telemetry::clock::SystemClock;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::source::SourceReport;
+use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::{T, run};
 use crate::support::temp::TempDir;

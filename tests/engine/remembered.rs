@@ -3,10 +3,10 @@
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteTopicsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use tidemark::operator::storage::Storage;
-use tidemark::resource::contract::{DeleteTopic, DeletionPolicy, EventKind, OnLoss, Outcome, PassReport};
-use tidemark::store::{Batch, Store, Table};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy, EventKind, OnLoss, Outcome, PassReport};
+use tidemark_log::store::{Batch, Store, Table};
+use tidemark_operator::backend::storage::Storage;
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::{DAY, Desired, Scene, run};
 use crate::support::temp::TempDir;

@@ -4,14 +4,14 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tidemark::engine::config::EngineConfig;
-use tidemark::engine::{Engine, Platform};
-use tidemark::operator::control_client::ControlClient;
-use tidemark::operator::storage::{Storage, StorageError};
-use tidemark::resource::contract::{
+use tidemark_core::contract::{
     DesiredTopic, ObservedTopic, Outcome, Owner, PartitionConfig, PassReport, ReadersPolicy, Verdict,
 };
-use tidemark::wire::client::{Client, ClientError, ClientRecord};
+use tidemark_engine::config::EngineConfig;
+use tidemark_engine::{Engine, Platform};
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::storage::{Storage, StorageError};
+use tidemark_protocol::client::{Client, ClientError, ClientRecord};
 
 use crate::support::manual_clock::ManualClock;
 use crate::support::wait::TIMEOUT;

@@ -8,10 +8,10 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest, FetchResponse, ProduceRequest};
-use tidemark::log::batch;
-use tidemark::log::records::OpenBatch;
-use tidemark::wire::apis::{text, topic_name};
-use tidemark::wire::client::{Client, ClientRecord, encode_batch};
+use tidemark_broker::apis::{text, topic_name};
+use tidemark_log::record::batch;
+use tidemark_log::record::records::OpenBatch;
+use tidemark_protocol::client::{Client, ClientRecord, encode_batch};
 
 use crate::scene::{Scene, T};
 

@@ -1,8 +1,8 @@
 //! A disk that takes its time with an fsync keeps those waiting who asked for one, and no others.
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use tidemark::wire::apis::{text, topic_name};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_broker::apis::{text, topic_name};
+use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::task::JoinSet;
 
 use crate::support::temp::TempDir;

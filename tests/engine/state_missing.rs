@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use tidemark::engine::config::EngineConfig;
-use tidemark::engine::offline::AtRest;
-use tidemark::resource::contract::{OnLoss, Outcome, PassReport};
+use tidemark_core::contract::{OnLoss, Outcome, PassReport};
+use tidemark_engine::config::EngineConfig;
+use tidemark_engine::offline::AtRest;
 
 use crate::doors::{POLICY_VIOLATION, delete_records, set};
 use crate::scene::{DAY, Desired, Scene};

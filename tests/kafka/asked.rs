@@ -6,7 +6,7 @@ use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::StrBytes;
-use tidemark::wire::client::Client;
+use tidemark_protocol::client::Client;
 
 use crate::support::kafka::Kafka;
 use crate::support::temp::TempDir;

@@ -8,11 +8,11 @@ use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListO
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, MetadataRequest};
 use serde_json::{Value, json};
-use tidemark::log::batch;
-use tidemark::log::read::Isolation;
-use tidemark::telemetry::clock::{Clock, SystemClock};
-use tidemark::wire::apis::topic_name;
-use tidemark::wire::client::Client as Wire;
+use tidemark_broker::apis::topic_name;
+use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_log::read::request::Isolation;
+use tidemark_log::record::batch;
+use tidemark_protocol::client::Client as Wire;
 
 use crate::directory::{Client, copy, hex};
 use crate::support::kafka::{CONSOLE_CONSUMER, Kafka, tool_on};

@@ -5,15 +5,16 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use tidemark::log::batch::{BatchHeader, attributes, encode};
-use tidemark::log::compression::Codec;
-use tidemark::log::files::DiskFiles;
-use tidemark::log::inspect::{self, Depth};
-use tidemark::log::partition::PartitionLog;
-use tidemark::log::read::{ByteLimit, Isolation};
-use tidemark::log::records::RecordWriter;
-use tidemark::resource::settings::TopicSettings;
-use tidemark::telemetry::clock::{Clock, SystemClock};
+use tidemark_core::settings::TopicSettings;
+use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_log::fs::files::DiskFiles;
+use tidemark_log::inspect;
+use tidemark_log::inspect::Depth;
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::read::request::{ByteLimit, Isolation};
+use tidemark_log::record::batch::{BatchHeader, attributes, encode};
+use tidemark_log::record::compression::Codec;
+use tidemark_log::record::records::RecordWriter;
 
 use crate::directory::{AllSeen, Client, copy, dump, dump_tool_finds_no_error, hex, open, seen_in};
 use crate::support::kafka::Kafka;
@@ -245,7 +246,7 @@ fn it_goes_on(log: &PartitionLog, topic: &str) {
         let header = BatchHeader::parse(&bytes).expect("its header");
         assert!(header.producer_id >= 0 && header.base_sequence >= 0);
         let mut again = bytes[..header.size as usize].to_vec();
-        tidemark::log::batch::set_base_offset(&mut again, 0);
+        tidemark_log::record::batch::set_base_offset(&mut again, 0);
         let appended = log.append(&again, header.leader_epoch).expect("a duplicate");
         assert!(
             appended.duplicate,

@@ -19,8 +19,8 @@ use kafka_protocol::messages::offset_fetch_request::{
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Request, StrBytes};
-use tidemark::wire::client::Client;
-use tidemark::wire::group_coordinator::TOPIC_IDS_SINCE;
+use tidemark_protocol::client::Client;
+use tidemark_protocol::schema::TOPIC_IDS_SINCE;
 
 use crate::groups::{Step, Who};
 use crate::support::wait::TIMEOUT;

@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use tidemark::log::batch::{BatchHeader, attributes, encode};
-use tidemark::log::compression::{Codec, compress};
-use tidemark::log::files::{DiskFiles, Files, OpenMode};
-use tidemark::log::inspect::PartitionReport;
-use tidemark::log::names::{FileState, SegmentFile, SegmentFileName};
-use tidemark::log::partition::PartitionLog;
-use tidemark::log::records::RecordWriter;
-use tidemark::resource::settings::{Overrides, TopicSettings};
-use tidemark::telemetry::clock::Clock;
+use tidemark_core::settings::{Overrides, TopicSettings};
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_log::fs::files::{DiskFiles, Files, OpenMode};
+use tidemark_log::fs::names::{FileState, SegmentFile, SegmentFileName};
+use tidemark_log::inspect::PartitionReport;
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::record::batch::{BatchHeader, attributes, encode};
+use tidemark_log::record::compression::{Codec, compress};
+use tidemark_log::record::records::RecordWriter;
 
 use crate::directory::{LastStop, Seen, hex, open_after};
 use crate::support::manual_clock::ManualClock;
@@ -282,7 +282,7 @@ impl Builder {
         let timestamp = age.map_or(-1, |age| self.now - age * MINUTE);
         // The broker's time of append is this age too, where the topic wants it.
         let append_time = self.log.settings().message_timestamp_type
-            == tidemark::resource::settings::TimestampType::LogAppendTime;
+            == tidemark_core::settings::TimestampType::LogAppendTime;
         let at = if append_time {
             self.now - age.unwrap_or(5) * MINUTE
         } else {

@@ -4,11 +4,11 @@ use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{CreateTopicsRequest, ProduceRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use tidemark::log::batch::{BatchHeader, attributes, encode};
-use tidemark::log::compression::{Codec, compress};
-use tidemark::log::records::RecordWriter;
-use tidemark::telemetry::clock::{Clock, SystemClock};
-use tidemark::wire::client::Client;
+use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_log::record::batch::{BatchHeader, attributes, encode};
+use tidemark_log::record::compression::{Codec, compress};
+use tidemark_log::record::records::RecordWriter;
+use tidemark_protocol::client::Client;
 
 use crate::support::kafka::Kafka;
 use crate::support::temp::TempDir;

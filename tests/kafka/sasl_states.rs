@@ -2,8 +2,8 @@
 use kafka_protocol::messages::{
     ApiVersionsRequest, MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
 };
-use tidemark::wire::apis::text;
-use tidemark::wire::client::{Client, ClientError};
+use tidemark_broker::apis::text;
+use tidemark_protocol::client::{Client, ClientError};
 
 use crate::support::kafka::Kafka;
 use crate::support::ports::free_port;

@@ -3,9 +3,9 @@
 //! Ages are in minutes before the run's base time, odd multiples of five, and every limit is a multiple of
 //! ten. The base lies a little ahead of the begin, so that the time a run takes decides nothing for nine
 //! minutes. Times that the brokers take themselves are shown as `now`.
-use tidemark::log::batch::{BatchHeader, attributes, encode};
-use tidemark::log::compression::{Codec, compress};
-use tidemark::log::records::RecordWriter;
+use tidemark_log::record::batch::{BatchHeader, attributes, encode};
+use tidemark_log::record::compression::{Codec, compress};
+use tidemark_log::record::records::RecordWriter;
 
 use crate::support::random::Random;
 

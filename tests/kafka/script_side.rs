@@ -15,8 +15,8 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Request, StrBytes};
-use tidemark::log::batch;
-use tidemark::wire::client::Client;
+use tidemark_log::record::batch;
+use tidemark_protocol::client::Client;
 
 use crate::script::{Epoch, MINUTE, Place, Script, Step, Time};
 

@@ -14,8 +14,8 @@ use crate::support::random::{Random, seed};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 use crate::support::wait::TIMEOUT;
-use tidemark::log::compression::Codec;
-use tidemark::telemetry::clock::{Clock, SystemClock};
+use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_log::record::compression::Codec;
 
 const SCRIPTS: usize = 100;
 const PHASES: usize = 4;

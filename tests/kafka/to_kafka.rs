@@ -11,13 +11,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde_json::json;
-use tidemark::log::files::DiskFiles;
-use tidemark::log::inspect::{self, Depth, PartitionReport};
-use tidemark::log::names;
-use tidemark::log::read::Isolation;
-use tidemark::resource::settings::{Overrides, TopicSettings};
-use tidemark::retention::Rules;
-use tidemark::telemetry::clock::{Clock, SystemClock};
+use tidemark_core::retention::Rules;
+use tidemark_core::settings::{Overrides, TopicSettings};
+use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_log::fs::files::DiskFiles;
+use tidemark_log::fs::names;
+use tidemark_log::inspect;
+use tidemark_log::inspect::{Depth, PartitionReport};
+use tidemark_log::read::request::Isolation;
 
 use crate::directory::{AllSeen, Client, Seen, copy, dump_tool_finds_no_error, hex, open, set_offsets};
 use crate::pair::{Built, Pair, build};

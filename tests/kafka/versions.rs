@@ -5,8 +5,8 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use tidemark::wire::client::Client;
-use tidemark::wire::not_served::NOT_SERVED;
+use tidemark_broker::not_served::NOT_SERVED;
+use tidemark_protocol::client::Client;
 
 use crate::support::kafka::{CLUSTER_ID, Kafka};
 use crate::support::temp::TempDir;

@@ -1,8 +1,8 @@
 //! Scenarios 96 to 107: appending and producers' state.
-use tidemark::log::batch;
-use tidemark::log::compression::Codec;
-use tidemark::log::error::AppendError;
-use tidemark::log::records::OpenBatch;
+use tidemark_log::error::AppendError;
+use tidemark_log::record::batch;
+use tidemark_log::record::compression::Codec;
+use tidemark_log::record::records::OpenBatch;
 
 use crate::bench::*;
 

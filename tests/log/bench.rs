@@ -6,19 +6,20 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tempfile::TempDir;
-use tidemark::log::append::Appended;
-use tidemark::log::batch::{self, BatchHeader};
-use tidemark::log::compression::Codec;
-use tidemark::log::error::{AppendError, LogError};
-use tidemark::log::files::{DiskFiles, Files};
-use tidemark::log::handles::HandleCache;
-use tidemark::log::open_log::{Durability, LogStarts, OpenLog};
-use tidemark::log::partition::PartitionLog;
-use tidemark::log::read::{ByteLimit, Isolation, ReadError};
-use tidemark::log::records::RecordWriter;
-use tidemark::log::retain::RetentionOutcome;
-use tidemark::resource::settings::{Overrides, TopicSettings};
-use tidemark::telemetry::clock::Clock;
+use tidemark_core::settings::{Overrides, TopicSettings};
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_log::append::Appended;
+use tidemark_log::error::{AppendError, LogError};
+use tidemark_log::fs::files::{DiskFiles, Files};
+use tidemark_log::fs::handles::HandleCache;
+use tidemark_log::open_log::{Durability, LogStarts, OpenLog};
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::read::request::{ByteLimit, Isolation, ReadError};
+use tidemark_log::record::batch;
+use tidemark_log::record::batch::BatchHeader;
+use tidemark_log::record::compression::Codec;
+use tidemark_log::record::records::RecordWriter;
+use tidemark_log::retain::RetentionOutcome;
 
 /// "Now" in most scenarios, ms.
 pub const NOW: i64 = 1_700_000_000_000;
@@ -371,7 +372,7 @@ impl Maker {
         let records = writer.into_bytes();
         let records = match self.codec {
             Codec::None => records,
-            codec => tidemark::log::compression::compress(codec, &records, None).unwrap(),
+            codec => tidemark_log::record::compression::compress(codec, &records, None).unwrap(),
         };
         let (producer_id, producer_epoch, base_sequence) = self.producer;
         let header = BatchHeader {

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
-use tidemark::log::batch;
-use tidemark::log::error::AppendError;
-use tidemark::log::files::DiskFiles;
-use tidemark::log::phase::Phase;
-use tidemark::log::read::{Isolation, ReadError};
-use tidemark::retention::{DeletionReason, FutureTime, Rules};
+use tidemark_core::retention::{DeletionReason, FutureTime, Rules};
+use tidemark_log::error::AppendError;
+use tidemark_log::fs::files::DiskFiles;
+use tidemark_log::phase::Phase;
+use tidemark_log::read::request::{Isolation, ReadError};
+use tidemark_log::record::batch;
 
 use crate::bench::*;
 
@@ -357,7 +357,7 @@ fn e3_an_index_of_zeros_of_a_closed_segment_is_found_out_by_the_first_read() {
 fn one_fsync_serves_everyone_who_appended_before_it() {
     let files = FaultyFiles::new(DiskFiles::shared());
     let mut bench = Bench::unopened(Arc::new(files.clone()), &[("internal.segment.bytes", "100000")]);
-    bench.durability = tidemark::log::open_log::Durability::Ack;
+    bench.durability = tidemark_log::open_log::Durability::Ack;
     bench.open(true, 0).unwrap();
     bench.hidden(10, NOW);
     assert_eq!(bench.log().high_watermark(), 0);

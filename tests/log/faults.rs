@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::faulty_files::{Effect, Fault, FaultyFiles};
-use tidemark::log::batch;
-use tidemark::log::files::DiskFiles;
-use tidemark::log::open_log::Durability;
-use tidemark::log::read::Isolation;
+use tidemark_log::fs::files::DiskFiles;
+use tidemark_log::open_log::Durability;
+use tidemark_log::read::request::Isolation;
+use tidemark_log::record::batch;
 
 use crate::bench::*;
 

@@ -2,12 +2,13 @@
 //! and offsets that are further apart than an index can represent.
 use std::sync::Arc;
 
-use tidemark::log::checkpoints::{self, Offsets};
-use tidemark::log::files::{DiskFiles, Files};
-use tidemark::log::names::CLEANER_CHECKPOINT;
-use tidemark::log::open_log::OpenLog;
-use tidemark::log::partition::PartitionLog;
-use tidemark::log::read::{Isolation, ReadError};
+use tidemark_log::fs::checkpoints;
+use tidemark_log::fs::checkpoints::Offsets;
+use tidemark_log::fs::files::{DiskFiles, Files};
+use tidemark_log::fs::names::CLEANER_CHECKPOINT;
+use tidemark_log::open_log::OpenLog;
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::read::request::{Isolation, ReadError};
 
 use crate::bench::*;
 
@@ -113,7 +114,7 @@ fn a_gap_that_compaction_may_have_left_is_read_over() {
     };
     let mut spanning = record(0).record(NOW, Some(b"l"), Some(b"w")).build();
     spanning[57..61].copy_from_slice(&1_i32.to_be_bytes());
-    tidemark::log::batch::set_crc(&mut spanning);
+    tidemark_log::record::batch::set_crc(&mut spanning);
     for first in [vec![record(0).build(), record(3).build()], vec![spanning]] {
         let mut bench = Bench::unopened(DiskFiles::shared(), &[]);
         bench.put_log(0, &first);

@@ -6,9 +6,9 @@ use std::process::{Command, Output};
 
 use rustix::fs::inotify::{self, CreateFlags, Reader, WatchFlags};
 use serde_json::{Value, json};
-use tidemark::log::files::DiskFiles;
-use tidemark::log::open_log::OpenLog;
-use tidemark::log::partition::PartitionLog;
+use tidemark_log::fs::files::DiskFiles;
+use tidemark_log::open_log::OpenLog;
+use tidemark_log::partition::PartitionLog;
 
 use crate::bench::*;
 
@@ -34,7 +34,7 @@ fn orders() -> Bench {
     );
     assert!(log.idle_roll(i64::MAX).unwrap());
     append(Maker {
-        codec: tidemark::log::compression::Codec::Gzip,
+        codec: tidemark_log::record::compression::Codec::Gzip,
         ..Maker::default().stamps(&[NOW - 23 * HOUR])
     });
     assert!(log.idle_roll(i64::MAX).unwrap());

@@ -1,5 +1,5 @@
 //! Scenarios 37 to 56: log start, DeleteRecords, checkpoints.
-use tidemark::log::delete::DeleteRecordsError;
+use tidemark_log::delete::DeleteRecordsError;
 
 use crate::bench::*;
 
@@ -182,7 +182,7 @@ fn s052_a_checkpointed_start_survives_a_restart() {
 
 #[test]
 fn s053_a_log_that_ends_below_its_start_begins_anew_there() {
-    let mut bench = Bench::unopened(tidemark::log::files::DiskFiles::shared(), &[]);
+    let mut bench = Bench::unopened(tidemark_log::fs::files::DiskFiles::shared(), &[]);
     bench.put_log(0, &[one(NOW)]);
     bench.starts.0.lock().insert(("t".to_owned(), 0), 4);
     bench.open(false, 0).unwrap();
@@ -193,7 +193,7 @@ fn s053_a_log_that_ends_below_its_start_begins_anew_there() {
 
 #[test]
 fn s054_without_a_checkpoint_the_first_file_name_is_the_start() {
-    let mut bench = Bench::unopened(tidemark::log::files::DiskFiles::shared(), &[]);
+    let mut bench = Bench::unopened(tidemark_log::fs::files::DiskFiles::shared(), &[]);
     for base in 5..10 {
         let batch = Maker {
             base_offset: base,

@@ -6,10 +6,10 @@
 //! start never goes back, never passes the high watermark, and cuts through a segment only where
 //! DeleteRecords put it.
 use proptest::prelude::*;
-use tidemark::log::batch;
-use tidemark::log::read::Isolation;
-use tidemark::log::records::OpenBatch;
-use tidemark::telemetry::clock::Clock;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_log::read::request::Isolation;
+use tidemark_log::record::batch;
+use tidemark_log::record::records::OpenBatch;
 
 use crate::bench::*;
 
@@ -285,7 +285,7 @@ fn run(steps: Vec<Step>, index_interval: i64) {
                 model.idle_roll(now_ms);
             }
             Step::Pass => {
-                let rules = tidemark::retention::Rules::from(bench.resolved().as_ref());
+                let rules = tidemark_core::retention::Rules::from(bench.resolved().as_ref());
                 let planned = bench.log().plan(now_ms, &rules);
                 assert_eq!(bench.run().deleted.len(), model.pass(now_ms));
                 assert_eq!(bench.log().log_start(), planned.new_log_start);

@@ -9,17 +9,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::faulty_files::{Effect, Fault, FaultyFiles};
-use tidemark::log::batch::{self, CRC_FROM};
-use tidemark::log::checkpoints::{self, Offsets};
-use tidemark::log::error::LogError;
-use tidemark::log::files::Files;
-use tidemark::log::handles::HandleCache;
-use tidemark::log::names;
-use tidemark::log::open_log::{Durability, LogStarts, OpenLog};
-use tidemark::log::partition::PartitionLog;
-use tidemark::log::read::{Isolation, ReadError};
-use tidemark::resource::settings::{Overrides, TopicSettings};
-use tidemark::telemetry::clock::Clock;
+use tidemark_core::settings::{Overrides, TopicSettings};
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_log::error::LogError;
+use tidemark_log::fs::checkpoints;
+use tidemark_log::fs::checkpoints::Offsets;
+use tidemark_log::fs::files::Files;
+use tidemark_log::fs::handles::HandleCache;
+use tidemark_log::fs::names;
+use tidemark_log::open_log::{Durability, LogStarts, OpenLog};
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::read::request::{Isolation, ReadError};
+use tidemark_log::record::batch;
+use tidemark_log::record::batch::CRC_FROM;
 
 use crate::bench::{DAY, Maker, NOW, whole};
 use crate::manual_clock::ManualClock;
@@ -328,7 +330,7 @@ fn the_disk_of_these_tests_forgets_what_was_not_synced_and_nothing_else() {
     for seed in 0..100 {
         let disk = VolatileFiles::with_directories(&[&root()]);
         let file = disk
-            .open(&path, tidemark::log::files::OpenMode::CreateNew)
+            .open(&path, tidemark_log::fs::files::OpenMode::CreateNew)
             .unwrap();
         file.write_all_at(b"synced", 0).unwrap();
         file.sync_all().unwrap();
@@ -344,7 +346,7 @@ fn the_disk_of_these_tests_forgets_what_was_not_synced_and_nothing_else() {
             .map(|entry| entry.name)
             .collect();
         assert!(names == ["a"] || names == ["b"]);
-        let content = tidemark::log::files::read_small(&disk, &root().join(&names[0]), 100)
+        let content = tidemark_log::fs::files::read_small(&disk, &root().join(&names[0]), 100)
             .unwrap()
             .unwrap();
         assert!(content.starts_with(b"synced"));

@@ -1,6 +1,6 @@
 //! Random bytes in the files of a partition.
-use tidemark::log::batch;
-use tidemark::log::read::Isolation;
+use tidemark_log::read::request::Isolation;
+use tidemark_log::record::batch;
 
 use crate::bench::*;
 
@@ -48,7 +48,7 @@ proptest::proptest! {
                     let read = slice.to_vec().unwrap();
                     batch::BatchHeader::parse(&read).unwrap().check_crc(&read).unwrap();
                 }
-                Err(tidemark::log::read::ReadError::Damaged { from, to }) => {
+                Err(tidemark_log::read::request::ReadError::Damaged { from, to }) => {
                     proptest::prop_assert!(hit && from <= offset && offset < to, "{} {} {}", offset, from, to);
                 }
                 Err(error) => panic!("{error}"),

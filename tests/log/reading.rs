@@ -1,9 +1,9 @@
 //! Scenarios 83 to 95: reading, lookups by time.
-use tidemark::log::batch;
-use tidemark::log::compression::Codec;
-use tidemark::log::files::DiskFiles;
-use tidemark::log::read::{ByteLimit, Isolation};
-use tidemark::log::timestamp_lookup::FoundOffset;
+use tidemark_log::fs::files::DiskFiles;
+use tidemark_log::read::request::{ByteLimit, Isolation};
+use tidemark_log::read::timestamp_lookup::FoundOffset;
+use tidemark_log::record::batch;
+use tidemark_log::record::compression::Codec;
 
 use crate::bench::*;
 

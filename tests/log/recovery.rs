@@ -4,8 +4,8 @@ use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 use crate::faulty_files::{FaultyFiles, Operation};
-use tidemark::log::files::DiskFiles;
-use tidemark::log::read::ReadError;
+use tidemark_log::fs::files::DiskFiles;
+use tidemark_log::read::request::ReadError;
 
 use crate::bench::*;
 

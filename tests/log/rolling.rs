@@ -1,5 +1,5 @@
 //! Scenarios 70 to 82: rolling.
-use tidemark::log::error::AppendError;
+use tidemark_log::error::AppendError;
 
 use crate::bench::*;
 
@@ -111,7 +111,7 @@ fn s077_jitter_is_taken_off_the_age() {
 
 #[test]
 fn s078_an_offset_too_far_from_the_base_begins_a_new_segment() {
-    let mut bench = Bench::unopened(tidemark::log::files::DiskFiles::shared(), &[]);
+    let mut bench = Bench::unopened(tidemark_log::fs::files::DiskFiles::shared(), &[]);
     let last_possible = i64::from(i32::MAX);
     let far = Maker {
         base_offset: last_possible,

@@ -1,5 +1,5 @@
 //! Scenarios 19 to 36: the high-watermark guard and size retention.
-use tidemark::log::delete::DeleteRecordsError;
+use tidemark_log::delete::DeleteRecordsError;
 
 use crate::bench::*;
 

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use crate::faulty_files::{FaultyFiles, Operation};
-use tidemark::log::files::DiskFiles;
+use tidemark_log::fs::files::DiskFiles;
 
 use crate::bench::{Bench, NOW, whole};
 
@@ -78,7 +78,7 @@ fn thousands_of_empty_segments_hide_no_record() {
         assert_eq!(bench.log().log_end(), 5_014);
         let read = bench
             .log()
-            .read(10, whole(1 << 20), tidemark::log::read::Isolation::LogEnd);
+            .read(10, whole(1 << 20), tidemark_log::read::request::Isolation::LogEnd);
         assert!(read.unwrap().len > 0);
         bench.log().close().unwrap();
         assert!(files.count(Operation::Sync) - synced < 100);

@@ -7,10 +7,10 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use tidemark::log::batch;
-use tidemark::log::open_log::Durability;
-use tidemark::log::partition::PartitionLog;
-use tidemark::log::read::{Isolation, ReadError};
+use tidemark_log::open_log::Durability;
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::read::request::{Isolation, ReadError};
+use tidemark_log::record::batch;
 
 use crate::bench::*;
 
@@ -53,7 +53,7 @@ fn follow(log: &PartitionLog, until: i64) -> usize {
 
 fn stress(durability: Durability, retention_bytes: &str) {
     let mut bench = Bench::unopened(
-        tidemark::log::files::DiskFiles::shared(),
+        tidemark_log::fs::files::DiskFiles::shared(),
         &[
             ("retention.bytes", retention_bytes),
             ("index.interval.bytes", "150"),

@@ -1,6 +1,6 @@
 //! Scenarios 1 to 18: time retention.
-use tidemark::log::batch::BatchHeader;
-use tidemark::retention::{DeletionReason, FutureTime};
+use tidemark_core::retention::{DeletionReason, FutureTime};
+use tidemark_log::record::batch::BatchHeader;
 
 use crate::bench::*;
 
@@ -147,7 +147,7 @@ fn s013_the_start_offset_pass_comes_first_and_makes_a_second_run_empty() {
 
 #[test]
 fn s014_the_timestamp_of_a_transaction_marker_counts() {
-    let mut bench = Bench::unopened(tidemark::log::files::DiskFiles::shared(), &[R]);
+    let mut bench = Bench::unopened(tidemark_log::fs::files::DiskFiles::shared(), &[R]);
     let old = Maker {
         transactional: true,
         ..Maker::default().producer(9, 0, 0).stamps(&[NOW - 20_000; 4])

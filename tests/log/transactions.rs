@@ -1,7 +1,7 @@
 //! Reading what a broker with transactions wrote: the last stable offset, aborted transactions, their index.
-use tidemark::log::files::DiskFiles;
-use tidemark::log::read::Isolation;
-use tidemark::log::txn_index::AbortedTxn;
+use tidemark_log::fs::files::DiskFiles;
+use tidemark_log::index::txn_index::AbortedTxn;
+use tidemark_log::read::request::Isolation;
 
 use crate::bench::*;
 

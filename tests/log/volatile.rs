@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark::log::files::{DirectoryEntry, FileHandle, FileInfo, FileKind, Files, OpenMode};
+use tidemark_log::fs::files::{DirectoryEntry, FileHandle, FileInfo, FileKind, Files, OpenMode};
 
 use crate::support::random::Random;
 

@@ -2,13 +2,13 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 
-use tidemark::log::batch;
-use tidemark::log::files::DiskFiles;
-use tidemark::log::index::OffsetPosition;
-use tidemark::log::index_file::IndexEntry as _;
-use tidemark::log::read::Isolation;
-use tidemark::log::time_index::TimestampOffset;
-use tidemark::retention::DeletionReason;
+use tidemark_core::retention::DeletionReason;
+use tidemark_log::fs::files::DiskFiles;
+use tidemark_log::index::index_file::IndexEntry as _;
+use tidemark_log::index::offset_index::OffsetPosition;
+use tidemark_log::index::time_index::TimestampOffset;
+use tidemark_log::read::request::Isolation;
+use tidemark_log::record::batch;
 
 use crate::bench::*;
 

@@ -2,7 +2,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use tidemark::resource::reason::Reason;
+use tidemark_core::reason::Reason;
 
 use crate::overlays::build_overlay;
 use crate::scraped::promtool;

@@ -1,7 +1,7 @@
 //! Real cases of names, ownership, deletion and GitOps, on a real engine with real data: kubectl on one side,
 //! the data directory on the other.
 use serde_json::{Value, json};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::running::{
     NAMESPACE, Operator, TIMEOUT, apply, condition, delete, event, gone, install, kubectl, manifest, patch,

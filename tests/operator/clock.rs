@@ -2,11 +2,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark::operator::control_client::ControlClient;
-use tidemark::operator::lease::LeaseTimes;
-use tidemark::operator::metrics::OperatorMetrics;
-use tidemark::operator::source::cluster::{self, ClusterSettings};
-use tidemark::telemetry::exposition::Exposition;
+use tidemark_core::telemetry::exposition::Exposition;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::lease::LeaseTimes;
+use tidemark_operator::metrics::OperatorMetrics;
+use tidemark_operator::source::kubernetes;
+use tidemark_operator::source::kubernetes::ClusterSettings;
 use tokio_util::sync::CancellationToken;
 
 use crate::running::{NAMESPACE, TIMEOUT, apply, condition, install, ready, topic};
@@ -49,7 +50,7 @@ impl Operator {
             let kubeconfig = kube::config::Kubeconfig::read_from(kubeconfig).expect("a kubeconfig");
             let config = kube::Config::from_custom_kubeconfig(kubeconfig, &Default::default()).await;
             let client = kube::Client::try_from(config.expect("a cluster")).expect("a client");
-            cluster::run(client, storage, clock, settings, stop).await;
+            kubernetes::run(client, storage, clock, settings, stop).await;
         });
         operator
     }

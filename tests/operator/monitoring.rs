@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use regex::Regex;
 use serde_json::Value;
-use tidemark::cluster::metrics::ClusterMetrics;
-use tidemark::telemetry::exposition::Exposition;
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::telemetry::exposition::Exposition;
+use tidemark_kafka::exporter::metrics::ClusterMetrics;
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::alerts::{dashboard_queries, made_up_series, rules};
 use crate::running::{Operator, TIMEOUT, apply, install, kubectl, ready};

@@ -1,7 +1,7 @@
 //! What the volume does, from the file system to the conditions of a Topic: a real engine on a volume of its
 //! own, the operator, and a real API server.
 use serde_json::Value;
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::gitops::kstatus;
 use crate::running::{Operator, TIMEOUT, apply, condition, events, install, kubectl, ready, topic};

@@ -380,7 +380,7 @@ fn clamp_steps_down_allow_gives_up_and_a_deletion_waits() {
         .build()
         .unwrap();
     runtime.block_on(async {
-        let mut client = tidemark::wire::client::Client::connect(engine.bootstrap(), "billing")
+        let mut client = tidemark_protocol::client::Client::connect(engine.bootstrap(), "billing")
             .await
             .unwrap();
         client.commit("billing", "doomed", 0, 400).await.unwrap();

@@ -1,7 +1,7 @@
 //! A name that a client chose is printed escaped and cut, wherever it appears.
 use serde_json::Value;
-use tidemark::telemetry::clock::{Clock as _, SystemClock};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, tidemark};

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use serde_json::{Value, json};
-use tidemark::operator::control_client::ControlClient;
-use tidemark::operator::source::directory::{DirectorySettings, DirectorySource};
-use tidemark::operator::source::status_files::StatusFiles;
-use tidemark::telemetry::clock::SystemClock;
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::telemetry::clock::SystemClock;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::source::directory::status_files::StatusFiles;
+use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
+use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 

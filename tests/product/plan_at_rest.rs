@@ -4,12 +4,12 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use serde_json::Value;
-use tidemark::engine::Engine;
-use tidemark::engine::config::EngineConfig;
-use tidemark::operator::control_client::ControlClient;
-use tidemark::operator::storage::Storage as _;
-use tidemark::resource::contract::DesiredTopic;
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::contract::DesiredTopic;
+use tidemark_engine::Engine;
+use tidemark_engine::config::EngineConfig;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::storage::Storage as _;
+use tidemark_protocol::client::{Client, ClientRecord};
 
 const HOUR_MS: i64 = 3600 * 1000;
 

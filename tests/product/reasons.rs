@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
-use tidemark::resource::reason::Reason;
+use tidemark_core::reason::Reason;
 
 #[test]
 fn the_binary_holds_every_page() {

@@ -2,10 +2,10 @@
 //!
 //! Every replica has segments of its own, settings of its own within those checked, and passes at moments of
 //! its own; records arrive in between. No reader that was proved safe may find a record gone.
-use tidemark::cluster::{
+use tidemark_core::retention::{PassView, Rules, SegmentFacts, SegmentProfile};
+use tidemark_kafka::{
     ClusterLog, Lowering, Proof, ReaderCheck, ReaderVerdict, ReplicaSettings, SizeProof, TimeProof, Unread,
 };
-use tidemark::retention::{PassView, Rules, SegmentFacts, SegmentProfile};
 
 use crate::log::T;
 use crate::support::random::{Random, rounds};

@@ -1,8 +1,8 @@
 //! Public bug reports, questions and posts, cut down to the smallest form this product could meet. What is
 //! decided by planning and checking alone is here; the rest is with the engine, the wire and the operator.
-use tidemark::resource::contract::{IgnoredReader, ReadersPolicy, WhenNone};
-use tidemark::resource::reason::Reason;
-use tidemark::retention::{
+use tidemark_core::contract::{IgnoredReader, ReadersPolicy, WhenNone};
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::{
     CheckPeriod, CountedPosition, Decision, DeletionReason, FutureTime, Position, PositionState,
     ProjectedPartition, Proposed, Reader, Rules, Unknown, check_readers,
 };
@@ -197,7 +197,7 @@ fn c8_an_early_close_of_the_active_segment_is_a_lowering_where_it_takes_what_gro
         ..in_force
     };
     let outcome = |headroom_ms| {
-        let view = tidemark::retention::PartitionView {
+        let view = tidemark_core::retention::PartitionView {
             active_since_ms: Some(T - 3 * HOUR),
             bytes_per_second: 0,
             ..log.view(&profile, in_force, Proposed::Rules(hourly))
@@ -268,7 +268,7 @@ fn d4_lag_is_not_the_test_and_an_open_transaction_is_named() {
     let log = Log::of(1663, &[(0, 200_000, T - 10 * DAY), (200, 1_000_000, T - HOUR)]);
     let profile = log.profile();
     let checked = |proposed| {
-        let view = tidemark::retention::PartitionView {
+        let view = tidemark_core::retention::PartitionView {
             last_stable_offset: 200,
             ..log.view(&profile, keep_ms(30 * DAY), Proposed::Rules(proposed))
         };

@@ -1,6 +1,6 @@
 //! A log in a few words, on which a pass runs in both implementations at once.
-use tidemark::resource::contract::{ReaderKind, ReadersPolicy};
-use tidemark::retention::{
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::retention::{
     CheckPeriod, GuardVerdict, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Proposed,
     Reader, Rules, SegmentFacts, SegmentProfile, check_readers,
 };

@@ -2,7 +2,7 @@
 //! changed as it goes.
 //!
 //! Numbers are `i128` so that nothing can overflow and no rounding rule is needed.
-use tidemark::retention::Rules;
+use tidemark_core::retention::Rules;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Segment {

@@ -5,7 +5,7 @@
 //! settings would not.
 use std::ops::Range;
 
-use tidemark::retention::Rules;
+use tidemark_core::retention::Rules;
 
 use crate::naive::{Naive, Segment};
 

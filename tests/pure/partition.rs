@@ -2,7 +2,7 @@
 //! step.
 use std::ops::Range;
 
-use tidemark::retention::{Rules, SegmentFacts, SegmentProfile};
+use tidemark_core::retention::{Rules, SegmentFacts, SegmentProfile};
 
 use crate::naive::{Naive, Segment as NaiveSegment};
 

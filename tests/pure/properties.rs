@@ -1,5 +1,5 @@
 //! The plan against the walk, and the guard's figures against the pass they speak of, on random logs.
-use tidemark::retention::{CheckPeriod, Proposed, Rules, clamp};
+use tidemark_core::retention::{CheckPeriod, Proposed, Rules, clamp};
 
 use crate::log::{Log, T, profile_of};
 use crate::naive::{Naive, Segment};

@@ -1,6 +1,6 @@
 //! Retention as Kafka's own tests and a running broker show it, one test a scenario. Batches are 100 bytes
 //! with one record, five to a segment; `now` is [`T`].
-use tidemark::retention::{FutureTime, Rules};
+use tidemark_core::retention::{FutureTime, Rules};
 
 use crate::log::{HOUR, Log, T, WEEK, keep_bytes, keep_ms};
 

@@ -3,12 +3,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde_json::Value;
-use tidemark::engine::Engine;
-use tidemark::engine::config::EngineConfig;
-use tidemark::operator::control_client::ControlClient;
-use tidemark::operator::storage::Storage as _;
-use tidemark::resource::contract::{DeletionPolicy, DesiredTopic, Owner};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_core::contract::{DeletionPolicy, DesiredTopic, Owner};
+use tidemark_engine::Engine;
+use tidemark_engine::config::EngineConfig;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::storage::Storage as _;
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::certificates::Certificates;
 use crate::support::documentation::script;

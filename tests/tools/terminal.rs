@@ -1,5 +1,5 @@
 //! Pages and progress on a terminal.
-use tidemark::resource::reason::Reason;
+use tidemark_core::reason::Reason;
 
 use crate::support::kcat::produce;
 use crate::support::shell::Shell;

@@ -6,7 +6,7 @@ use crate::support::wait::{TIMEOUT, attempt};
 use kafka_protocol::messages::ListGroupsRequest;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use tidemark::wire::client::Client;
+use tidemark_protocol::client::Client;
 
 fn join(bench: &mut Bench<'_>, id: &str, instance: Option<&str>, protocol: &str) -> Cell {
     let name = bench.name.clone();

@@ -4,7 +4,7 @@
 mod scene;
 
 use serde_json::{Value, json};
-use tidemark::wire::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use self::scene::{DAY, HOUR, MINUTE, Reader, Scene, billing, now_ms, run};
 use crate::support::kcat::kcat;

@@ -6,10 +6,10 @@ use axum::http::{HeaderMap, StatusCode, Uri};
 use parking_lot::Mutex;
 use ring::hmac;
 use serde_json::{Value, json};
-use tidemark::wire::http::serve_connection;
-use tidemark::wire::sasl::jwks_source::JwksSource;
-use tidemark::wire::sasl::token_verifier::{OauthConfig, TokenVerifier};
-use tidemark::wire::tls::server_tls::{ServerTls, ServerTlsConfig};
+use tidemark_broker::authentication::sasl::jwks_source::JwksSource;
+use tidemark_broker::authentication::sasl::token_verifier::{OauthConfig, TokenVerifier};
+use tidemark_net::http::serve_connection;
+use tidemark_net::tls::server_tls::{ServerTls, ServerTlsConfig};
 use tokio_rustls::TlsAcceptor;
 
 use super::peer::*;

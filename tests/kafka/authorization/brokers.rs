@@ -5,10 +5,10 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredent
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::*;
 use serde_json::json;
-use tidemark::resource::access::Operation;
-use tidemark::wire::apis::{text, topic_name};
-use tidemark::wire::client::Client;
-use tidemark::wire::tls::client::tls_connector;
+use tidemark_broker::apis::{text, topic_name};
+use tidemark_core::access::Operation;
+use tidemark_net::tls::client::tls_connector;
+use tidemark_protocol::client::Client;
 use tokio::net::TcpStream;
 use uuid::Uuid;
 

@@ -1,7 +1,7 @@
 //! Requests that name neither a topic nor a group.
 use kafka_protocol::messages::*;
-use tidemark::resource::access::Operation;
-use tidemark::wire::apis::text;
+use tidemark_broker::apis::text;
+use tidemark_core::access::Operation;
 
 use super::brokers::acl;
 use super::probe::Probe;

@@ -1,7 +1,7 @@
 //! Requests about a group and its positions on topics.
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::Encodable;
-use tidemark::wire::apis::{text, topic_name};
+use tidemark_broker::apis::{text, topic_name};
 
 use super::brokers::NamedTopic;
 use super::probe::Probe;

@@ -8,7 +8,7 @@ mod topic_requests;
 use std::collections::BTreeSet;
 
 use kafka_protocol::messages::ApiVersionsRequest;
-use tidemark::resource::access::Operation;
+use tidemark_core::access::Operation;
 
 use self::brokers::{ADMIN, ANONYMOUS, Side, User};
 use self::probe::{Answers, Probe};

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use kafka_protocol::protocol::Request;
 use regex::Regex;
-use tidemark::wire::client::{Client, ClientError};
+use tidemark_protocol::client::{Client, ClientError};
 
 use super::brokers::{Connection, Side};
 

@@ -1,7 +1,7 @@
 //! Requests about partition 0 of topics.
 use kafka_protocol::messages::*;
-use tidemark::wire::apis::text;
-use tidemark::wire::client::{ClientRecord, encode_batch};
+use tidemark_broker::apis::text;
+use tidemark_protocol::client::{ClientRecord, encode_batch};
 
 use super::brokers::NamedTopic;
 use super::probe::Probe;

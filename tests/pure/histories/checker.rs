@@ -1,7 +1,7 @@
 //! Watches a world: holds every verdict, and every pass after it, against what the change may cost.
-use tidemark::resource::contract::{MOST_READERS_LISTED, OnLoss, ReaderKind, WhenNone};
-use tidemark::resource::reason::Reason;
-use tidemark::retention::{Decision, GuardVerdict, Proposed, Rules};
+use tidemark_core::contract::{MOST_READERS_LISTED, OnLoss, ReaderKind, WhenNone};
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::{Decision, GuardVerdict, Proposed, Rules};
 
 use super::losses::{first_unread, losers, loses, nobody, takes_data};
 use crate::partition::Partition;

@@ -1,6 +1,6 @@
 //! Draws what happens in a history.
-use tidemark::resource::contract::{IgnoredReader, OnLoss, ReadersPolicy, WhenNone};
-use tidemark::retention::Rules;
+use tidemark_core::contract::{IgnoredReader, OnLoss, ReadersPolicy, WhenNone};
+use tidemark_core::retention::Rules;
 
 use super::CLIENTS;
 use crate::support::random::Random;

@@ -1,6 +1,6 @@
 //! Who reads what, and who would lose it: by the words of the contract and by trying, without the guard.
-use tidemark::resource::contract::{ReaderKind, ReadersPolicy};
-use tidemark::retention::{Proposed, Rules};
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::retention::{Proposed, Rules};
 
 use crate::oracle::{taken_by_delete_records, taken_sooner};
 use crate::partition::Partition;

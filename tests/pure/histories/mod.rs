@@ -9,8 +9,8 @@ mod draw;
 mod losses;
 mod regressions;
 
-use tidemark::resource::contract::ReaderKind;
-use tidemark::retention::Rules;
+use tidemark_core::contract::ReaderKind;
+use tidemark_core::retention::Rules;
 
 use self::checker::{Checker, Seen};
 use self::draw::{some_action, some_rules};

@@ -1,7 +1,7 @@
 //! Histories that the long run found, cut down. In both a change goes in between two records of one append,
 //! and owes nothing for the second.
-use tidemark::resource::contract::{OnLoss, ReadersPolicy, WhenNone};
-use tidemark::retention::Rules;
+use tidemark_core::contract::{OnLoss, ReadersPolicy, WhenNone};
+use tidemark_core::retention::Rules;
 
 use super::run;
 use crate::world::{Action, Crash, Stamp, To};

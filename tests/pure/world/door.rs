@@ -1,9 +1,9 @@
 //! The single entry point for changes: asks the guard and applies its verdict.
 use std::ops::Range;
 
-use tidemark::resource::contract::ReaderKind;
-use tidemark::resource::reason::Reason;
-use tidemark::retention::{
+use tidemark_core::contract::ReaderKind;
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::{
     CheckPeriod, Decision, EarlierClamp, GuardVerdict, PartitionView, PositionState, ProjectedPartition,
     Proposed, Reader, Rules, Watch, check_readers, clamp, step,
 };

@@ -9,17 +9,17 @@ use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, GroupId, OffsetCommitRequest};
-use tidemark::groups::consumer::ConsumerHeartbeat;
-use tidemark::groups::record::{
+use tidemark_broker::apis::{text, topic_name};
+use tidemark_broker::group_coordinator::{ClientIdentity, RequestContext};
+use tidemark_broker::groups::consumer::ConsumerHeartbeat;
+use tidemark_broker::groups::record::{
     CommittedOffset, CoordinatorRecord, FormerPosition, GroupSnapshot, Interest, PositionKey,
 };
-use tidemark::groups::step::{CoordinatorStep, Now};
-use tidemark::groups::topics::TopicImage;
-use tidemark::groups::{Coordinator, GroupConfig};
-use tidemark::resource::newtypes::TopicRef;
-use tidemark::retention::Reader;
-use tidemark::wire::apis::{text, topic_name};
-use tidemark::wire::group_coordinator::{ClientIdentity, RequestContext};
+use tidemark_broker::groups::step::{CoordinatorStep, Now};
+use tidemark_broker::groups::topics::TopicImage;
+use tidemark_broker::groups::{Coordinator, GroupConfig};
+use tidemark_core::newtypes::TopicRef;
+use tidemark_core::retention::Reader;
 use uuid::Uuid;
 
 /// How long commits last, ms.
@@ -94,7 +94,7 @@ fn context(version: i16) -> RequestContext {
         id: "client".into(),
         host: "/192.0.2.1".into(),
         connection: 1,
-        principal: tidemark::wire::principal::Principal::anonymous(),
+        principal: tidemark_net::principal::Principal::anonymous(),
     };
     RequestContext {
         permissions: Default::default(),

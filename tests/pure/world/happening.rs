@@ -1,6 +1,6 @@
 //! What can happen to a topic, and what it led to.
-use tidemark::resource::contract::ReadersPolicy;
-use tidemark::retention::{GuardVerdict, Proposed, Rules};
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::retention::{GuardVerdict, Proposed, Rules};
 
 use crate::partition::Partition;
 

@@ -9,9 +9,9 @@ mod readers;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use tidemark::resource::contract::{ReaderKind, ReadersPolicy};
-use tidemark::resource::newtypes::Offset;
-use tidemark::retention::{PassView, Promise, Promises, Rules, Watch, counted_readers};
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::newtypes::Offset;
+use tidemark_core::retention::{PassView, Promise, Promises, Rules, Watch, counted_readers};
 
 use self::groups::{Groups, RETENTION};
 pub use self::happening::{Action, Crash, Event, Stamp, To};
@@ -196,7 +196,7 @@ impl World {
 
     /// What a pass takes now from `partition`, if it takes anything: the core's word, as the engine would use
     /// it.
-    pub fn plan(&self, partition: usize) -> tidemark::retention::Plan {
+    pub fn plan(&self, partition: usize) -> tidemark_core::retention::Plan {
         let log = &self.partitions[partition];
         let view = PassView {
             profile: &log.profile,

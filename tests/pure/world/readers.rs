@@ -1,5 +1,5 @@
 //! What happens to readers, and to the topic under them.
-use tidemark::resource::contract::ReaderKind;
+use tidemark_core::contract::ReaderKind;
 
 use super::{Client, Event, RETENTION, World};
 use crate::partition::Partition;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Value, json};
-use tidemark::resource::contract as api;
+use tidemark_core::contract as api;
 
 use super::{code, head, is_current, page_is_current, row};
 use crate::support::temp::TempDir;

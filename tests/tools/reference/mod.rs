@@ -4,11 +4,11 @@ use std::fmt::Write as _;
 use clap::CommandFactory as _;
 use kube::CustomResourceExt as _;
 use serde_json::Value;
-use tidemark::resource::crd;
-use tidemark::resource::reason::{Progress, Reason};
-use tidemark::resource::schema::units_of;
-use tidemark::resource::topic::Topic;
 use tidemark_core::keys::{TOPIC_KEYS, TopicKey, spec_range};
+use tidemark_core::reason::{Progress, Reason};
+use tidemark_operator::resource::crd;
+use tidemark_operator::resource::schema::units_of;
+use tidemark_operator::resource::topic::Topic;
 
 use crate::support::peers;
 
@@ -58,7 +58,7 @@ fn code<T: std::fmt::Display>(words: impl IntoIterator<Item = T>) -> String {
 
 #[test]
 fn command_line() {
-    let mut cli = tidemark::commands::Cli::command().disable_help_subcommand(true);
+    let mut cli = tidemark_cli::Cli::command().disable_help_subcommand(true);
     cli.build();
     let mut text =
         "# Command line\n\nA flag overrides its environment variable. Every command takes these:\n"
