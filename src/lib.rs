@@ -24,7 +24,7 @@
 //!
 //! let orders: &tidemark::Topic = &manifests.topics[0].topic;
 //! let config = orders.spec.config.as_ref().unwrap();
-//! let retention = config["retention.ms"].to_string();
+//! let retention = config["retention.ms"].text();
 //! assert_eq!(tidemark::parse_duration_ms(&retention), Ok(604_800_000));
 //! ```
 //!
