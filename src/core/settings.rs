@@ -4,11 +4,11 @@
 //! later layer wins, key by key. What the engine acts on is typed here once, so that no other place parses a
 //! setting.
 use std::collections::BTreeMap;
-use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
 pub use super::keys::TopicSettings;
+pub use super::keys::choices::{CleanupPolicy, CompressionType, TimestampType};
 use super::keys::{self, InvalidValue, TOPIC_KEYS};
 
 /// Settings of one layer: Kafka's key to its canonical text.
@@ -25,75 +25,6 @@ pub enum ValueSource {
     Topic,
     /// The partition's `partitionConfig`.
     Partition,
-}
-
-/// `cleanup.policy`; both may be off.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CleanupPolicy {
-    /// Old segments go by age and size.
-    pub delete: bool,
-    /// Old values of a key go.
-    pub compact: bool,
-}
-
-impl CleanupPolicy {
-    /// Kafka's default.
-    pub const DELETE: Self = Self {
-        delete: true,
-        compact: false,
-    };
-}
-
-impl FromStr for CleanupPolicy {
-    type Err = ();
-
-    fn from_str(text: &str) -> Result<Self, ()> {
-        let has = |policy| text.split(',').any(|member| member == policy);
-        Ok(Self {
-            delete: has("delete"),
-            compact: has("compact"),
-        })
-    }
-}
-
-/// The canonical texts of a setting's values.
-macro_rules! choices {
-    ($type:ident: $($text:literal => $value:ident),+) => {
-        impl FromStr for $type {
-            type Err = ();
-
-            fn from_str(text: &str) -> Result<Self, ()> {
-                match text {
-                    $($text => Ok(Self::$value),)+
-                    _ => Err(()),
-                }
-            }
-        }
-    };
-}
-choices!(TimestampType: "CreateTime" => CreateTime, "LogAppendTime" => LogAppendTime);
-choices!(CompressionType: "producer" => Producer, "uncompressed" => Uncompressed, "gzip" => Gzip,
-    "snappy" => Snappy, "lz4" => Lz4, "zstd" => Zstd);
-
-/// `message.timestamp.type`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TimestampType {
-    /// The producer stamps.
-    CreateTime,
-    /// The engine stamps when it appends.
-    LogAppendTime,
-}
-
-/// `compression.type`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CompressionType {
-    /// As the producer sent it.
-    Producer,
-    Uncompressed,
-    Gzip,
-    Snappy,
-    Lz4,
-    Zstd,
 }
 
 impl TopicSettings {

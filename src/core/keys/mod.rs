@@ -11,6 +11,7 @@ use thiserror::Error;
 use super::{suggestions, units};
 pub use crate::telemetry::text::shortened;
 
+pub(crate) mod choices;
 mod table;
 pub use table::{TOPIC_KEYS, TopicSettings};
 

@@ -1,7 +1,7 @@
 //! The table of topic settings: one row each, from which parser, bounds, defaults, documentation and
 //! [`TopicSettings`] come.
+use super::choices::{CleanupPolicy, CompressionType, TimestampType};
 use super::{BrokerName, ConfigType, TopicKey, Unit};
-use crate::settings::{CleanupPolicy, CompressionType, TimestampType};
 
 /// The value in a group, if there is one.
 macro_rules! optional {
