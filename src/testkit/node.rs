@@ -190,7 +190,7 @@ impl Drop for Node {
         if std::thread::panicking() {
             let shown = self
                 .command("bash")
-                .args(["-c", "kubectl get pods,pvc,events -A; kubectl -n tidemark describe pods | tail -n 40; for c in engine operator; do kubectl -n tidemark logs tidemark-0 -c $c; done; tail -n 5 $HOME/log/*.log"])
+                .args(["-c", "kubectl get pods,pvc,events -A; kubectl -n tidemark describe pods | tail -n 40; for c in engine operator; do kubectl -n tidemark logs tidemark-0 -c $c; done; tail -n 5 $HOME/log/*.log; grep -a -A 20 -E '^(panic|fatal error)' $HOME/log/kubelet.log"])
                 .output();
             eprintln!("{}", String::from_utf8_lossy(&shown.stdout));
         }

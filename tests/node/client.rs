@@ -1,5 +1,6 @@
 //! A Kafka client (franz-go) in a pod of the cluster, run by the commands of `tests/clients/adapter.rs`.
 use crate::support::node::{NODE_TIMEOUT, Node};
+use crate::support::process::Start;
 use crate::support::wait::eventually;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
@@ -9,6 +10,7 @@ use std::process::{Child, ChildStdin, ChildStdout};
 const HOST: &str = "tidemark.tidemark.svc";
 
 pub struct Client {
+    exec: Start,
     kubectl: Child,
     commands: ChildStdin,
     answers: BufReader<ChildStdout>,
@@ -35,10 +37,13 @@ impl Client {
         node.apply(&pod.to_string());
         node.kubectl(["wait", "--for=condition=Ready", "pod/client", "--timeout=180s"])
             .run();
-        let mut kubectl = node
-            .kubectl(["exec", "-i", "client", "--", "/franz", &format!("{HOST}:9092")])
-            .piped();
+        Self::attach(node.kubectl(["exec", "-i", "client", "--", "/franz", &format!("{HOST}:9092")]))
+    }
+
+    fn attach(exec: Start) -> Self {
+        let mut kubectl = exec.piped();
         Self {
+            exec,
             commands: kubectl.stdin.take().expect("piped"),
             answers: BufReader::new(kubectl.stdout.take().expect("piped")),
             kubectl,
@@ -54,9 +59,17 @@ impl Client {
 
     #[track_caller]
     pub fn ask(&mut self, command: Value) -> Value {
-        writeln!(self.commands, "{command}").expect("the client runs");
-        let mut answer = String::new();
-        self.answers.read_line(&mut answer).expect("the client runs");
+        // The session goes through the kubelet, which can crash when a pod is deleted by force. A command that
+        // could not be written has not run, so it is sent again.
+        let answer = eventually("the client to take a command", NODE_TIMEOUT, || {
+            if let Err(error) = writeln!(self.commands, "{command}") {
+                *self = Self::attach(self.exec.clone());
+                return Err(error);
+            }
+            let mut answer = String::new();
+            self.answers.read_line(&mut answer).expect("the client runs");
+            Ok(answer)
+        });
         let answer: Value =
             serde_json::from_str(&answer).unwrap_or_else(|e| panic!("{command}: {e}: {answer}"));
         assert!(answer.get("error").is_none(), "{command}: {answer}");

@@ -64,12 +64,15 @@ impl Cluster {
         }
     }
 
-    /// What the cluster has for a setting of the topic's own.
+    /// What the broker has for a setting of the topic's own. It learns of a change a little after the
+    /// controller has confirmed it, so a test waits for a new value with [`Self::until_setting`].
+    #[track_caller]
     fn setting(&self, key: &str) -> Option<String> {
         let resource = [ConfigResource::Topic("orders".to_owned())];
-        let settings = self.client.settings(NODE_ID, &resource, &[]);
-        let settings = self.runtime.block_on(settings).ok()?.pop()?;
-        overrides(&settings.ok()?).remove(key)
+        let mut settings = eventually("the broker to answer", TIMEOUT, || {
+            self.runtime.block_on(self.client.settings(NODE_ID, &resource, &[]))
+        });
+        overrides(&settings.pop()?.ok()?).remove(key)
     }
 
     fn set(&self, key: &str, value: &str) {
@@ -94,13 +97,15 @@ impl Cluster {
     /// Ten records that are two days old.
     fn fill(&self) {
         let then = SystemClock::new().wall_ms() - 48 * 3_600_000;
-        self.runtime.block_on(async {
-            let mut wire = Client::connect(self.kafka.bootstrap(), "test").await.unwrap();
-            for _ in 0..10 {
+        let connected = Client::connect(self.kafka.bootstrap(), "test");
+        let mut wire = self.runtime.block_on(connected).unwrap();
+        for _ in 0..10 {
+            // A topic exists before its partitions have their leader.
+            eventually("the partition to take a record", TIMEOUT, || {
                 let record = ClientRecord::new(then, b"unread".to_vec());
-                wire.produce("orders", 0, &[record]).await.unwrap();
-            }
-        });
+                self.runtime.block_on(wire.produce("orders", 0, &[record]))
+            });
+        }
     }
 
     /// Has the reader `billing` at this offset. The group's coordinator comes into being with the first
@@ -194,7 +199,7 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     // Managed: created, and a lowering blocked by a slow reader until it has read on.
     declare_cluster(kube, "prod", &manage);
     ready(kube, "orders", "True/Applied");
-    assert_eq!(cluster.setting("retention.ms").as_deref(), Some(WEEK));
+    cluster.until_setting("retention.ms", WEEK);
     cluster.fill();
     cluster.commit(3);
     a_slow_reader_is_in_warnings_and_metrics(&scene, &operator);
@@ -208,7 +213,7 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     cluster.commit(10);
     let applied = ready(kube, "orders", "True/Applied");
     assert_eq!(applied["status"]["ownedKeys"], json!(["retention.ms"]));
-    assert_eq!(cluster.setting("retention.ms").as_deref(), Some(DAY));
+    cluster.until_setting("retention.ms", DAY);
 
     // What others change is set back, and what is not declared stays.
     cluster.set("max.message.bytes", "2000000");
@@ -322,7 +327,7 @@ fn killed_before_a_change_is_verified(kube: &KubeApi, operator: &mut Operator, c
     operator.arm("cluster::altered");
     apply(kube, "orders", &orders("12h"));
     operator.wait_for_death("cluster::altered");
-    assert_eq!(cluster.setting("retention.ms").as_deref(), Some("43200000"));
+    cluster.until_setting("retention.ms", "43200000");
     assert!(topic(kube, "orders")["status"]["note"].is_object());
     cluster.commit(3);
     operator.start_again();
@@ -334,6 +339,7 @@ fn killed_before_a_change_is_verified(kube: &KubeApi, operator: &mut Operator, c
     );
     assert!(reported.contains("no unread record was deleted"), "{reported}");
     let rolled_back = r#"tidemark_apply_rolled_back_total{cluster="tidemark/prod",lost="false"}"#;
+    until("the rollback to be counted", TIMEOUT, || operator.metric(rolled_back) > 0.0);
     assert_eq!(operator.metric(rolled_back), 1.0);
     ready(kube, "orders", "False/SlowReader");
     until("the note to be gone", TIMEOUT, || {
@@ -347,14 +353,9 @@ fn a_slow_reader_is_in_warnings_and_metrics(scene: &Scene, operator: &Operator) 
     until("the lag of the reader", TIMEOUT, || {
         operator.metric(&format!("tidemark_reader_lag_records{billing}")) == 7.0
     });
-    let page = operator.get("/metrics").body;
     for (cluster, up) in [("prod", 1), ("away", 0)] {
-        assert!(
-            page.contains(&format!(
-                "tidemark_cluster_up{{cluster=\"tidemark/{cluster}\"}} {up}"
-            )),
-            "{page}"
-        );
+        let series = format!("tidemark_cluster_up{{cluster=\"tidemark/{cluster}\"}} {up}");
+        until(&series, TIMEOUT, || operator.get("/metrics").body.contains(&series));
     }
     eventually("the verdict at kubectl apply", TIMEOUT, || {
         let warning = scene.warned("orders", &orders("1d")).remove(0);
@@ -425,7 +426,7 @@ fn a_pause_lets_others_lower(kube: &KubeApi, cluster: &Cluster) {
     };
     cluster.set("retention.bytes", "1");
     reported("the retention limits were restored");
-    assert_eq!(cluster.setting("retention.bytes"), None);
+    until("the limit to be gone", TIMEOUT, || cluster.setting("retention.bytes").is_none());
     pause(kube, "orders", true);
     ready(kube, "orders", "False/Paused");
     cluster.set("retention.bytes", "2");
