@@ -85,6 +85,8 @@ reasons! {
     Clamped => Reconciling, Info;
     /// The Kafka cluster does not answer.
     ClusterUnreachable => Reconciling, Error;
+    /// A compacted topic would lose the latest values of its keys.
+    CompactedData => Stalled, Blocked;
     /// Another Topic owns the topic.
     Conflict => Stalled, Error;
     /// Data or state cannot be read.

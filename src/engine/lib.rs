@@ -17,7 +17,7 @@
 //! always be freed.
 pub mod clients;
 pub mod config;
-mod control;
+pub mod control;
 mod error;
 pub mod events;
 pub mod guard;

@@ -231,6 +231,7 @@ fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<
         partition: entry.partition,
         log_start: entry.log_start,
         would_be_start: entry.would_be_start,
+        would_be_start_at_least: entry.would_be_start_at_least,
         bytes_freed: entry.bytes_freed,
     });
     let readers = verdict.readers_at_risk.iter().take(MOST_LISTED);
@@ -240,6 +241,7 @@ fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<
         partition: reader.partition,
         position: reader.position,
         records_at_risk: reader.records_at_risk,
+        records_at_least: reader.records_at_least,
         detail: reader.detail.clone(),
     });
     StatusPlan {

@@ -77,8 +77,23 @@ pub struct IgnoredReader {
 pub struct DeclaredReader {
     /// Name of the reader in messages.
     pub name: String,
-    /// Every older record counts as read, ms.
+    /// Every older record counts as read, ms; -1 where it reads the topic from the start at each restart.
     pub behind_at_most_ms: i64,
+}
+
+impl DeclaredReader {
+    /// The `behindAtMost` of a reader for which no record ever counts as read.
+    pub const FROM_START: i64 = -1;
+
+    /// Whether it reads the topic from the start at each restart, and so blocks every lowering.
+    pub fn is_from_start(&self) -> bool {
+        self.behind_at_most_ms < 0
+    }
+
+    /// The timestamp from which records count as unread at `now_ms`; `None` where all do.
+    pub fn unread_since_ms(&self, now_ms: i64) -> Option<i64> {
+        (!self.is_from_start()).then(|| now_ms.saturating_sub(self.behind_at_most_ms).max(0))
+    }
 }
 
 /// The guard's settings of one topic.
@@ -96,9 +111,49 @@ pub struct ReadersPolicy {
     /// Groups that must have a known position on every partition that holds data.
     pub required: Vec<String>,
     pub ignored: Vec<IgnoredReader>,
-    /// Readers that commit nowhere; on a Kafka cluster only.
+    /// Readers that commit nowhere.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub declared: Vec<DeclaredReader>,
+    /// Groups that commit the offset of the last record they processed, not of the next one; `*` stands for any
+    /// characters.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub commit_last_read: Vec<String>,
+}
+
+impl ReadersPolicy {
+    /// The declared readers that read the topic from the start at each restart.
+    pub fn readers_from_start(&self) -> impl Iterator<Item = &DeclaredReader> {
+        self.declared.iter().filter(|reader| reader.is_from_start())
+    }
+
+    /// Whether the safe part of a blocked change is applied. No part is safe for a reader from the start.
+    pub fn clamps(&self) -> bool {
+        self.on_loss == OnLoss::Clamp && self.readers_from_start().next().is_none()
+    }
+
+    /// With the list entries of `defaults` after its own, and with their headroom if it has none. `on_loss` and
+    /// `when_none` stay: only a resource knows whether it has set them.
+    #[must_use]
+    pub fn with_defaults(self, defaults: &Self) -> Self {
+        Self {
+            headroom_ms: self.headroom_ms.or(defaults.headroom_ms),
+            required: merged(self.required, &defaults.required, |group| group),
+            ignored: merged(self.ignored, &defaults.ignored, |ignored| &ignored.group),
+            declared: merged(self.declared, &defaults.declared, |reader| &reader.name),
+            commit_last_read: merged(self.commit_last_read, &defaults.commit_last_read, |group| group),
+            ..self
+        }
+    }
+}
+
+/// `own`, then those of `defaults` whose name is not among them.
+pub fn merged<T: Clone>(mut own: Vec<T>, defaults: &[T], name: fn(&T) -> &String) -> Vec<T> {
+    for default in defaults {
+        if own.iter().all(|entry| name(entry) != name(default)) {
+            own.push(default.clone());
+        }
+    }
+    own
 }
 
 /// What becomes of the data when the resource is deleted.

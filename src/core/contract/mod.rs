@@ -15,20 +15,20 @@ mod verdict;
 
 pub use self::desired::{
     DeclaredReader, DeleteTopic, DeletionPolicy, DesiredTopic, IgnoredReader, OnLoss, Owner, PartitionConfig,
-    ReadersPolicy, WhenNone,
+    ReadersPolicy, WhenNone, merged,
 };
 pub use self::events::{EngineEvent, EventKind, EventList};
 pub use self::observed::{
     Health, ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, OwnedTopic, ReaderList,
-    ReaderOverview, ReaderOverviews, ReaderPosition, ReadersSummary, SegmentList, SlowestReader, TopicList,
-    Volume,
+    ReaderOverview, ReaderOverviews, ReaderPosition, ReadersSummary, RetentionUsage, SegmentList,
+    SlowestReader, TopicList, Volume,
 };
 pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews, TopicQuery};
 pub use self::pass::{PartitionPass, PassReport};
 pub use self::problem::{Problem, ProblemCode};
 pub use self::queries::{EventQuery, PlanQuery, PositionQuery, ReaderQuery, SegmentQuery};
 pub use self::verdict::{
-    EffectiveConfig, InForce, MOST_READERS_LISTED, NotApplied, Outcome, PartitionInForce, PartitionVerdict,
-    PendingChange, ReaderAtRisk, ReaderKind, SafeLimit, SettingChange, Verdict,
+    ClosestReader, EffectiveConfig, InForce, MOST_READERS_LISTED, NotApplied, Outcome, PartitionInForce,
+    PartitionVerdict, PendingChange, ReaderAtRisk, ReaderKind, SafeLimit, SettingChange, Verdict,
 };
 pub use super::settings::{EffectiveValue, ValueSource};

@@ -65,6 +65,22 @@ pub struct ReadersSummary {
     pub least_headroom_ms: Option<i64>,
 }
 
+/// How much of what a topic keeps its readers still need.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", default)]
+pub struct RetentionUsage {
+    /// The lowest `retention.ms` that no reader blocks, at least the headroom of the topic; absent where no reader
+    /// counts, one reads from the start, or a partition or the state of readers cannot be read.
+    pub lowest_safe_retention_ms: Option<i64>,
+    /// Bytes that a pass under that limit would free now, beyond what the settings in force delete.
+    pub bytes_freed: i64,
+    /// Largest timestamp of the oldest segment, ms; absent without records.
+    pub oldest_ms: Option<i64>,
+    /// When a record was last written, ms; absent without records.
+    pub last_write_ms: Option<i64>,
+}
+
 /// Whether storage serves, and if not, why.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
@@ -140,7 +156,13 @@ pub struct ObservedTopic {
     pub unmanaged: Overrides,
     pub pending: Option<PendingChange>,
     pub partitions: Vec<ObservedPartition>,
+    /// On a Kafka cluster, the replicas of the partition that has fewest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replicas: Option<i16>,
     pub readers: ReadersSummary,
+    /// Only the engine's list of topics has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub usage: Option<RetentionUsage>,
     pub health: Health,
     /// The engine's listeners that other machines can use without authentication, by name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -214,13 +236,17 @@ pub struct ReaderPosition {
     /// nothing unread, or where that is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behind_ms: Option<i64>,
-    /// How long it may stop before it loses a record under the settings in force, ms; `None` = for ever.
+    /// How long it may stop before it loses a record under the settings in force, ms: by age, or by size at the
+    /// present rate of growth. `None` = for ever, unless the position is unknown.
     pub headroom_ms: Option<i64>,
     /// How many bytes may arrive before the size rule takes a record of it; `None` = any number.
     pub headroom_bytes: Option<i64>,
     /// Records below the log start that it has not read.
     #[serde(default)]
     pub already_lost: i64,
+    /// Why the position is not known, where it is not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unknown: Option<String>,
     /// When the position was last committed or fetched, ms; -1 where unknown.
     #[serde(default)]
     pub updated_ms: i64,
@@ -254,7 +280,7 @@ pub struct ObservedReader {
 pub struct ReaderList {
     /// Every reader, by kind and name.
     pub readers: Vec<ObservedReader>,
-    /// Why a reader or its headroom may be missing; on a Kafka cluster only.
+    /// Why a reader or its headroom may be missing.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub incomplete: Vec<String>,
 }
@@ -286,6 +312,10 @@ pub struct ReaderOverview {
     /// Records below the log starts that it has not read.
     #[serde(default)]
     pub already_lost: i64,
+    /// The first partition on which its position is not known, and why. The other figures leave such partitions
+    /// out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unknown: Option<String>,
 }
 
 impl ReaderOverview {
@@ -302,11 +332,17 @@ impl ReaderOverview {
             headroom_ms: None,
             headroom_bytes: None,
             already_lost: 0,
+            unknown: None,
         }
     }
 
     /// Counts in its position on another partition.
     pub fn add(&mut self, on: &ReaderPosition) {
+        if let Some(cause) = &on.unknown {
+            self.unknown
+                .get_or_insert_with(|| format!("partition {}: {cause}", on.partition));
+            return;
+        }
         self.lag = self.lag.saturating_add(on.lag.unwrap_or(0));
         self.already_lost = self.already_lost.saturating_add(on.already_lost);
         self.at_risk |= on.headroom_ms == Some(0);
@@ -331,7 +367,7 @@ pub struct ReaderOverviews {
     pub readers: Vec<ReaderOverview>,
     /// How many more there are, all with more headroom.
     pub omitted: u32,
-    /// Why a reader or its headroom may be missing; on a Kafka cluster only.
+    /// Why a reader or its headroom may be missing.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub incomplete: Vec<String>,
 }

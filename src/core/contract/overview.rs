@@ -166,7 +166,7 @@ pub struct TopicOverviews {
     pub matching: usize,
     /// How many of all have a pending change.
     pub pending: usize,
-    /// Why a reader or its headroom may be missing; on a Kafka cluster only.
+    /// Why a reader or its headroom may be missing.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub incomplete: Vec<String>,
 }

@@ -8,6 +8,8 @@ use super::desired::{IgnoredReader, PartitionConfig};
 use crate::keys;
 use crate::reason::Reason;
 use crate::settings::EffectiveValue;
+use crate::telemetry::text;
+use crate::units::{about_bytes, about_duration_ms};
 
 /// The most readers at risk that a verdict lists; the rest is a count.
 pub const MOST_READERS_LISTED: usize = 10;
@@ -50,11 +52,49 @@ pub struct PartitionVerdict {
     pub would_be_start_in_force: i64,
     /// Its log start offset after a pass under the settings asked for.
     pub would_be_start: i64,
-    /// Bytes that such a pass would free; 0 where the start is not exact.
+    /// Where that is an upper bound: the offset up to which records are deleted for certain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub would_be_start_at_least: Option<i64>,
+    /// Bytes that such a pass would free; an estimate where the start is not exact, 0 without one.
     pub bytes_freed: i64,
     /// Whether the start after the change is exact; on a Kafka cluster it is an upper bound.
     #[serde(default = "yes", skip_serializing_if = "is_yes")]
     pub exact: bool,
+}
+
+impl PartitionVerdict {
+    /// The new log start for people: `600`, `at most 9`, `at least 2, at most 9`.
+    pub fn shown_start(&self) -> String {
+        let at_least = self
+            .would_be_start_at_least
+            .filter(|start| *start > self.log_start);
+        shown_bounds(
+            if self.exact {
+                Some(self.would_be_start)
+            } else {
+                at_least
+            },
+            self.would_be_start,
+        )
+    }
+
+    /// The bytes freed for people: `1.2 MiB`, `about 1.2 MiB`; `None` where there is not even an estimate.
+    pub fn shown_bytes_freed(&self) -> Option<String> {
+        let bytes = about_bytes(self.bytes_freed);
+        if self.exact {
+            return Some(bytes);
+        }
+        (self.bytes_freed > 0).then(|| format!("about {bytes}"))
+    }
+}
+
+/// A number of which bounds are known; one number where they meet.
+fn shown_bounds(at_least: Option<i64>, at_most: i64) -> String {
+    match at_least {
+        Some(at_least) if at_least >= at_most => at_most.to_string(),
+        Some(at_least) => format!("at least {at_least}, at most {at_most}"),
+        None => format!("at most {at_most}"),
+    }
 }
 
 fn yes() -> bool {
@@ -123,6 +163,9 @@ pub struct ReaderAtRisk {
     pub position: Option<i64>,
     /// Records it would not have read, an upper bound; zero is exact.
     pub records_at_risk: i64,
+    /// On a Kafka cluster: how many of them are deleted for certain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub records_at_least: Option<i64>,
     /// How old the first record is that it has not read, ms, by the record's own timestamp; absent where that
     /// is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -133,6 +176,43 @@ pub struct ReaderAtRisk {
     /// Whether it loses records for certain; on a Kafka cluster it may be that it only may.
     #[serde(default = "yes", skip_serializing_if = "is_yes")]
     pub certain: bool,
+}
+
+impl ReaderAtRisk {
+    /// The records at risk for people: `350`, `at most 7`, `at least 2, at most 7`.
+    pub fn shown_records(&self) -> String {
+        let at_least = self.records_at_least.unwrap_or(self.records_at_risk);
+        shown_bounds(self.certain.then_some(at_least), self.records_at_risk)
+    }
+}
+
+/// The reader that is closest to a loss under the new settings, of a change that no reader blocks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct ClosestReader {
+    pub kind: ReaderKind,
+    pub name: String,
+    pub partition: i32,
+    /// How long it may stop from the check on before it loses a record, ms.
+    pub headroom_ms: i64,
+    /// The limit that ends it: `retention.ms`, or `retention.bytes` at the present rate of growth.
+    pub limit: String,
+}
+
+impl fmt::Display for ClosestReader {
+    /// `group billing, partition 0, with 3d left (retention.ms)`.
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            formatter,
+            "{} {}, partition {}, with {} left ({})",
+            self.kind.noun(),
+            text::name(&self.name),
+            self.partition,
+            about_duration_ms(self.headroom_ms),
+            self.limit
+        )
+    }
 }
 
 /// Values in force by Kafka topic key.
@@ -205,6 +285,12 @@ pub struct Verdict {
     /// The warnings that end the message, one by one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// What the check left out or had to assume, one sentence each; the message has them too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_checked: Vec<String>,
+    /// Of a lowering that no reader blocks: the reader with least time left; the message has it too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub closest_reader: Option<ClosestReader>,
 }
 
 /// The lowest value of a lowered limit under which no reader loses a record at the time of the check.
@@ -273,7 +359,42 @@ impl Verdict {
             changes: Vec::new(),
             lowest_safe: Vec::new(),
             warnings: Vec::new(),
+            not_checked: Vec::new(),
+            closest_reader: None,
         }
+    }
+
+    /// Blocks the change: outcome, reason and message change together.
+    pub fn refuse(&mut self, reason: Reason, message: impl Into<String>) {
+        (self.verdict, self.reason, self.message) = (Outcome::Refused, reason, message.into());
+        self.closest_reader = None;
+    }
+
+    /// Adds a sentence, without its full stop, to the message; the warnings stay at the end.
+    pub fn add_sentence(&mut self, sentence: &str) {
+        let warnings: String = self
+            .warnings
+            .iter()
+            .map(|warning| format!(". Warning: {warning}"))
+            .collect();
+        let body = self.message.strip_suffix(&warnings).unwrap_or(&self.message);
+        let end = body.strip_suffix('.').unwrap_or(body).len();
+        self.message.insert_str(end, &format!(". {sentence}"));
+    }
+
+    /// Reports something that the check left out, once: `. Not checked: WHAT`.
+    pub fn add_not_checked(&mut self, what: impl Into<String>) {
+        let what = what.into();
+        if !self.not_checked.contains(&what) {
+            self.add_sentence(&format!("Not checked: {what}"));
+            self.not_checked.push(what);
+        }
+    }
+
+    /// Names the reader with least time left: `. Closest to a loss: group billing, …`.
+    pub fn set_closest_reader(&mut self, reader: ClosestReader) {
+        self.add_sentence(&format!("Closest to a loss: {reader}"));
+        self.closest_reader = Some(reader);
     }
 
     /// With changes that need no check, such as more partitions.

@@ -5,14 +5,18 @@
 //! markers are not data. Records below the log start are lost already: they are reported, and never block a
 //! change.
 //!
+//! Two rules look beyond the headroom. A declared reader from the start blocks every lowering and the deletion,
+//! and the first limit on records that were kept for ever counts for `whenNone`, however young they are.
+//!
 //! The cost is one comparison for each pair of partition and reader. The log is searched for its last data
 //! record only on partitions where the slowest reader blocks the change.
+use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::losses::{AtRisk, Losses, Worst};
 use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions, ShortStop};
-use super::readers::{Counted, CountedPosition, PositionState, Reader, Unknown};
+use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown};
 use super::rules::Rules;
 use crate::contract::{
     IgnoredReader, OnLoss, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, ReadersPolicy, Verdict,
@@ -102,7 +106,8 @@ pub fn check_readers(
     policy: &ReadersPolicy,
     last_data: &mut LastData<'_>,
 ) -> GuardVerdict {
-    let counted = Counted::of(readers, policy);
+    let mut counted = Counted::of(readers, policy);
+    add_readers_from_start(&mut counted, projections, policy);
     let (slowest, already_lost) = slowest_positions(projections, &counted);
     let Blockers {
         blocked,
@@ -147,6 +152,23 @@ pub fn check_readers(
             .iter()
             .filter_map(|projection| Some((projection.partition, projection.short_stop?)))
             .min_by_key(|(_, stop)| stop.ms),
+    }
+}
+
+/// The policy is all that is needed to know these readers, so they count also where the caller has left them out.
+fn add_readers_from_start(
+    counted: &mut Counted<'_>,
+    projections: &[ProjectedPartition],
+    policy: &ReadersPolicy,
+) {
+    for declared in policy.readers_from_start() {
+        let is_it = |reader: &Reader| reader.kind == ReaderKind::Declared && *reader.name == *declared.name;
+        let last = projections.iter().map(|projection| projection.partition).max();
+        let positions = (0..=last.unwrap_or(0)).map(|_| PositionState::Assigned);
+        counted.readers.retain(|(reader, _)| !is_it(reader));
+        counted
+            .readers
+            .push((Cow::Owned(Reader::declared(&declared.name, positions)), false));
     }
 }
 
@@ -202,14 +224,14 @@ fn find_blockers(
     let no_readers = counted.len() == 0;
     let refuses_none = policy.when_none == WhenNone::Refuse;
     let mut takes_data = false;
-    let mut can_clamp = true;
+    let mut can_clamp = policy.readers_from_start().next().is_none();
     let mut blocked = Vec::new();
-    let mut losses = Losses::of(
-        counted
-            .all()
-            .map(|(reader, _)| Arc::clone(&reader.name))
-            .collect(),
-    );
+    let readings: Vec<Reading> = counted
+        .all()
+        .map(|(reader, _)| Reading::named(reader.kind, &reader.name, policy))
+        .collect();
+    let names = counted.all().map(|(reader, _)| Arc::clone(&reader.name));
+    let mut losses = Losses::of(names.zip(readings.iter().copied()).collect());
     let mut worst = Worst::default();
     let mut any_unknown = false;
     for (projection, slowest) in projections.iter().zip(slowest) {
@@ -239,7 +261,7 @@ fn find_blockers(
         losses.on(projection.partition);
         let mut beyond_end = None;
         for (number, (reader, required)) in counted.all().enumerate() {
-            let Some(risk) = at_risk(projection, safe_at, reader, required) else {
+            let Some(risk) = at_risk(projection, safe_at, reader, required, readings[number]) else {
                 continue;
             };
             any_unknown |= risk.counted_position.is_unknown();
@@ -257,13 +279,49 @@ fn find_blockers(
             beyond_end,
         });
     }
+    // A reader from the start is among the losses of every partition that loses data within the headroom.
+    if blocked.is_empty()
+        && let Some(projection) = projections
+            .iter()
+            .find(|projection| projection.is_ever_lowering())
+    {
+        let readers = counted.all().enumerate();
+        let from_start = readers.filter(|(number, _)| readings[*number] == Reading::FromStart);
+        for (number, (reader, _)) in from_start {
+            let risk = at_risk_later(projection, reader);
+            losses.on(projection.partition);
+            losses.push(number, &risk);
+            worst.offer(risk);
+        }
+    }
+    let mut limited = projections.iter();
     Blockers {
         blocked,
         losses,
         worst,
         any_unknown,
-        without_readers: no_readers && takes_data,
+        without_readers: no_readers
+            && (takes_data || limited.any(ProjectedPartition::limits_records_kept_for_ever)),
         can_clamp,
+    }
+}
+
+/// A reader from the start on a partition that loses nothing within the headroom.
+fn at_risk_later(projection: &ProjectedPartition, reader: &Reader) -> AtRisk {
+    AtRisk {
+        kind: reader.kind,
+        name: Arc::clone(&reader.name),
+        partition: projection.partition,
+        counted_position: CountedPosition::FromStart,
+        lost: projection.log_start..projection.log_start,
+        unread: 0,
+        certain_to: None,
+        reading: Reading::FromStart,
+        safe_at: i64::MAX,
+        log_start: projection.log_start,
+        start: projection.start_proposed,
+        certain: true,
+        blocked_by_transaction: false,
     }
 }
 
@@ -291,13 +349,22 @@ fn partition_verdicts(projections: &[ProjectedPartition]) -> Vec<PartitionVerdic
             log_start: projection.log_start,
             would_be_start_in_force: projection.start_in_force,
             would_be_start: projection.start_proposed,
+            would_be_start_at_least: projection
+                .certain_to
+                .map(|offset| offset.min(projection.start_proposed)),
             bytes_freed: projection.bytes_freed,
             exact: projection.certain_to.is_none(),
         })
         .collect()
 }
 
-fn at_risk(projection: &ProjectedPartition, safe_at: i64, reader: &Reader, required: bool) -> Option<AtRisk> {
+fn at_risk(
+    projection: &ProjectedPartition,
+    safe_at: i64,
+    reader: &Reader,
+    required: bool,
+    reading: Reading,
+) -> Option<AtRisk> {
     let position = reader.position(projection.partition);
     let counted_position = CountedPosition::of(position.state, required, projection.log_end)?;
     let next = counted_position.next_offset(projection.log_start);
@@ -317,6 +384,8 @@ fn at_risk(projection: &ProjectedPartition, safe_at: i64, reader: &Reader, requi
             .map(|taken| taken.end.saturating_sub(taken.start.max(next)).max(0))
             .sum(),
         lost,
+        certain_to: projection.certain_to,
+        reading,
         safe_at,
         log_start: projection.log_start,
         start: projection.start_proposed,
@@ -397,6 +466,7 @@ impl GuardVerdict {
                     partition: risk.partition,
                     position: risk.counted_position.position(risk.log_start),
                     records_at_risk: risk.records(),
+                    records_at_least: risk.records_at_least(),
                     behind_ms: None,
                     detail: risk.detail(),
                     certain: risk.certain,

@@ -13,6 +13,22 @@ pub struct Headroom {
     pub bytes: Option<i64>,
 }
 
+impl Headroom {
+    /// How long the reader may stop under both limits while the log grows by `bytes_per_second`, in
+    /// milliseconds, and the key of the limit that comes first; `None` for ever.
+    pub fn time_left(self, bytes_per_second: i64) -> Option<(i64, &'static str)> {
+        let by_size = self.bytes.and_then(|bytes| match bytes {
+            0 if self.ms.is_some() => Some(0),
+            _ => (bytes_per_second > 0).then(|| bytes.saturating_mul(1_000) / bytes_per_second),
+        });
+        let by_size = by_size.map(|ms| (ms, "retention.bytes"));
+        by_size
+            .into_iter()
+            .chain(self.ms.map(|ms| (ms, "retention.ms")))
+            .min()
+    }
+}
+
 impl PassView<'_> {
     /// The headroom of a reader that will next read `position`.
     ///

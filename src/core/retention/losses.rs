@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::readers::CountedPosition;
+use super::readers::{CountedPosition, Reading};
 use crate::contract::{MOST_READERS_LISTED, ReaderKind};
 
 /// A reader that would lose records on a partition.
@@ -17,6 +17,9 @@ pub struct AtRisk {
     /// The first and the end of the offsets it has not read and would lose.
     pub lost: Range<i64>,
     pub(super) unread: i64,
+    /// Where `start` is an upper bound: the offset up to which records go for certain.
+    pub(super) certain_to: Option<i64>,
+    pub(super) reading: Reading,
     /// The position from which it is no longer in the way: after the last data record that would be taken.
     pub safe_at: i64,
     pub log_start: i64,
@@ -34,12 +37,18 @@ impl AtRisk {
     pub fn records(&self) -> i64 {
         self.unread
     }
+
+    /// How many of them go for certain, where the new log start is known by its bounds only.
+    pub fn records_at_least(&self) -> Option<i64> {
+        let certain = self.certain_to?.saturating_sub(self.lost.start);
+        Some(certain.clamp(0, self.unread.max(0)))
+    }
 }
 
 /// All losses of a change, by partition and then by reader.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Losses {
-    readers: Vec<Arc<str>>,
+    readers: Vec<(Arc<str>, Reading)>,
     partitions: Vec<i32>,
     pairs: Vec<Pair>,
 }
@@ -55,6 +64,7 @@ pub struct Loss<'a> {
     pub records: i64,
     /// The first offset it has not read and would lose.
     pub from: i64,
+    pub(super) reading: Reading,
     /// The reader's and the partition's place among those of these losses.
     pub(super) place: (usize, usize),
 }
@@ -69,7 +79,7 @@ struct Pair {
 }
 
 impl Losses {
-    pub(super) fn of(readers: Vec<Arc<str>>) -> Self {
+    pub(super) fn of(readers: Vec<(Arc<str>, Reading)>) -> Self {
         Self {
             readers,
             ..Self::default()
@@ -89,13 +99,14 @@ impl Losses {
     pub fn iter(&self) -> impl Iterator<Item = Loss<'_>> {
         self.pairs.iter().filter_map(|pair| {
             let place = (pair.reader as usize, pair.partition as usize);
-            let name = self.readers.get(place.0)?;
+            let (name, reading) = self.readers.get(place.0)?;
             Some(Loss {
                 kind: pair.kind,
                 name,
                 partition: *self.partitions.get(place.1)?,
                 records: pair.records,
                 from: pair.from,
+                reading: *reading,
                 place,
             })
         })
@@ -126,14 +137,18 @@ impl Losses {
     }
 }
 
-/// The readers with most to lose, most first, and no more of them than are listed.
+/// The readers with most to lose, most first, and no more of them than are listed. Those from the start come
+/// before all others: they block the change whatever the others do.
 #[derive(Debug, Default)]
 pub(super) struct Worst(Vec<AtRisk>);
 
 impl Worst {
     /// Adds it if it is among the worst.
     pub fn offer(&mut self, risk: AtRisk) {
-        let key = |risk: &AtRisk| (std::cmp::Reverse(risk.records()), risk.partition);
+        let key = |risk: &AtRisk| {
+            let can_catch_up = risk.reading != Reading::FromStart;
+            (can_catch_up, std::cmp::Reverse(risk.records()), risk.partition)
+        };
         let before = |one: &AtRisk, other: &AtRisk| {
             key(one)
                 .cmp(&key(other))

@@ -1,15 +1,38 @@
 //! Verdicts in one sentence: what changes, who blocks it, where, and how many records are at stake.
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 
 use super::guard::{Decision, GuardVerdict};
 use super::losses::AtRisk;
 use super::projected_partition::{Proposed, ShortStop};
-use super::readers::{CountedPosition, Unknown};
+use super::readers::{CountedPosition, Reading, Unknown};
 use super::rules::Rules;
 use crate::contract::ReaderKind;
 use crate::reason::Reason;
 use crate::telemetry::text;
 use crate::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms};
+
+const FROM_START: &str = "reads from the log start at each restart (behindAtMost: -1)";
+
+impl fmt::Display for Unknown {
+    /// Why the position is unknown.
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::EarlierTopic(at) => write!(
+                formatter,
+                "committed offset {at} belongs to a deleted topic of the same name"
+            ),
+            Self::BeyondEnd(at) => write!(formatter, "committed offset {at} is beyond the log end"),
+            Self::OnceBeyondEnd(at) => write!(
+                formatter,
+                "committed offset {at} was beyond the log end; the next commit makes the position known"
+            ),
+            Self::Negative(at) => write!(formatter, "committed offset {at} is negative"),
+            Self::Expired(Some(at)) => write!(formatter, "required group, committed offset {at} has expired"),
+            Self::Expired(None) => formatter.write_str("required group, committed offset has expired"),
+            Self::NeverCommitted => formatter.write_str("required group, no committed offset"),
+        }
+    }
+}
 
 impl AtRisk {
     /// Why the reader is at risk, where its position alone does not show it.
@@ -18,38 +41,32 @@ impl AtRisk {
             CountedPosition::At(_) if self.blocked_by_transaction => {
                 "an open transaction blocks consumers with isolation.level=read_committed here".to_owned()
             }
+            CountedPosition::At(next) if self.reading == Reading::LastRead => {
+                format!("commits the last record it has read: {}", next.saturating_sub(1))
+            }
             CountedPosition::At(_) => return None,
+            CountedPosition::FromStart if self.reading == Reading::FromStart => FROM_START.to_owned(),
             CountedPosition::FromStart => {
                 "assigned, no committed offset: reads from the log start".to_owned()
             }
-            CountedPosition::Unknown(Unknown::EarlierTopic(at)) => {
-                format!("committed offset {at} belongs to a deleted topic of the same name")
-            }
-            CountedPosition::Unknown(Unknown::BeyondEnd(at)) => {
-                format!("committed offset {at} is beyond the log end")
-            }
-            CountedPosition::Unknown(Unknown::OnceBeyondEnd(at)) => {
+            CountedPosition::Unknown(Unknown::BeyondEnd(next)) if self.reading == Reading::LastRead => {
                 format!(
-                    "committed offset {at} was beyond the log end; the next commit makes the position known"
+                    "committed offset {} is no record of the log, yet readers.commitLastRead names the group",
+                    next.saturating_sub(1)
                 )
             }
-            CountedPosition::Unknown(Unknown::Negative(at)) => format!("committed offset {at} is negative"),
-            CountedPosition::Unknown(Unknown::Expired(Some(at))) => {
-                format!("required group, committed offset {at} has expired")
-            }
-            CountedPosition::Unknown(Unknown::Expired(None)) => {
-                "required group, committed offset has expired".to_owned()
-            }
-            CountedPosition::Unknown(Unknown::NeverCommitted) => {
-                "required group, no committed offset".to_owned()
-            }
+            CountedPosition::Unknown(unknown) => unknown.to_string(),
         })
     }
 
     /// One reader on one partition: `group billing, partition 3: committed offset 250, new log start 600, …`.
     pub fn sentence(&self) -> String {
         let kind = self.kind.noun();
+        if self.lost.is_empty() {
+            return format!("{kind} {} {FROM_START}", text::name(&self.name));
+        }
         let offset = match self.kind {
+            _ if self.reading == Reading::LastRead => "next offset",
             ReaderKind::Group | ReaderKind::Required => "committed offset",
             ReaderKind::Fetcher => "fetch offset",
             ReaderKind::Share => "start offset",
@@ -63,6 +80,9 @@ impl AtRisk {
         _ = match (self.counted_position, self.detail()) {
             (CountedPosition::At(position), None) => write!(text, "{offset} {position}"),
             (CountedPosition::At(position), Some(detail)) => write!(text, "{offset} {position} ({detail})"),
+            (CountedPosition::FromStart, _) if self.reading == Reading::FromStart => {
+                write!(text, "{FROM_START}")
+            }
             (CountedPosition::FromStart, _) => {
                 write!(text, "no committed offset, reads from {}", self.log_start)
             }
@@ -72,23 +92,32 @@ impl AtRisk {
         };
         let last = self.lost.end.saturating_sub(1);
         let (start, unread, from) = (self.start, unread_records(self.records()), self.lost.start);
-        _ = if self.certain {
-            write!(
+        let at_least = self
+            .records_at_least()
+            .filter(|at_least| *at_least < self.records());
+        _ = match at_least {
+            None => write!(
                 text,
                 ", new log start {start}, {unread} ({from}-{last}) would be deleted"
-            )
-        } else {
-            write!(
+            ),
+            Some(0) => write!(
                 text,
-                ", new log start at most {start}, up to {unread} ({from}-{last}) may be deleted"
-            )
+                ", new log start at most {start}, at most {unread} ({from}-{last}) may be deleted"
+            ),
+            Some(at_least) => write!(
+                text,
+                ", new log start at least {} and at most {start}, at least {at_least} and at most {unread} \
+                 ({from}-{last}) would be deleted",
+                from.saturating_add(at_least)
+            ),
         };
         text
     }
 }
 
 impl ShortStop {
-    fn warning(&self, partition: i32) -> String {
+    /// The warning of a verdict.
+    pub fn warning(&self, partition: i32) -> String {
         let rate = match self.limit {
             "retention.bytes" => format!(" at {}/s", about_bytes(self.bytes_per_second)),
             _ => String::new(),
@@ -158,6 +187,11 @@ impl GuardVerdict {
                 self.list()
             ),
         };
+        if self.decision == Decision::Refuse
+            && self.at_risk.iter().any(|risk| risk.reading == Reading::FromStart)
+        {
+            text.push_str(". Waiting does not help: such a reader blocks every lowering and the deletion");
+        }
         if !self.already_lost.is_empty() {
             let lost = self
                 .already_lost

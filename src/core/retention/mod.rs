@@ -25,6 +25,8 @@ mod watch;
 #[cfg(test)]
 mod arrivals_tests;
 #[cfg(test)]
+mod declared_tests;
+#[cfg(test)]
 mod future_tests;
 
 pub use clamp::{Clamped, EarlierClamp, clamp, step};
@@ -38,7 +40,8 @@ pub use projected_partition::{
 };
 pub use promise::{Promise, Promises};
 pub use readers::{
-    CountedPosition, CountedReader, Position, PositionState, Reader, Role, Unknown, counted_readers, matches,
+    CountedPosition, CountedReader, Position, PositionState, Reader, Reading, Role, Unknown, counted_readers,
+    matches,
 };
 pub use rules::Rules;
 pub use watch::Watch;

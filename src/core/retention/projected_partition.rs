@@ -74,7 +74,7 @@ pub struct ProjectedPartition {
     pub start_proposed: i64,
     /// Where that is an upper bound: the offset up to which records go for certain.
     pub certain_to: Option<i64>,
-    /// Bytes that such a pass would free; 0 where the start is a bound.
+    /// Bytes that such a pass would free; an estimate where the start is a bound, 0 without one.
     pub bytes_freed: i64,
     /// The offsets that are taken sooner than under the settings in force, in order: none where the change is
     /// no lowering here, nearly always one range, at most two.
@@ -105,7 +105,7 @@ pub struct ShortStop {
 
 impl ShortStop {
     /// Under `rules`, where it is less than `headroom_ms`.
-    fn of(rules: &Rules, bytes_per_second: i64, Millis(headroom_ms): Millis) -> Option<Self> {
+    pub fn of(rules: &Rules, bytes_per_second: i64, Millis(headroom_ms): Millis) -> Option<Self> {
         let by_age = rules.age_limit_ms().map(|ms| (ms, "retention.ms"));
         let by_size = rules
             .size_limit_bytes()
@@ -184,6 +184,23 @@ impl ProjectedPartition {
     /// Whether the change takes anything sooner than the settings in force.
     pub fn is_lowering(&self) -> bool {
         !self.taken.is_empty()
+    }
+
+    /// The same without an end of the headroom, and for records that are still to come.
+    pub(super) fn is_ever_lowering(&self) -> bool {
+        self.is_lowering()
+            || match self.proposed {
+                Proposed::Rules(rules) => self.in_force.is_lowered_by(&rules),
+                Proposed::DeleteRecords(_) => false,
+                Proposed::DeleteTopic => true,
+            }
+    }
+
+    /// Whether records that were kept for ever get a limit.
+    pub(super) fn limits_records_kept_for_ever(&self) -> bool {
+        let is_limited =
+            matches!(self.proposed, Proposed::Rules(rules) if self.in_force.is_first_limited_by(&rules));
+        is_limited && self.log_start < self.log_end
     }
 }
 

@@ -3,6 +3,7 @@
 //! A position is the next offset a reader will read. Nothing here trusts it: a commit is an unchecked number
 //! that may be negative, lie beyond the log end or have been made on an earlier topic of the same name. What
 //! cannot be a position on this log is unknown, and an unknown position is taken to be the worst one.
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::contract::{ReaderKind, ReadersPolicy};
@@ -68,6 +69,11 @@ impl Reader {
         Self::of(ReaderKind::Group, name, positions)
     }
 
+    /// A reader that a resource declares. `positions` are by partition number.
+    pub fn declared(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
+        Self::of(ReaderKind::Declared, name, positions)
+    }
+
     /// A consumer without a group, at its last fetch offsets by partition number.
     #[cfg(any(test, feature = "test-support"))]
     pub fn fetcher(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
@@ -89,6 +95,20 @@ impl Reader {
         self.positions.iter().all(gone)
     }
 
+    /// With positions that are the next offset it will read, whatever `policy` says that it commits.
+    /// [`counted_readers`] and [`check_readers`](super::check_readers) do this themselves: it must not be done
+    /// twice.
+    pub fn under(&self, policy: &ReadersPolicy) -> Cow<'_, Self> {
+        let reading = Reading::named(self.kind, &self.name, policy);
+        let mut reader = Cow::Borrowed(self);
+        if reading != Reading::NextOffset {
+            for position in &mut reader.to_mut().positions {
+                position.state = reading.position(position.state);
+            }
+        }
+        reader
+    }
+
     /// Its position on `partition`.
     pub fn position(&self, partition: i32) -> Position {
         usize::try_from(partition)
@@ -96,6 +116,45 @@ impl Reader {
             .and_then(|index| self.positions.get(index))
             .copied()
             .unwrap_or_default()
+    }
+}
+
+/// How a policy reads the stored positions of a reader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reading {
+    /// As the next offset it will read: Kafka's convention.
+    NextOffset,
+    /// As the last offset it has read: a group of [`ReadersPolicy::commit_last_read`].
+    LastRead,
+    /// Not at all: a declared reader that begins at the log start at each restart.
+    FromStart,
+}
+
+impl Reading {
+    pub fn named(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> Self {
+        let mut patterns = policy.commit_last_read.iter();
+        match kind {
+            ReaderKind::Group | ReaderKind::Required if patterns.any(|pattern| matches(pattern, name)) => {
+                Self::LastRead
+            }
+            ReaderKind::Declared if policy.readers_from_start().any(|reader| reader.name == name) => {
+                Self::FromStart
+            }
+            _ => Self::NextOffset,
+        }
+    }
+
+    /// The next offset of a reader that has committed `offset`. What is negative is no offset, and stays so.
+    pub fn next_offset(self, offset: i64) -> i64 {
+        offset.saturating_add(i64::from(self == Self::LastRead && offset >= 0))
+    }
+
+    fn position(self, stored: PositionState) -> PositionState {
+        match (self, stored) {
+            (Self::FromStart, _) => PositionState::Assigned,
+            (_, PositionState::At(offset)) => PositionState::At(self.next_offset(offset)),
+            (_, stored) => stored,
+        }
     }
 }
 
@@ -161,6 +220,14 @@ impl CountedPosition {
         }
     }
 
+    /// Why the position is unknown, in words; `None` where it is known.
+    pub fn why_unknown(self) -> Option<String> {
+        match self {
+            Self::Unknown(unknown) => Some(unknown.to_string()),
+            Self::At(_) | Self::FromStart => None,
+        }
+    }
+
     pub fn is_unknown(self) -> bool {
         matches!(self, Self::Unknown(_))
     }
@@ -223,12 +290,17 @@ impl CountedReader {
     }
 }
 
-/// Those of `readers` that `policy` counts, and required groups that are not among them.
+/// Those of `readers` that `policy` counts, each at the next offset it will read, and required groups that are
+/// not among them.
 pub fn counted_readers(readers: Vec<Reader>, policy: &ReadersPolicy) -> Vec<CountedReader> {
     let missing = missing(&readers, policy);
     let known = readers.into_iter().filter_map(|reader| {
         let role = Role::of(&reader, policy);
         let required = role == Role::Required;
+        let reader = match reader.under(policy) {
+            Cow::Owned(moved) => moved,
+            Cow::Borrowed(_) => reader,
+        };
         role.counts(&reader).then_some(CountedReader { reader, required })
     });
     let missing = missing.into_iter().map(|reader| CountedReader {
@@ -258,7 +330,7 @@ fn missing(readers: &[Reader], policy: &ReadersPolicy) -> Vec<Reader> {
 #[derive(Debug, Clone)]
 pub(super) struct Counted<'a> {
     /// Readers that count, each with whether it is required.
-    pub readers: Vec<(&'a Reader, bool)>,
+    pub readers: Vec<(Cow<'a, Reader>, bool)>,
     /// Groups that are left out by name, with the place of the pattern in [`ReadersPolicy::ignored`].
     pub ignored: Vec<(&'a Reader, usize)>,
     /// Required groups that are in no list.
@@ -275,7 +347,9 @@ impl<'a> Counted<'a> {
         for reader in readers {
             let role = Role::of(reader, policy);
             if role.counts(reader) {
-                counted.readers.push((reader, role == Role::Required));
+                counted
+                    .readers
+                    .push((reader.under(policy), role == Role::Required));
             } else if let Role::Ignored(pattern) = role {
                 counted.ignored.push((reader, pattern));
             }
@@ -285,7 +359,10 @@ impl<'a> Counted<'a> {
 
     /// Every reader that counts, with whether it is required.
     pub fn all(&self) -> impl Iterator<Item = (&Reader, bool)> {
-        let known = self.readers.iter().map(|(reader, required)| (*reader, *required));
+        let known = self
+            .readers
+            .iter()
+            .map(|(reader, required)| (&**reader, *required));
         known.chain(self.missing.iter().map(|reader| (reader, true)))
     }
 

@@ -68,6 +68,25 @@ impl Rules {
         (self.delete && self.retention_bytes >= 0).then_some(self.retention_bytes)
     }
 
+    /// Whether `new` deletes anything sooner than these rules on some log, now or later.
+    pub fn is_lowered_by(&self, new: &Self) -> bool {
+        let shorter =
+            |old: Option<i64>, new: Option<i64>| new.is_some_and(|new| old.is_none_or(|old| new < old));
+        let (by_age, by_size) = (new.age_limit_ms(), new.size_limit_bytes());
+        // Segments that close sooner are deleted sooner, where any are deleted.
+        let rolls_sooner = new.segment_ms < self.segment_ms || new.segment_bytes < self.segment_bytes;
+        shorter(self.age_limit_ms(), by_age)
+            || shorter(self.size_limit_bytes(), by_size)
+            || by_age.is_some() && shorter(self.ignored_ahead_ms(), new.ignored_ahead_ms())
+            || by_age.or(by_size).is_some() && rolls_sooner
+    }
+
+    /// Whether these rules keep records of any age, and `new` adds a limit.
+    pub fn is_first_limited_by(&self, new: &Self) -> bool {
+        let adds_size = self.size_limit_bytes().is_none() && new.size_limit_bytes().is_some();
+        self.age_limit_ms().is_none() && (new.age_limit_ms().is_some() || adds_size)
+    }
+
     /// These rules for the present records once `bytes` more have arrived: the size limit is that much lower
     /// for them. At most half of it, so that a limit that the partition fills within the headroom can be met
     /// by readers that keep up.

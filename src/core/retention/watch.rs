@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::clamp::Clamped;
 use super::guard::GuardVerdict;
 use super::projected_partition::ReleaseConditions;
+use super::readers::Reading;
 use crate::contract::ReaderKind;
 use crate::newtypes::Offset;
 
@@ -17,6 +18,8 @@ pub struct Watch {
     /// Readers that are waited for, by name, with their row in the tables below.
     groups: HashMap<Arc<str>, usize>,
     fetchers: HashMap<Arc<str>, usize>,
+    /// Row by row, what the commits of the reader mean.
+    readings: Vec<Reading>,
     /// Partitions that are waited for, with their column.
     places: HashMap<i32, usize>,
     columns: Vec<WatchColumn>,
@@ -122,7 +125,7 @@ impl Watch {
             };
             let row = match rows[loss.place.0] {
                 Some(row) => row,
-                None => watch.row_of(loss.kind, loss.name),
+                None => watch.row_of(loss.kind, loss.name, loss.reading),
             };
             rows[loss.place.0] = Some(row);
             watch.wait_for(row, column);
@@ -150,13 +153,14 @@ impl Watch {
                 .is_some_and(|position| log_end >= *position)
     }
 
-    /// Notes a commit or fetch: `position` is the next offset the reader will read. True when the change
+    /// Notes a commit or fetch: `position` is the offset as it was committed or fetched. True when the change
     /// should be checked again.
     pub fn moved(&mut self, kind: ReaderKind, name: &str, partition: i32, position: i64) -> bool {
         let Some((at, column)) = self.place(kind, name, partition) else {
             return self.anyone;
         };
-        let is_short = position < self.columns[column].position;
+        let reading = self.readings[at / self.columns.len()];
+        let is_short = reading.next_offset(position) < self.columns[column].position;
         if is_short == self.short.get(at) {
             return false;
         }
@@ -194,14 +198,17 @@ impl Watch {
         }
     }
 
-    fn row_of(&mut self, kind: ReaderKind, name: &Arc<str>) -> usize {
-        let next = self.groups.len() + self.fetchers.len();
+    fn row_of(&mut self, kind: ReaderKind, name: &Arc<str>, reading: Reading) -> usize {
+        let next = self.readings.len();
         let rows = if kind.is_group() {
             &mut self.groups
         } else {
             &mut self.fetchers
         };
-        *rows.entry(Arc::clone(name)).or_insert(next)
+        *rows.entry(Arc::clone(name)).or_insert_with(|| {
+            self.readings.push(reading);
+            next
+        })
     }
 
     fn wait_for(&mut self, row: usize, column: usize) {

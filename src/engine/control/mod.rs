@@ -12,7 +12,7 @@ mod failpoints;
 mod metrics;
 mod probes;
 mod problem;
-mod serve;
+pub mod serve;
 mod topics;
 
 use std::net::SocketAddr;

@@ -24,19 +24,14 @@ const HANDSHAKE_RECORD: u8 = 22;
 /// How the control API is encrypted. Its own machine may always use plain HTTP: probes and an operator in
 /// the same pod connect to an address that the certificate does not name.
 #[derive(Debug, Clone)]
-pub(super) struct Encryption {
+pub struct Encryption {
     pub tls: Option<Arc<ServerTls>>,
     /// Whether other addresses must use it.
     pub is_required: bool,
 }
 
 /// Serves until `stop`, then lets the requests under way finish.
-pub(super) async fn serve(
-    listener: TcpListener,
-    routes: Router,
-    encryption: Encryption,
-    stop: CancellationToken,
-) {
+pub async fn serve(listener: TcpListener, routes: Router, encryption: Encryption, stop: CancellationToken) {
     let serve = |stream: TcpStream, peer| {
         let served = serve_connection(stream, routes.clone(), encryption.clone(), stop.clone());
         async move {

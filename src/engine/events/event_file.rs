@@ -40,7 +40,7 @@ pub(crate) fn check_format(path: &Path) -> Result<(), NewerFormat> {
 
 /// The file, and how much of the history it has.
 #[derive(Debug)]
-pub(crate) struct EventFile {
+pub struct EventFile {
     path: PathBuf,
     /// The sequence number of its newest event.
     last: u64,

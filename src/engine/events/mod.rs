@@ -3,7 +3,7 @@
 //! They wake the operator and inform people. No decision depends on them, so losing one costs a little time
 //! and no data. A listener that fell behind finds a gap in the sequence numbers and observes the state
 //! instead.
-pub(crate) mod event_file;
+pub mod event_file;
 
 use std::path::Path;
 use std::sync::Arc;

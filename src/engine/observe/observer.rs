@@ -137,6 +137,8 @@ impl Observer {
                 .map(|pending| self.pending_change(pending)),
             readers: self.reports.summary(topic),
             partitions,
+            replicas: None,
+            usage: None,
             health: self.credentials.annotate(&health),
             exposed_listeners: self.config.exposed_listeners(),
             volume: self.health.volume(),
@@ -333,6 +335,7 @@ impl Observer {
                     headroom_ms: left.and_then(|left| left.ms),
                     headroom_bytes: left.and_then(|left| left.bytes),
                     already_lost: next.map_or(0, |next| bounds.log_start.saturating_sub(next).max(0)),
+                    unknown: counted_position.why_unknown(),
                     updated_ms: position.updated_ms,
                 })
             })

@@ -53,6 +53,7 @@ impl ListedTopic<'_> {
                 headroom_ms: left.and_then(|left| left.ms),
                 headroom_bytes: left.and_then(|left| left.bytes),
                 already_lost: bounds.log_start.saturating_sub(next).max(0),
+                unknown: None,
                 updated_ms: -1,
             });
         }

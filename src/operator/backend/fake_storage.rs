@@ -140,6 +140,7 @@ impl FakeStorage {
             partition: 0,
             position: Some(position),
             records_at_risk: 10,
+            records_at_least: None,
             behind_ms: None,
             detail: None,
             certain: true,
@@ -282,6 +283,8 @@ fn observed(name: &str, id: &str, desired: &DesiredTopic) -> ObservedTopic {
         in_force: in_force(desired),
         pending: None,
         partitions: vec![partition_of(0)],
+        replicas: None,
+        usage: None,
         readers: ReadersSummary {
             least_headroom_ms: None,
             checked: 1,

@@ -147,9 +147,12 @@ pub struct StatusPlanPartition {
     pub partition: i32,
     /// First offset now.
     pub log_start: i64,
-    /// First offset under the requested settings.
+    /// First offset under the requested settings; on a Kafka cluster at most this.
     pub would_be_start: i64,
-    /// Bytes that would be deleted.
+    /// On a Kafka cluster, the offset up to which records would be deleted for certain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub would_be_start_at_least: Option<i64>,
+    /// Bytes that would be deleted; on a Kafka cluster an estimate, or 0 without one.
     pub bytes_freed: i64,
 }
 
@@ -157,7 +160,7 @@ pub struct StatusPlanPartition {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StatusReaderAtRisk {
-    /// Group, Required or Fetcher.
+    /// Group, Required, Fetcher, Share or Declared.
     #[schemars(with = "String")]
     pub kind: ReaderKind,
     /// Name of the group, or of the client that reads without one.
@@ -169,6 +172,9 @@ pub struct StatusReaderAtRisk {
     pub position: Option<i64>,
     /// Records that it would lose, at most.
     pub records_at_risk: i64,
+    /// On a Kafka cluster, records that it would lose at least.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub records_at_least: Option<i64>,
     /// Why the position does not count, if it does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tidemark_core::access;
 use tidemark_core::access::AccessRule;
+use tidemark_core::contract::merged;
 pub use tidemark_core::contract::{DeletionPolicy, OnLoss, WhenNone};
 
 use super::key_rules;
@@ -197,11 +198,49 @@ pub struct Readers {
     #[schemars(schema_with = "schema::ignored_readers")]
     pub ignored: Option<Vec<IgnoredGroup>>,
 
-    /// Readers that commit no offsets, such as Spark, with how far each is behind at most. Topics of a Kafka
-    /// cluster only.
+    /// Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the
+    /// topic from the start at each restart, such as a schema registry, has behindAtMost: -1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::declared_readers")]
     pub declared: Option<Vec<ReaderDeclaration>>,
+
+    /// Consumer groups that commit the offset of the last record they processed instead of the next one, as
+    /// Mimir and brod do; * stands for any characters. Their position is their committed offset plus one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::required_readers")]
+    pub commit_last_read: Option<Vec<String>>,
+}
+
+impl Readers {
+    /// Its own fields over those of `defaults`. Lists are joined, and its own entry of a name wins.
+    #[must_use]
+    pub fn with_defaults(self, defaults: &Self) -> Self {
+        fn list<T: Clone>(
+            own: Option<Vec<T>>,
+            defaults: Option<&[T]>,
+            name: fn(&T) -> &String,
+        ) -> Option<Vec<T>> {
+            match defaults {
+                Some(defaults) => Some(merged(own.unwrap_or_default(), defaults, name)),
+                None => own,
+            }
+        }
+        Self {
+            on_loss: self.on_loss.or(defaults.on_loss),
+            headroom: self.headroom.or_else(|| defaults.headroom.clone()),
+            when_none: self.when_none.or(defaults.when_none),
+            required: list(self.required, defaults.required.as_deref(), |group| group),
+            ignored: list(self.ignored, defaults.ignored.as_deref(), |ignored| {
+                &ignored.group
+            }),
+            declared: list(self.declared, defaults.declared.as_deref(), |reader| &reader.name),
+            commit_last_read: list(
+                self.commit_last_read,
+                defaults.commit_last_read.as_deref(),
+                |group| group,
+            ),
+        }
+    }
 }
 
 /// Groups that do not count.
@@ -221,7 +260,7 @@ pub struct IgnoredGroup {
 pub struct ReaderDeclaration {
     /// Name of the reader in messages.
     pub name: String,
-    /// It has read every record that is older than this.
+    /// It has read every record that is older than this; -1 if it reads the topic from the start at each restart.
     pub behind_at_most: ConfigValue,
 }
 
@@ -247,6 +286,15 @@ impl Topic {
         let own = || self.metadata.namespace.clone().unwrap_or_default();
         let namespace = reference.namespace.clone().unwrap_or_else(own);
         Some((namespace, reference.name.clone()))
+    }
+
+    /// The same with `defaults` under its `spec.readers`, for a check; never to be written back.
+    #[must_use]
+    pub fn with_reader_defaults(mut self, defaults: &Readers) -> Self {
+        if *defaults != Readers::default() {
+            self.spec.readers = Some(self.spec.readers.unwrap_or_default().with_defaults(defaults));
+        }
+        self
     }
 
     /// The condition of this type, if the status has it.

@@ -24,6 +24,7 @@ fn some_policy(random: &mut Random) -> ReadersPolicy {
     };
     ReadersPolicy {
         declared: Vec::new(),
+        commit_last_read: Vec::new(),
         on_loss: random.pick(&[
             OnLoss::Refuse,
             OnLoss::Refuse,

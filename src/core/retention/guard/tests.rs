@@ -75,6 +75,7 @@ fn the_message_names_reader_partition_position_start_and_records() {
             log_start: 0,
             would_be_start_in_force: 0,
             would_be_start: 600,
+            would_be_start_at_least: None,
             bytes_freed: 600,
             exact: true,
         }]
