@@ -127,6 +127,7 @@ pub(super) mod examples {
             log_start: 0,
             would_be_start_in_force: 0,
             would_be_start: 600,
+            would_be_start_at_least: None,
             bytes_freed: 3 << 20,
             exact: true,
         }];
@@ -136,6 +137,7 @@ pub(super) mod examples {
             partition: 0,
             position: Some(250),
             records_at_risk: 350,
+            records_at_least: None,
             behind_ms: Some(8 * 86_400_000),
             detail: None,
             certain: true,

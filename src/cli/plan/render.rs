@@ -149,6 +149,7 @@ mod tests {
                 log_start: 0,
                 would_be_start_in_force: 0,
                 would_be_start: 600,
+                would_be_start_at_least: None,
                 bytes_freed: 3 << 20,
                 exact: true,
             }],
@@ -158,6 +159,7 @@ mod tests {
                 partition: 0,
                 position: Some(250),
                 records_at_risk: 350,
+                records_at_least: None,
                 behind_ms: Some(8 * 86_400_000),
                 detail: None,
                 certain: true,
@@ -173,6 +175,8 @@ mod tests {
             changes: Vec::new(),
             lowest_safe: Vec::new(),
             warnings: Vec::new(),
+            not_checked: Vec::new(),
+            closest_reader: None,
         };
         let expected = "\
 orders: would be refused (SlowReader)

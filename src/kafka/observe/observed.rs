@@ -63,6 +63,11 @@ pub async fn observed(
             unhealthy: None,
         }
     });
+    let fewest_replicas = metadata
+        .partitions
+        .values()
+        .map(|partition| partition.replicas.len())
+        .min();
     Ok(ObservedTopic {
         name: topic.to_string(),
         id: format_id(metadata.id),
@@ -80,6 +85,8 @@ pub async fn observed(
         unmanaged: unmanaged(&settings, managed),
         pending: managed.pending.clone(),
         partitions: partitions.collect(),
+        replicas: fewest_replicas.and_then(|count| i16::try_from(count).ok()),
+        usage: None,
         readers: readers_summary(state, topic, managed),
         health: Health::healthy(),
         exposed_listeners: Vec::new(),

@@ -209,6 +209,7 @@ mod tests {
             partition,
             position: Some(250),
             records_at_risk,
+            records_at_least: None,
             behind_ms: Some(8 * 86_400_000),
             detail: None,
             certain: true,
@@ -223,6 +224,7 @@ mod tests {
             log_start: 0,
             would_be_start_in_force: 0,
             would_be_start: 600,
+            would_be_start_at_least: None,
             bytes_freed: 0,
             exact: true,
         }];

@@ -283,7 +283,10 @@ fn readers(readers: Option<&Readers>, path: &Path, errors: &mut Violations) -> R
     };
     let mut duration_ms = |value: &ConfigValue, range, path: Path| {
         let read = value.scalar();
-        let read = read.and_then(|text| schema::parse_number(&text, Unit::Ms, range));
+        let read = read.and_then(|text| match schema::parse_number(&text, Unit::Ms, range) {
+            Ok(0) if range == schema::BEHIND_AT_MOST => Err(schema::NEVER_BEHIND.to_owned()),
+            read => read,
+        });
         read.map_err(|message| {
             errors.add(|| Violation {
                 path,
@@ -315,7 +318,21 @@ fn readers(readers: Option<&Readers>, path: &Path, errors: &mut Violations) -> R
         required: readers.required.clone().unwrap_or_default(),
         ignored: ignored.collect(),
         declared,
+        commit_last_read: readers.commit_last_read.clone().unwrap_or_default(),
     }
+}
+
+/// The policy that a `spec.readers` amounts to by itself.
+///
+/// # Errors
+/// Every field that is out of its range.
+pub fn readers_policy(spec: &Readers) -> Result<ReadersPolicy, Vec<Violation>> {
+    let mut errors = Violations::default();
+    let policy = readers(Some(spec), &Path::of(&["spec", "readers"]), &mut errors);
+    if errors.count() > 0 {
+        return Err(errors.into_list());
+    }
+    Ok(policy)
 }
 
 #[cfg(test)]

@@ -30,8 +30,10 @@ pub const POLL_MS: (i64, i64) = (1_000, 3_600_000);
 /// The longest group name.
 pub const LONGEST_GROUP: usize = 255;
 
-/// The range of `behindAtMost`, ms.
-pub const BEHIND_AT_MOST: (i64, i64) = (1, i64::MAX);
+/// The range of `behindAtMost`, ms, except 0.
+pub const BEHIND_AT_MOST: (i64, i64) = (-1, i64::MAX);
+/// Why `behindAtMost` is not 0.
+pub const NEVER_BEHIND: &str = "cannot be 0: allowed is a time such as 2d, or -1 for a reader from the start";
 
 /// `spec.topicName`.
 pub fn topic_name(_: &mut SchemaGenerator) -> Schema {
@@ -184,9 +186,15 @@ pub fn ignored_readers(_: &mut SchemaGenerator) -> Schema {
 
 /// `spec.readers.declared`.
 pub fn declared_readers(_: &mut SchemaGenerator) -> Schema {
+    let mut number = whole_number(Unit::Ms, BEHIND_AT_MOST);
+    if let Some(Value::Array(rules)) = number.get_mut("x-kubernetes-validations") {
+        let rule = "type(self) in [int] ? self != 0 : !self.startsWith('0') && !self.startsWith('-0')";
+        rules.push(json!({"rule": rule, "message": NEVER_BEHIND}));
+    }
     let behind_at_most = described(
-        Schema::from(whole_number(Unit::Ms, BEHIND_AT_MOST)),
-        "It has read every record that is older than this; in milliseconds or with a unit: 2d.",
+        Schema::from(number),
+        "It has read every record that is older than this; in milliseconds or with a unit: 2d. With -1 it reads \
+         the topic from the start at each restart, and blocks every lowering and the deletion.",
     );
     json_schema!({
         "type": "array",

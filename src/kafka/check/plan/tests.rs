@@ -38,7 +38,7 @@ async fn a_reader_behind_is_named_with_what_it_may_lose() {
     let verdict = planned(&client, &[("retention.ms", 3 * HOUR)]).await;
     assert_eq!(outcome(&verdict), (Outcome::Refused, Reason::SlowReader));
     let expected = "orders: retention.ms 7d → 3h blocked: group billing, partition 0: committed offset 2, new log start at most 9, \
-        up to 7 unread records (2-8) may be deleted. ";
+        at most 7 unread records (2-8) may be deleted. ";
     assert!(verdict.message.starts_with(expected), "{}", verdict.message);
     assert!(verdict.message.ends_with(NOT_ATOMIC), "{}", verdict.message);
     assert!(!verdict.partitions[0].exact && !verdict.readers_at_risk[0].certain);

@@ -104,6 +104,7 @@ impl ReadTopic {
             already_lost: lag
                 .position
                 .map_or(0, |next| lag.log_start.saturating_sub(next).max(0)),
+            unknown: None,
             updated_ms: -1,
         };
         let mut known = self.readers.iter_mut();
