@@ -59,8 +59,8 @@ impl AtRisk {
         })
     }
 
-    /// One reader on one partition: `group billing, partition 3: committed offset 250, new log start 600, …`.
-    pub fn sentence(&self) -> String {
+    /// Who and where: `group billing, partition 3: committed offset 250`.
+    pub fn reader(&self) -> String {
         let kind = self.kind.noun();
         if self.lost.is_empty() {
             return format!("{kind} {} {FROM_START}", text::name(&self.name));
@@ -90,6 +90,15 @@ impl AtRisk {
                 write!(text, "position unknown ({})", detail.unwrap_or_default())
             }
         };
+        text
+    }
+
+    /// One reader on one partition: `group billing, partition 3: committed offset 250, new log start 600, …`.
+    pub fn sentence(&self) -> String {
+        let mut text = self.reader();
+        if self.lost.is_empty() {
+            return text;
+        }
         let last = self.lost.end.saturating_sub(1);
         let (start, unread, from) = (self.start, unread_records(self.records()), self.lost.start);
         let at_least = self
@@ -154,7 +163,12 @@ impl GuardVerdict {
     /// [`MOST_READERS_LISTED`](crate::contract::MOST_READERS_LISTED) readers and a count of the
     /// rest.
     pub fn message(&self) -> String {
-        let mut text = self.subject();
+        self.message_with(&self.subject(), &AtRisk::sentence)
+    }
+
+    /// The same with the caller's words for the change and for each reader, for changes that move no log start.
+    pub fn message_with(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> String {
+        let mut text = subject.to_owned();
         _ = match (self.decision, self.reason) {
             (Decision::Apply, Reason::NoReadersKnown) => {
                 write!(text, " allowed without a check: no reader of this topic is known")
@@ -166,7 +180,7 @@ impl GuardVerdict {
             (Decision::Apply, Reason::LossAccepted) => write!(
                 text,
                 " allowed although unread records are deleted, because spec.readers.onLoss is Allow: {}",
-                self.list()
+                self.list(sentence)
             ),
             (Decision::Apply, _) => {
                 let readers = if self.readers_checked == 1 {
@@ -180,11 +194,11 @@ impl GuardVerdict {
                     self.readers_checked
                 )
             }
-            (Decision::Refuse, _) => write!(text, " blocked: {}", self.list()),
+            (Decision::Refuse, _) => write!(text, " blocked: {}", self.list(sentence)),
             (Decision::Clamp, _) => write!(
                 text,
                 " applied in part, the rest follows as readers commit: {}",
-                self.list()
+                self.list(sentence)
             ),
         };
         if self.decision == Decision::Refuse
@@ -224,8 +238,8 @@ impl GuardVerdict {
         short_stop.into_iter().chain(seconds).collect()
     }
 
-    fn list(&self) -> String {
-        let listed: Vec<String> = self.at_risk.iter().map(AtRisk::sentence).collect();
+    fn list(&self, sentence: &dyn Fn(&AtRisk) -> String) -> String {
+        let listed: Vec<String> = self.at_risk.iter().map(sentence).collect();
         let more = self.losses.len().saturating_sub(listed.len());
         let mut text = listed.join("; ");
         if more > 0 {
