@@ -18,14 +18,21 @@ pub const CLUSTER_ID: &str = "dGlkZW1hcmstdGVzdHMtMQ";
 pub const NODE_ID: i32 = 1;
 /// What a broker logs when it serves.
 const STARTED: &str = "Kafka Server started";
+const STARTED_WITH_ZOOKEEPER: &str = "] started (kafka.server.KafkaServer)";
 
 /// Which Apache Kafka a broker is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Release {
     /// The one that the tools are of.
     Newest,
-    /// The oldest whose clusters are supported.
+    /// 3.9, the oldest that has every request in the version that the client prefers.
     Oldest,
+    /// 3.9 with remote storage in a folder, for topics with `remote.storage.enable=true`.
+    Tiered,
+    /// 3.6.
+    V3_6,
+    /// 2.8, the oldest whose clusters are supported, with ZooKeeper as it is run. Its cluster id is random.
+    V2_8,
 }
 
 /// The place of a broker in its cluster. Each is a controller too.
@@ -72,6 +79,9 @@ pub struct Kafka {
     /// It is its own controller.
     alone: bool,
     release: Release,
+    zookeeper: Option<ProcessGuard>,
+    /// A folder with further classes for the broker.
+    plugins: Option<PathBuf>,
     state: TempDir,
 }
 
@@ -138,6 +148,10 @@ impl Kafka {
         std::fs::create_dir_all(&logs).unwrap_or_else(|e| panic!("cannot make {}: {e}", logs.display()));
         let bootstrap = format!("127.0.0.1:{}", place.client);
         let mut all = Self::properties(place, &logs, &state.join("metadata"));
+        let zookeeper = (release == Release::V2_8).then(|| zookeeper(place, &state, &mut all));
+        if release == Release::Tiered {
+            all.extend(tiered_storage(&state.join("remote")));
+        }
         for (key, value) in properties {
             let before = all.entry((*key).to_owned()).or_default();
             if !value.starts_with(',') {
@@ -159,12 +173,23 @@ impl Kafka {
             killed: false,
             alone: true,
             release,
+            zookeeper,
+            plugins: None,
             state,
         };
-        java_of(release, "StorageTool", "tools.jsa", "kafka.tools.StorageTool")
-            .args(["format", "--ignore-formatted", "-t", CLUSTER_ID, "-c"])
-            .arg(&kafka.properties)
-            .run();
+        if kafka.zookeeper.is_some() {
+            return kafka;
+        }
+        java_of(
+            release,
+            "StorageTool",
+            "tools.jsa",
+            None,
+            "kafka.tools.StorageTool",
+        )
+        .args(["format", "--ignore-formatted", "-t", CLUSTER_ID, "-c"])
+        .arg(&kafka.properties)
+        .run();
         kafka
     }
 
@@ -212,6 +237,34 @@ impl Kafka {
             .collect()
     }
 
+    /// Compiles a Java class, such as a callback handler, which the broker has from its next start on.
+    #[track_caller]
+    pub fn add_plugin(&mut self, source: &Path) {
+        let classes = self.state.join("plugins");
+        Start::new("javac", "javac")
+            .args([
+                "-J-XX:TieredStopAtLevel=1",
+                "-J-XX:+UseSerialGC",
+                "-proc:none",
+                "-cp",
+            ])
+            .arg(format!("{}/*", peers::folder("kafka").display()))
+            .arg("-d")
+            .arg(&classes)
+            .arg(source)
+            .run();
+        self.plugins = Some(classes);
+    }
+
+    /// What the broker logs when it serves.
+    fn started_line(&self) -> &'static str {
+        if self.zookeeper.is_some() {
+            STARTED_WITH_ZOOKEEPER
+        } else {
+            STARTED
+        }
+    }
+
     /// Starts the stopped or killed broker on the same folders and ports, and waits until it serves clients.
     #[track_caller]
     pub fn start_again(&mut self) {
@@ -229,7 +282,7 @@ impl Kafka {
             start = start.args(["--override", "broker.session.timeout.ms=10000"]);
         }
         let process = start.spawn(self.state.path());
-        let started = process.log().matches(STARTED).count();
+        let started = process.log().matches(self.started_line()).count();
         self.process = Some(process);
         started
     }
@@ -237,13 +290,14 @@ impl Kafka {
     /// Kafka opens its port before it can serve; it says so in a line of its own.
     #[track_caller]
     fn until_started(&mut self, before: usize) {
+        let line = self.started_line();
         let process = self.process();
         eventually("Kafka to start", TIMEOUT, || {
             process.must_run()?;
-            if process.log().matches(STARTED).count() > before {
+            if process.log().matches(line).count() > before {
                 return Ok(());
             }
-            Err(format!("no line '{STARTED}' in its log"))
+            Err(format!("no line '{line}' in its log"))
         });
         eventually("Kafka's port", TIMEOUT, || {
             TcpStream::connect(&self.bootstrap).map(drop)
@@ -294,9 +348,15 @@ impl Kafka {
 
     /// The command that runs the broker.
     pub fn command(&self) -> Start {
-        java_of(self.release, "kafka", "broker.jsa", "kafka.Kafka")
-            .arg(&self.properties)
-            .directory(self.state.path())
+        java_of(
+            self.release,
+            "kafka",
+            "broker.jsa",
+            self.plugins.as_deref(),
+            "kafka.Kafka",
+        )
+        .arg(&self.properties)
+        .directory(self.state.path())
     }
 
     pub fn process(&mut self) -> &mut ProcessGuard {
@@ -323,6 +383,59 @@ impl Kafka {
     }
 }
 
+/// Starts a ZooKeeper on the port of the controller, and makes `broker` use it instead of KRaft.
+#[track_caller]
+fn zookeeper(place: &Place, state: &TempDir, broker: &mut BTreeMap<String, String>) -> ProcessGuard {
+    let port = place.controller;
+    let file = state.join("zookeeper.properties");
+    let settings = format!(
+        "dataDir={}\nclientPort={port}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n\
+         maxSessionTimeout=120000\nforceSync=no\npreAllocSize=1024\n",
+        state.join("zookeeper").display()
+    );
+    std::fs::write(&file, settings).expect("a file for ZooKeeper");
+    for key in [
+        "process.roles",
+        "node.id",
+        "controller.quorum.voters",
+        "controller.listener.names",
+        "metadata.log.dir",
+    ] {
+        broker.remove(key);
+    }
+    let own = [
+        ("broker.id", place.id.to_string()),
+        ("listeners", format!("PLAINTEXT://127.0.0.1:{}", place.client)),
+        ("zookeeper.connect", format!("127.0.0.1:{port}")),
+        ("zookeeper.connection.timeout.ms", "600000".to_owned()),
+        ("zookeeper.session.timeout.ms", "120000".to_owned()),
+    ];
+    broker.extend(own.map(|(key, value)| (key.to_owned(), value)));
+    let class = "org.apache.zookeeper.server.ZooKeeperServerMain";
+    java_of(Release::V2_8, "zookeeper", "", None, class)
+        .arg(&file)
+        .spawn(state.path())
+}
+
+/// The settings of a broker that copies closed segments to `folder`.
+fn tiered_storage(folder: &Path) -> impl Iterator<Item = (String, String)> {
+    std::fs::create_dir_all(folder).expect("a folder for remote segments");
+    let manager = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
+    [
+        ("remote.log.storage.system.enable", "true"),
+        ("remote.log.manager.task.interval.ms", "500"),
+        ("remote.log.storage.manager.class.name", manager),
+        ("remote.log.storage.manager.impl.prefix", "rsm.config."),
+        ("rsm.config.dir", &folder.display().to_string()),
+        ("remote.log.metadata.manager.listener.name", "PLAINTEXT"),
+        ("remote.log.metadata.manager.impl.prefix", "rlmm.config."),
+        ("rlmm.config.remote.log.metadata.topic.replication.factor", "1"),
+        ("rlmm.config.remote.log.metadata.topic.num.partitions", "1"),
+    ]
+    .map(|(key, value)| (key.to_owned(), value.to_owned()))
+    .into_iter()
+}
+
 pub const TOPICS: &str = "org.apache.kafka.tools.TopicCommand";
 pub const CONFIGS: &str = "org.apache.kafka.tools.ConfigCommand";
 pub const GET_OFFSETS: &str = "org.apache.kafka.tools.GetOffsetShell";
@@ -340,7 +453,7 @@ pub const DUMP_LOG: &str = "org.apache.kafka.tools.DumpLogSegments";
 #[track_caller]
 pub fn tool(class: &str) -> Start {
     let name = class.rsplit('.').next().unwrap_or(class);
-    java(name, "tools.jsa", class)
+    java_of(Release::Newest, name, "tools.jsa", None, class)
 }
 
 /// The same with `--bootstrap-server`, for any broker, ours as well.
@@ -350,27 +463,30 @@ pub fn tool_on(bootstrap: &str, class: &str) -> Start {
 }
 
 #[track_caller]
-fn java_of(release: Release, name: &str, archive: &str, class: &str) -> Start {
-    if release == Release::Newest {
-        return java(name, archive, class);
-    }
-    let logging = peers::source("tests/peers/kafka-3.9/log4j.properties");
-    jvm(name)
-        .arg(format!("-Dlog4j.configuration=file:{}", logging.display()))
-        .arg("-cp")
-        .arg(format!("{}/*", peers::folder("kafka-3.9").display()))
-        .arg(class)
-}
-
-#[track_caller]
-fn java(name: &str, archive: &str, class: &str) -> Start {
-    let archive = peers::folder("kafka-classes").join(archive);
-    jvm(name)
-        .arg("-Xlog:disable")
-        .arg(format!("-XX:SharedArchiveFile={}", archive.display()))
-        .arg("-cp")
-        .arg(format!("{}/*", peers::folder("kafka").display()))
-        .arg(class)
+fn java_of(release: Release, name: &str, archive: &str, plugins: Option<&Path>, class: &str) -> Start {
+    let folders: &[&str] = match release {
+        Release::Newest => &["kafka"],
+        Release::Oldest => &["kafka-3.9"],
+        Release::Tiered => &["kafka-3.9", "kafka-tiered"],
+        Release::V3_6 => &["kafka-3.6"],
+        Release::V2_8 => &["kafka-2.8"],
+    };
+    let jars = folders
+        .iter()
+        .map(|name| format!("{}/*", peers::folder(name).display()));
+    let path: Vec<_> = jars
+        .chain(plugins.map(|folder| folder.display().to_string()))
+        .collect();
+    let start = if release == Release::Newest {
+        let archive = peers::folder("kafka-classes").join(archive);
+        jvm(name)
+            .arg("-Xlog:disable")
+            .arg(format!("-XX:SharedArchiveFile={}", archive.display()))
+    } else {
+        let logging = peers::source("tests/peers/kafka-3.9/log4j.properties");
+        jvm(name).arg(format!("-Dlog4j.configuration=file:{}", logging.display()))
+    };
+    start.arg("-cp").arg(path.join(":")).arg(class)
 }
 
 /// A small JVM that leaves no file outside the tests' own folder; the class path and the class are still to

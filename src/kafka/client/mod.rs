@@ -136,6 +136,23 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         max_bytes: i32,
     ) -> impl Future<Output = Result<FetchedBatches, ClusterError>> + Send;
 
+    /// The start of what is at each offset, about `max_bytes_each` of it, in few requests. Unlike
+    /// [`fetch`](Self::fetch) it may bring only part of a batch, or nothing, where batches are larger.
+    fn fetch_each(
+        &self,
+        offsets: &BTreeMap<TopicPartition, i64>,
+        max_bytes_each: i32,
+    ) -> impl Future<Output = Answers<TopicPartition, FetchedBatches>> + Send {
+        async move {
+            let mut fetched = Answers::new();
+            for (partition, offset) in offsets {
+                let batches = self.fetch(partition, *offset, max_bytes_each).await;
+                fetched.insert(partition.clone(), batches);
+            }
+            fetched
+        }
+    }
+
     /// Changes settings of a topic, all or none; with `validate_only` only asks whether the cluster would.
     fn alter_topic(
         &self,
@@ -144,12 +161,40 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         validate_only: bool,
     ) -> impl Future<Output = Result<(), ClusterError>> + Send;
 
+    /// The same for several topics in one request. Each is changed or not by itself; when the request fails,
+    /// all have its error.
+    fn alter_topics(
+        &self,
+        edits: &BTreeMap<Arc<str>, Vec<ConfigEdit>>,
+        validate_only: bool,
+    ) -> impl Future<Output = Answers<Arc<str>, ()>> + Send {
+        async move {
+            let mut altered = Answers::new();
+            for (topic, edits) in edits {
+                altered.insert(
+                    Arc::clone(topic),
+                    self.alter_topic(topic, edits, validate_only).await,
+                );
+            }
+            altered
+        }
+    }
+
     /// Creates a topic with `replicas` of each partition (`None`: the broker's default), and returns its id.
     fn create_topic(
         &self,
         topic: &NewTopic,
         replicas: Option<i16>,
     ) -> impl Future<Output = Result<Uuid, ClusterError>> + Send;
+
+    /// Whether the cluster would create this topic; creates nothing. Needs Create on the topic.
+    fn validate_topic(
+        &self,
+        _topic: &NewTopic,
+        _replicas: Option<i16>,
+    ) -> impl Future<Output = Result<(), ClusterError>> + Send {
+        async { Ok(()) }
+    }
 
     /// Raises the number of partitions of a topic to `count`.
     fn create_partitions(

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::schema;
 use super::status::Condition;
+use super::topic::Readers;
 use super::value::ConfigValue;
 
 /// An Apache Kafka cluster, and how to connect to it.
@@ -19,7 +20,7 @@ use super::value::ConfigValue;
     plural = "kafkaclusters",
     singular = "kafkacluster",
     namespaced,
-    doc = "KafkaCluster is an Apache Kafka cluster, version 3.9 to 4.4. Topics that name it in spec.clusterRef declare topics of it.",
+    doc = "KafkaCluster is an Apache Kafka cluster, version 2.8 to 4.4. Topics that name it in spec.clusterRef declare topics of it.",
     status = "KafkaClusterStatus",
     shortname = "kcl",
     category = "tidemark",
@@ -31,8 +32,8 @@ use super::value::ConfigValue;
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].reason", description = "Why, or why not"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].message", priority = 1),
-    validation = Rule::new("!has(self.spec.sasl) || (self.spec.sasl.mechanism == 'OAUTHBEARER' ? has(self.spec.sasl.tokenFile) : has(self.spec.sasl.username) && has(self.spec.sasl.passwordSecretRef))")
-        .message("spec.sasl needs tokenFile with OAUTHBEARER, username and passwordSecretRef with the other mechanisms")
+    validation = Rule::new("!has(self.spec.sasl) || self.spec.sasl.mechanism == 'AWS_MSK_IAM' || (self.spec.sasl.mechanism == 'OAUTHBEARER' ? has(self.spec.sasl.tokenFile) != has(self.spec.sasl.oauth) : has(self.spec.sasl.username) && has(self.spec.sasl.passwordSecretRef))")
+        .message("spec.sasl needs tokenFile with OAUTHBEARER, or else oauth, and username and passwordSecretRef with PLAIN and SCRAM")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KafkaClusterSpec {
@@ -66,6 +67,16 @@ pub struct KafkaClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::topics_from")]
     pub topics_from: Option<Value>,
+
+    /// Defaults for spec.readers of the Topics of this cluster. A field that a Topic sets replaces the one
+    /// here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readers: Option<Readers>,
+
+    /// Manage a cluster whose brokers are not Apache Kafka, or hide __consumer_offsets or sizes. The guard
+    /// then assumes Apache Kafka's retention rules. Without it such a cluster is only observed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assume_apache_kafka: Option<bool>,
 }
 
 /// Whether changes are applied to a cluster.
@@ -82,14 +93,28 @@ pub enum ClusterMode {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterTls {
-    /// The certificate authorities that sign the brokers' certificates, as PEM. The key is ca.crt unless it
-    /// is set.
+    /// The certificate authorities that sign the brokers' certificates, as PEM, PKCS12 or JKS. The key is
+    /// ca.crt unless it is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret_ref: Option<SecretKeyRef>,
     /// The certificate that the operator shows (mutual TLS): a Secret with tls.crt and tls.key, or user.crt
     /// and user.key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_secret_ref: Option<SecretNameRef>,
+    /// The password of a PKCS12 or JKS store in caSecretRef. The key is password unless it is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_password_secret_ref: Option<SecretKeyRef>,
+    /// Instead of clientSecretRef: the operator's certificate and key in one PKCS12, JKS or PEM store. The key
+    /// is keystore.p12 unless it is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keystore_secret_ref: Option<SecretKeyRef>,
+    /// The password of the store in keystoreSecretRef. The key is password unless it is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keystore_password_secret_ref: Option<SecretKeyRef>,
+    /// The password of an encrypted private key, if it is not that of the store. The key is password unless it
+    /// is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_password_secret_ref: Option<SecretKeyRef>,
 }
 
 /// Credentials of a user.
@@ -97,7 +122,8 @@ pub struct ClusterTls {
 #[serde(rename_all = "camelCase")]
 pub struct ClusterSasl {
     /// How the user is authenticated. PLAIN sends the password in clear text, and needs TLS; SCRAM-SHA-256
-    /// and SCRAM-SHA-512 prove it without sending it; OAUTHBEARER sends the token of tokenFile.
+    /// and SCRAM-SHA-512 prove it without sending it; OAUTHBEARER sends the token of tokenFile or of oauth;
+    /// AWS_MSK_IAM signs a token with AWS credentials.
     pub mechanism: SaslMechanism,
     /// The user's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -111,6 +137,54 @@ pub struct ClusterSasl {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::token_file")]
     pub token_file: Option<String>,
+    /// Instead of tokenFile: tokens come from an OAuth 2 server, for a client id and secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub oauth: Option<ClusterOauth>,
+    /// SASL extensions that are sent with an OAUTHBEARER token, such as logicalCluster and identityPoolId.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = 16))]
+    pub extensions: BTreeMap<String, String>,
+    /// Region and credentials for AWS_MSK_IAM.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub aws: Option<ClusterAws>,
+    /// Whether username and password are the id and HMAC of a delegation token. Only with SCRAM.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delegation_token: Option<bool>,
+}
+
+/// The client credentials grant of OAuth 2.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterOauth {
+    /// URL of the token endpoint: https, or http on loopback.
+    #[schemars(length(min = 1, max = 2048))]
+    pub token_endpoint: String,
+    /// The client's id.
+    #[schemars(length(min = 1, max = 1024))]
+    pub client_id: String,
+    /// The client's secret. The key is clientSecret unless it is set.
+    pub client_secret_ref: SecretKeyRef,
+    /// The scope to request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 1024))]
+    pub scope: Option<String>,
+    /// The CAs of the endpoint, as PEM; absent, those of the system. The key is ca.crt unless it is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_secret_ref: Option<SecretKeyRef>,
+}
+
+/// IAM access control of Amazon MSK.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterAws {
+    /// The cluster's region. The default is the one in the brokers' names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub region: Option<String>,
+    /// A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. Absent, the
+    /// operator uses its own AWS identity, but only towards brokers of MSK, with the CAs of the system.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credentials_secret_ref: Option<SecretNameRef>,
 }
 
 /// A SASL mechanism, by its name in Kafka.
@@ -128,6 +202,9 @@ pub enum SaslMechanism {
     /// A token.
     #[serde(rename = "OAUTHBEARER")]
     OauthBearer,
+    /// A token that is signed with AWS credentials.
+    #[serde(rename = "AWS_MSK_IAM")]
+    AwsMskIam,
 }
 
 /// One key of a Secret in the namespace of the cluster.

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The oldest Apache Kafka whose clusters are supported: the broker only. -->
+<!-- The last Apache Kafka 3: the broker only. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.tidemark.tests</groupId>

@@ -168,6 +168,7 @@ fn credentials(sasl: &ClusterSasl, secrets: &SecretData) -> Result<Credentials, 
         SaslMechanism::Plain => PasswordMechanism::Plain,
         SaslMechanism::ScramSha256 => PasswordMechanism::ScramSha256,
         SaslMechanism::ScramSha512 => PasswordMechanism::ScramSha512,
+        SaslMechanism::AwsMskIam => return Err("spec.sasl.mechanism AWS_MSK_IAM is not supported".to_owned()),
         SaslMechanism::OauthBearer => {
             let file = sasl.token_file.as_ref().ok_or("spec.sasl.tokenFile is missing")?;
             return Ok(Credentials::TokenFile(file.into()));
