@@ -130,7 +130,7 @@ pub fn bootstrap_servers(_: &mut SchemaGenerator) -> Schema {
         "type": "array",
         "minItems": 1,
         "maxItems": 64,
-        "items": {"type": "string", "maxLength": 300, "pattern": "^(\\[[0-9a-fA-F:.]+\\]|[a-zA-Z0-9._-]+):[0-9]{1,5}$"},
+        "items": {"type": "string", "maxLength": 300, "pattern": "^([a-zA-Z0-9._-]*://)?(\\[[0-9a-fA-F:.]+\\]|[a-zA-Z0-9._-]+):[0-9]{1,5}$"},
     })
 }
 
