@@ -1393,23 +1393,36 @@ spec:
                   read.
                 nullable: true
                 properties:
+                  commitLastRead:
+                    description: |-
+                      Consumer groups that commit the offset of the last record they processed instead of the next one, as
+                      Mimir and brod do; * stands for any characters. Their position is their committed offset plus one.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: set
                   declared:
                     description: |-
-                      Readers that commit no offsets, such as Spark, with how far each is behind at most. Topics of a Kafka
-                      cluster only.
+                      Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the
+                      topic from the start at each restart, such as a schema registry, has behindAtMost: -1.
                     items:
                       properties:
                         behindAtMost:
-                          description: "It has read every record that is older than this; in milliseconds or with a unit: 2d."
+                          description: "It has read every record that is older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering and the deletion."
                           maxLength: 24
-                          minimum: 1.0
+                          minimum: -1.0
                           x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
                           - message: >-
-                              allowed is a whole number from 1 to 9223372036854775807 (ms), or one with a
+                              allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a
                               unit of ms, s, m, h, d, w, such as 36h
-                            messageExpression: "'\"%s\": allowed is a whole number from 1 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
-                            rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 3 || size(self) == 3 && self >= '1ms') && (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) > 1 || size(self) == 1 && self >= '1') && (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
+                            messageExpression: "'\"%s\": allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
+                            rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [self.startsWith('-') ? 1 : 0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : self.startsWith('-') ? (size(self) < 2 || size(self) == 2 && self <= '-1') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
+                          - message: "cannot be 0: allowed is a time such as 2d, or -1 for a reader from the start"
+                            rule: "type(self) in [int] ? self != 0 : !self.startsWith('0') && !self.startsWith('-0')"
                         name:
                           description: Name of the reader in messages.
                           maxLength: 255
@@ -1771,7 +1784,7 @@ spec:
                       description: Where a partition's log would start.
                       properties:
                         bytesFreed:
-                          description: Bytes that would be deleted.
+                          description: Bytes that would be deleted; on a Kafka cluster an estimate, or 0 without one.
                           format: int64
                           type: integer
                         logStart:
@@ -1783,8 +1796,13 @@ spec:
                           format: int32
                           type: integer
                         wouldBeStart:
-                          description: First offset under the requested settings.
+                          description: First offset under the requested settings; on a Kafka cluster at most this.
                           format: int64
+                          type: integer
+                        wouldBeStartAtLeast:
+                          description: On a Kafka cluster, the offset up to which records would be deleted for certain.
+                          format: int64
+                          nullable: true
                           type: integer
                       required:
                       - bytesFreed
@@ -1808,7 +1826,7 @@ spec:
                           nullable: true
                           type: string
                         kind:
-                          description: Group, Required or Fetcher.
+                          description: Group, Required, Fetcher, Share or Declared.
                           type: string
                         name:
                           description: Name of the group, or of the client that reads without one.
@@ -1819,6 +1837,11 @@ spec:
                           type: integer
                         position:
                           description: Offset that it reads next; absent if that is unknown.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        recordsAtLeast:
+                          description: On a Kafka cluster, records that it would lose at least.
                           format: int64
                           nullable: true
                           type: integer
