@@ -6,6 +6,7 @@ use tidemark_core::contract::PassReport;
 
 use super::ExitStatus;
 use super::output::show;
+use crate::flags::backend::Backend;
 use crate::flags::shared::{EngineAddress, runtime};
 
 const EXAMPLES: &str = "\
@@ -40,6 +41,7 @@ impl ConfirmCommand {
     /// # Errors
     /// When the engine does not answer, or refuses.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
+        Backend::Engine(&self.engine).announce();
         let client = self.engine.client()?.with_deadline(ANSWERED_WITHIN);
         let path = match self.subject {
             Confirmation::Clock => "/v1/retention/clock",

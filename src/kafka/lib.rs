@@ -9,6 +9,7 @@ pub mod exporter;
 #[cfg(any(test, feature = "test-support"))]
 pub mod fake_client;
 pub mod observe;
+pub mod planned;
 
 pub use apply::rollback::lost_since;
 pub use check::bounds::{

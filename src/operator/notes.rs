@@ -1,18 +1,30 @@
 //! Notes on valid settings that may not do what their author expects, at the end of the message of
 //! `RetentionApplied`.
-use tidemark_core::contract::DesiredTopic;
+use tidemark_core::contract::{DesiredTopic, ObservedTopic};
+use tidemark_core::spec_rules::{self, StorageKind};
 
 use crate::resource::topic::Topic;
 
 const BEGIN: &str = ". Note: ";
 
 /// Notes to append to a message; empty where there are none.
-pub fn appended(topic: &Topic, desired: &DesiredTopic) -> String {
-    of(topic, desired).iter().flat_map(|note| [BEGIN, note]).collect()
+pub fn appended(storage: StorageKind, desired: &DesiredTopic) -> String {
+    let single_copy = spec_rules::single_copy(desired).filter(|_| storage == StorageKind::Engine);
+    let notes = of(storage, desired).into_iter().chain(single_copy);
+    notes.map(|note| format!("{BEGIN}{note}")).collect()
+}
+
+/// What stores the topic of a Topic. Only a topic that is `found` tells whether a directory of manifests is
+/// applied to a Kafka cluster.
+pub fn storage_of(topic: &Topic, found: Option<&ObservedTopic>) -> StorageKind {
+    if topic.cluster().is_some() || found.is_some_and(|found| found.replicas.is_some()) {
+        return StorageKind::Kafka;
+    }
+    StorageKind::Engine
 }
 
 /// The notes on a Topic that asks for `desired`.
-pub fn of(topic: &Topic, desired: &DesiredTopic) -> Vec<String> {
+pub fn of(storage: StorageKind, desired: &DesiredTopic) -> Vec<String> {
     let mut notes = Vec::new();
     let all_groups = |group: &str| !group.is_empty() && group.bytes().all(|byte| byte == b'*');
     let policy = &desired.readers;
@@ -25,7 +37,7 @@ pub fn of(topic: &Topic, desired: &DesiredTopic) -> Vec<String> {
     let replicas = desired
         .config
         .get("min.insync.replicas")
-        .filter(|_| topic.cluster().is_none());
+        .filter(|_| storage == StorageKind::Engine);
     if let Some(replicas) = replicas.filter(|value| value.parse::<i32>().is_ok_and(|count| count > 1)) {
         notes.push(format!(
             "min.insync.replicas is {replicas}, but the engine keeps one copy of each record; acks=all succeeds once that copy is \

@@ -9,8 +9,10 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
+use tidemark_core::spec_rules::{self, SpecRejection};
 
 use crate::backend::storage::StorageError;
+use crate::preview;
 use crate::resource::desired::{self, Violations};
 use crate::resource::topic::{FINALIZER, Topic};
 
@@ -122,11 +124,8 @@ pub fn decide(
         }
         return plan;
     };
-    let count = found.partition_count();
-    if let Some(declared) = desired.partitions.filter(|declared| *declared < count) {
-        plan.partition_decrease = Some(format!(
-            "spec.partitions is {declared}, the topic has {count}: partitions cannot be removed; set spec.partitions to {count}"
-        ));
+    if let Some(decrease) = spec_rules::partition_decrease(desired.partitions, found.partition_count()) {
+        plan.partition_decrease = Some(decrease.message);
         desired.partitions = None;
     }
     if let Ownership::Orphaned(owner) = ownership {
@@ -201,33 +200,16 @@ impl ReconcilePlan {
 
 /// The present state, paused: with the pending change if there is one, else with the settings in force.
 fn frozen(us: &Owner, found: &ObservedTopic) -> DesiredTopic {
-    let overrides = |values: &EffectiveConfig, source: ValueSource| -> Overrides {
-        let own = values.iter().filter(|(_, value)| value.source == source);
-        own.map(|(key, value)| (key.clone(), value.value.clone()))
-            .collect()
-    };
-    let (config, partition_config) = match found.pending.as_ref().filter(|pending| !pending.deletion) {
-        Some(pending) => (pending.config.clone(), pending.partition_config.clone()),
-        None => {
-            let partitions = found.in_force.partition_config.iter();
-            let partitions = partitions.map(|entry| PartitionConfig {
-                partition: entry.partition,
-                config: overrides(&entry.config, ValueSource::Partition),
-            });
-            let config = overrides(&found.in_force.config, ValueSource::Topic);
-            (config, partitions.collect())
-        }
-    };
-    DesiredTopic {
+    let mut frozen = DesiredTopic {
         owner: Some(us.clone()),
-        config,
-        partition_config,
-        readers: found.readers_policy.clone(),
-        access: found.access.clone(),
-        deletion_policy: found.deletion_policy,
         paused: true,
-        ..DesiredTopic::default()
+        ..preview::in_force(found)
+    };
+    if let Some(pending) = found.pending.as_ref().filter(|pending| !pending.deletion) {
+        frozen.config.clone_from(&pending.config);
+        frozen.partition_config.clone_from(&pending.partition_config);
     }
+    frozen
 }
 
 /// Why nothing of the Topic can be applied.
@@ -242,37 +224,32 @@ fn blocked_by_observation(
     if let Some(before) = status.and_then(|status| status.topic_name.as_deref())
         && before != name
     {
-        let message = format!(
-            "spec.topicName changed from {before} to {name}: a topic cannot be renamed; set it back, or create another Topic"
-        );
-        return Some(NotApplied::new(Reason::Immutable, message));
+        let (from, to) = (before.to_owned(), name.to_owned());
+        return Some(SpecRejection::Renamed { from, to }.into());
     }
     match observation {
         Observation::Unreachable(blocked) => return Some(blocked.clone()),
         Observation::Refused(problem) => return Some(blocked_by_storage(problem)),
         Observation::Missing | Observation::Found(_) => {}
     }
-    let conflict = match ownership {
-        Ownership::Other(owner) => format!(
-            "topic {name} belongs to Topic {}/{}; delete that one, or choose another spec.topicName",
-            owner.namespace, owner.name
-        ),
-        Ownership::Unverified(owner, why) => format!(
-            "topic {name} belongs to Topic {}/{}, and the operator cannot check whether that one still exists: {why}",
-            owner.namespace, owner.name
-        ),
-        // Only a resource of the same name gets the data of its predecessor without `spec.adopt`.
-        Ownership::Orphaned(owner) if !owner.is_namesake_of(us) && topic.spec.adopt != Some(true) => format!(
-            "topic {name} was kept when Topic {}/{} was deleted; to take it over with its records, set spec.adopt to true",
-            owner.namespace, owner.name
-        ),
-        Ownership::Unowned | Ownership::Ours | Ownership::Orphaned(_) => {
-            return topic
-                .is_paused()
-                .then(|| NotApplied::new(Reason::Paused, PAUSED_MESSAGE));
+    let name = name.to_owned();
+    match ownership.clone() {
+        Ownership::Other(owner) => Some(SpecRejection::Owned { name, owner }.into()),
+        Ownership::Unverified(owner, why) => {
+            let message = format!(
+                "topic {name} belongs to Topic {}/{}, and the operator cannot check whether that one still exists: {why}",
+                owner.namespace, owner.name
+            );
+            Some(NotApplied::new(Reason::Conflict, message))
         }
-    };
-    Some(NotApplied::new(Reason::Conflict, conflict))
+        // Only a resource of the same name gets the data of its predecessor without `spec.adopt`.
+        Ownership::Orphaned(owner) if !owner.is_namesake_of(us) && topic.spec.adopt != Some(true) => {
+            Some(SpecRejection::Retained { name, owner }.into())
+        }
+        Ownership::Unowned | Ownership::Ours | Ownership::Orphaned(_) => topic
+            .is_paused()
+            .then(|| NotApplied::new(Reason::Paused, PAUSED_MESSAGE)),
+    }
 }
 
 /// Why nothing can be applied after this error.
@@ -408,10 +385,11 @@ pub fn differences(desired: &DesiredTopic, found: &ObservedTopic) -> Vec<Setting
     all
 }
 
-/// Whether the topic has the declared settings and partitions, and no pending change.
+/// Whether the topic has the declared settings, partitions and replicas, and no pending change.
 pub fn is_in_force(desired: &DesiredTopic, found: &ObservedTopic) -> bool {
     differences(desired, found).is_empty()
         && found.pending.is_none()
+        && spec_rules::replica_change(desired.replicas, found.replicas).is_none()
         && desired
             .partitions
             .is_none_or(|count| count == found.partition_count())

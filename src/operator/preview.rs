@@ -1,9 +1,15 @@
 //! What a change of a Topic would come to, before it is applied: the one question behind `tidemark plan` and
 //! the admission webhook.
-use tidemark_core::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, Owner, Verdict};
+use tidemark_core::contract::{
+    DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, ObservedTopic, Outcome, Owner,
+    PartitionConfig, ValueSource, Verdict,
+};
 use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+use tidemark_core::spec_rules;
 
 use crate::backend::storage::{Storage, StorageError};
+use crate::plan::PAUSED_MESSAGE;
 use crate::resource::topic::Topic;
 
 /// A change of a Topic.
@@ -72,6 +78,56 @@ pub fn requested(topic: &Topic, desired: &DesiredTopic) -> DesiredTopic {
         takes_over: (topic.spec.adopt == Some(true)).then(String::new),
         ..desired.clone()
     }
+}
+
+/// The state that a topic has, as a desired state without an owner.
+pub fn in_force(found: &ObservedTopic) -> DesiredTopic {
+    let overrides = |values: &EffectiveConfig, source: ValueSource| -> Overrides {
+        let own = values.iter().filter(|(_, value)| value.source == source);
+        own.map(|(key, value)| (key.clone(), value.value.clone()))
+            .collect()
+    };
+    let partitions = found
+        .in_force
+        .partition_config
+        .iter()
+        .map(|entry| PartitionConfig {
+            partition: entry.partition,
+            config: overrides(&entry.config, ValueSource::Partition),
+        });
+    DesiredTopic {
+        config: overrides(&found.in_force.config, ValueSource::Topic),
+        partition_config: partitions.collect(),
+        readers: found.readers_policy.clone(),
+        access: found.access.clone(),
+        deletion_policy: found.deletion_policy,
+        ..DesiredTopic::default()
+    }
+}
+
+/// The verdict on a paused Topic, which is ready only if what it declares is in force already.
+pub fn paused(verdict: Verdict, is_in_force: bool) -> Verdict {
+    let (outcome, reason) = match verdict.reason {
+        Reason::Conflict | Reason::Immutable => return verdict,
+        _ if is_in_force => (Outcome::Unchanged, Reason::Applied),
+        _ => (Outcome::Refused, Reason::Paused),
+    };
+    Verdict {
+        changes: verdict.changes,
+        ..Verdict::of(outcome, reason, PAUSED_MESSAGE.to_owned())
+    }
+}
+
+/// [`paused`] for a Topic that may be, where only the verdict shows what is in force.
+pub fn if_paused(topic: &Topic, verdict: Verdict) -> Verdict {
+    if !topic.is_paused() {
+        return verdict;
+    }
+    let mut changes = verdict.changes.iter();
+    let is_in_force = !verdict.topic_id.is_empty()
+        && verdict.not_applied.is_empty()
+        && changes.all(|change| spec_rules::is_policy_field(&change.key));
+    paused(verdict, is_in_force)
 }
 
 /// Whether a Topic of another name owns the topic. The namespace is not compared: that of a manifest may be

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use tidemark_core::contract::{Outcome, ProblemCode, Verdict};
+use tidemark_core::contract::{DesiredTopic, Outcome, ProblemCode, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::SystemClock;
-use tidemark_engine::offline::AtRest;
+use tidemark_engine::offline::{AtRest, OfflineError};
 use tidemark_operator::backend::storage::Storage;
 use tidemark_operator::plan::is_in_force;
 use tidemark_operator::preview;
@@ -16,6 +16,7 @@ use tidemark_operator::preview::ManifestChange;
 use super::manifests::Declared;
 use super::operator_rules;
 use super::planner::{Planner, Question};
+use super::settings::SettingsPlanner;
 
 const NEEDS_ENGINE: &str = "a deletion is planned by a running engine only; name one with --control";
 
@@ -33,7 +34,7 @@ impl<S: Storage> Planner for RunningEngine<'_, S> {
         let found = self.0.observe(topic.topic_name()).await?;
         if topic.is_paused() {
             let in_force = found.as_ref().is_some_and(|found| is_in_force(desired, found));
-            verdict = operator_rules::paused(verdict, in_force);
+            verdict = preview::paused(verdict, in_force);
         }
         Ok(match found {
             Some(found) => operator_rules::with_health(verdict, &found.health),
@@ -45,8 +46,18 @@ impl<S: Storage> Planner for RunningEngine<'_, S> {
         Ok(preview::verdict(self.0, ManifestChange::Deleted(&deleted.topic)).await?)
     }
 
-    fn cannot_plan(question: &Question) -> Option<String> {
+    fn cannot_plan(&self, question: &Question) -> Option<String> {
         on_a_cluster(question)
+    }
+}
+
+impl<S: Storage> SettingsPlanner for RunningEngine<'_, S> {
+    async fn in_force(&self, topic: &str) -> anyhow::Result<Option<DesiredTopic>> {
+        Ok(self.0.observe(topic).await?.as_ref().map(preview::in_force))
+    }
+
+    async fn settings(&self, topic: &str, desired: &DesiredTopic) -> anyhow::Result<Verdict> {
+        Ok(self.0.plan(topic, desired).await?)
     }
 }
 
@@ -71,16 +82,31 @@ pub fn at_rest(data: &Path, check_interval: Duration) -> anyhow::Result<AtRest> 
 impl Planner for AtRest {
     async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict> {
         let Declared { topic, desired, .. } = declared;
-        let verdict = self.plan(topic.topic_name(), &preview::requested(topic, desired))?;
-        Ok(operator_rules::if_paused(declared, verdict))
+        let verdict = match self.plan(topic.topic_name(), &preview::requested(topic, desired)) {
+            Err(OfflineError::Refused(refusal)) if refusal.problem().code == ProblemCode::Invalid => {
+                Verdict::of(Outcome::Refused, Reason::Invalid, refusal.to_string())
+            }
+            verdict => verdict?,
+        };
+        Ok(preview::if_paused(topic, verdict))
     }
 
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
         bail!("{}: {NEEDS_ENGINE}", deleted.topic.topic_name())
     }
 
-    fn cannot_plan(question: &Question) -> Option<String> {
+    fn cannot_plan(&self, question: &Question) -> Option<String> {
         let is_deletion = matches!(question, Question::Deleted(_));
         on_a_cluster(question).or_else(|| is_deletion.then(|| NEEDS_ENGINE.to_owned()))
+    }
+}
+
+impl SettingsPlanner for AtRest {
+    async fn in_force(&self, topic: &str) -> anyhow::Result<Option<DesiredTopic>> {
+        Ok(self.declared_state(topic))
+    }
+
+    async fn settings(&self, topic: &str, desired: &DesiredTopic) -> anyhow::Result<Verdict> {
+        Ok(self.plan(topic, desired)?)
     }
 }

@@ -1,34 +1,57 @@
 //! A plan as a comment on a pull request.
 use std::fmt::Write;
 
-use super::planned::{Planned, sum};
+use super::planned::{Planned, sum, unchanged};
 use super::render;
+use super::report::Report;
 
 /// The first line, by which a later run finds the comment that it replaces.
 const MARKER: &str = "<!-- tidemark-plan -->";
 /// The longest comment, bytes: GitHub takes 65,536 characters.
 const LONGEST: usize = 60_000;
+/// Notes that are listed; more would push the verdicts out of the comment.
+const MAX_NOTES: usize = 20;
 
-/// Validation errors, a verdict table, then a section a Topic, folded where it applies.
-pub fn document(planned: &[Planned], errors: &[String]) -> String {
+/// Validation errors and notes, a verdict table, then a section a Topic, folded where it applies.
+pub fn document(report: &Report) -> String {
+    let (planned, errors) = (&report.planned, report.error_lines());
     let sum = if errors.is_empty() {
         sum(planned)
     } else {
         "some manifests cannot be planned".to_owned()
     };
     let mut text = format!("{MARKER}\n### Retention plan: {sum}\n\n");
-    for error in errors {
+    if let Some(asked) = &report.asked {
+        let _ = writeln!(text, "Asked {}.\n", cell(asked));
+    }
+    for error in &errors {
         let _ = writeln!(text, "❌ {}\n", cell(error));
     }
-    text.push_str("| | Topic | Changes | Reason |\n|---|---|---|---|\n");
-    for one in planned {
-        let mark = if one.is_refused() { "❌" } else { "✅" };
+    for note in report.notes.iter().take(MAX_NOTES) {
+        let _ = writeln!(text, "⚠️ {}\n", cell(note));
+    }
+    if let more @ 1.. = report.notes.len().saturating_sub(MAX_NOTES) {
+        let _ = writeln!(text, "⚠️ {more} more notes; `tidemark plan` prints them.\n");
+    }
+    let listed: Vec<&Planned> = planned.iter().filter(|one| !one.is_plainly_unchanged()).collect();
+    if !listed.is_empty() {
+        text.push_str("| | Topic | Changes | Reason |\n|---|---|---|---|\n");
+    }
+    for one in &listed {
+        let mark = match one {
+            _ if one.is_refused() => "❌",
+            _ if !one.verdict.readers_at_risk.is_empty() => "⚠️",
+            _ => "✅",
+        };
         let cells = [one.resource.as_str(), &one.changes(), one.verdict.reason.as_str()].map(cell);
         let [resource, changes, reason] = cells;
         let _ = writeln!(text, "| {mark} | {resource} | {changes} | {reason} |");
     }
+    if let Some(unchanged) = unchanged(planned) {
+        let _ = writeln!(text, "\n{}", cell(&unchanged));
+    }
     let mut left_out = 0;
-    for one in planned.iter().filter(|one| !one.verdict.message.is_empty()) {
+    for one in listed.iter().filter(|one| !one.verdict.message.is_empty()) {
         let section = section(one);
         if text.len() + section.len() > LONGEST - 100 {
             left_out += 1;
@@ -64,7 +87,7 @@ fn section(one: &Planned) -> String {
 
 /// Text that stays text in a table cell.
 fn cell(text: &str) -> String {
-    escaped(text).replace('|', "\\|").replace('\n', " ")
+    escaped(text).replace('|', "\\|").replace(['\n', '\r'], " ")
 }
 
 /// Text without markup of HTML or Markdown.
@@ -89,9 +112,16 @@ mod tests {
     use super::super::planned::examples;
     use super::*;
 
+    fn report(planned: Vec<Planned>) -> Report {
+        Report {
+            planned,
+            ..Report::default()
+        }
+    }
+
     #[test]
     fn a_comment_can_be_found_again_and_no_name_becomes_markup() {
-        let text = document(&examples::three(), &[]);
+        let text = document(&report(examples::three()));
         assert!(
             text.starts_with("<!-- tidemark-plan -->\n### Retention plan: 1 refused, 1 apply, 1 unchanged\n")
         );
@@ -112,7 +142,7 @@ mod tests {
     #[test]
     fn a_comment_fits() {
         let many: Vec<Planned> = (0..2_000).flat_map(|_| examples::three()).collect();
-        let text = document(&many, &[]);
+        let text = document(&report(many));
         assert!(
             text.len() <= LONGEST && text.contains("does not fit"),
             "{}",

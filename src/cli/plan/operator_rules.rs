@@ -1,37 +1,11 @@
-//! What an apply reports beside the verdict of the guard: pause, storage health, and other Topics of the same
-//! change.
+//! What an apply reports beside the verdict of its storage: health, and other Topics of the same change.
 use std::collections::BTreeMap;
 
-use tidemark_core::contract::{Health, Outcome, SettingChange, Verdict};
-use tidemark_core::keys;
+use tidemark_core::contract::{Health, Outcome, Verdict};
 use tidemark_core::reason::Reason;
-use tidemark_operator::plan::PAUSED_MESSAGE;
 use tidemark_operator::source::directory::scan::Key;
 
 use super::manifests::Declared;
-
-/// The verdict on a paused Topic, which is ready only if what it declares is in force already.
-pub fn paused(verdict: Verdict, is_in_force: bool) -> Verdict {
-    let (outcome, reason) = match verdict.reason {
-        Reason::Conflict | Reason::Immutable => return verdict,
-        _ if is_in_force => (Outcome::Unchanged, Reason::Applied),
-        _ => (Outcome::Refused, Reason::Paused),
-    };
-    Verdict {
-        changes: verdict.changes,
-        ..Verdict::of(outcome, reason, PAUSED_MESSAGE.to_owned())
-    }
-}
-
-/// [`paused`] for a Topic that may be, where only the verdict shows what is in force.
-pub fn if_paused(declared: &Declared, verdict: Verdict) -> Verdict {
-    if !declared.topic.is_paused() {
-        return verdict;
-    }
-    let differs = |change: &SettingChange| change.key == "partitions" || keys::find(&change.key).is_ok();
-    let is_in_force = !verdict.topic_id.is_empty() && !verdict.changes.iter().any(differs);
-    paused(verdict, is_in_force)
-}
 
 /// A Topic on unhealthy storage is not ready, whatever it declares. The exception is a change that deletes
 /// records on a full volume or in a damaged log: that can be the remedy, and a pipeline must not stop it.
@@ -44,11 +18,11 @@ pub fn with_health(mut verdict: Verdict, health: &Health) -> Verdict {
         return verdict;
     }
     if matches!(verdict.verdict, Outcome::Applied | Outcome::Unchanged) {
-        (verdict.verdict, verdict.reason) = (Outcome::Refused, health.reason);
-        verdict.message = format!(
+        let message = format!(
             "the guard allows it, but the Topic would not be ready: {}",
             health.message
         );
+        verdict.refuse(health.reason, message);
     }
     verdict
 }

@@ -5,6 +5,9 @@ use serde::Serialize;
 use tidemark_core::contract::{Outcome, SettingChange, Verdict};
 use tidemark_core::units;
 
+/// Unchanged Topics that are named.
+const MAX_NAMED: usize = 5;
+
 /// The verdict on one Topic.
 #[derive(Debug, Serialize)]
 pub struct Planned {
@@ -61,12 +64,30 @@ impl Planned {
         matches!(self.verdict.verdict, Outcome::Refused | Outcome::Clamped)
     }
 
+    /// Whether there is no more to say of it than that it is unchanged.
+    pub fn is_plainly_unchanged(&self) -> bool {
+        let verdict = &self.verdict;
+        verdict.verdict == Outcome::Unchanged && verdict.warnings.is_empty() && verdict.not_checked.is_empty()
+    }
+
     /// The line to annotate: that of the first changed setting, else of the document.
     pub fn line_of_change(&self) -> usize {
         let mut keys = self.verdict.changes.iter().map(|change| &change.key);
         let line = keys.find_map(|key| self.setting_lines.get(key));
         line.copied().unwrap_or(self.line).max(1)
     }
+}
+
+/// `unchanged: audit, clicks and 7 more`; `None` where no Topic is plainly unchanged.
+pub fn unchanged(planned: &[Planned]) -> Option<String> {
+    let unchanged = planned.iter().filter(|one| one.is_plainly_unchanged());
+    let mut names = unchanged.map(|one| one.resource.as_str());
+    let named: Vec<&str> = names.by_ref().take(MAX_NAMED).collect();
+    let more = match names.count() {
+        0 => String::new(),
+        more => format!(" and {more} more"),
+    };
+    (!named.is_empty()).then(|| format!("unchanged: {}{more}", named.join(", ")))
 }
 
 /// `1 refused, 2 apply, 5 unchanged`.
@@ -85,10 +106,10 @@ pub fn sum(planned: &[Planned]) -> String {
     ];
     let parts = parts.iter().filter(|(count, _)| *count > 0);
     let parts: Vec<String> = parts.map(|(count, what)| format!("{count} {what}")).collect();
-    match parts.is_empty() {
-        true => "nothing changes".to_owned(),
-        false => parts.join(", "),
+    if parts.is_empty() {
+        return "nothing changes".to_owned();
     }
+    parts.join(", ")
 }
 
 #[cfg(test)]

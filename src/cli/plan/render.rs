@@ -1,7 +1,7 @@
 //! A verdict as text: the records that would be deleted, and their readers.
 use std::fmt::Write;
 
-use tidemark_core::contract::{Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, Verdict};
+use tidemark_core::contract::{Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
@@ -29,6 +29,9 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
                 painted(PARTLY, "applies and deletes unread records"),
                 verdict.reason
             )
+        }
+        Outcome::Unchanged if !verdict.not_checked.is_empty() => {
+            writeln!(text, "{topic}: {}", painted(PARTLY, "changes no setting"))
         }
         Outcome::Applied | Outcome::Unchanged if verdict.reason == Reason::Applied => {
             writeln!(text, "{topic}: {}", headline(verdict.verdict))
@@ -66,7 +69,16 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
     if verdict.more_readers_at_risk > 0 {
         let _ = writeln!(text, "  and {} more readers", verdict.more_readers_at_risk);
     }
-    for part in &verdict.not_applied {
+    if !verdict.lowest_safe.is_empty() {
+        let limits: Vec<String> = verdict.lowest_safe.iter().map(safe_limit).collect();
+        let sentence = format!("Lowest safe value now: {}", limits.join(", "));
+        let _ = writeln!(text, "\n{}", fitted(&sentence));
+    }
+    for part in verdict
+        .not_applied
+        .iter()
+        .filter(|part| part.message != verdict.message)
+    {
         let sentence = format!("Not applied: {} ({})", part.message, part.reason);
         let _ = writeln!(text, "\n{}", fitted(&sentence));
     }
@@ -84,25 +96,48 @@ fn headline(outcome: Outcome) -> String {
 }
 
 fn partition(partition: &PartitionVerdict) -> [String; 5] {
+    let gone = |start: i64| start.saturating_sub(partition.log_start).max(0);
+    // The same bounds, counted from the present log start.
+    let records = PartitionVerdict {
+        log_start: 0,
+        would_be_start: gone(partition.would_be_start),
+        would_be_start_at_least: partition.would_be_start_at_least.map(gone),
+        ..partition.clone()
+    };
     [
         partition.partition.to_string(),
         partition.log_start.to_string(),
-        if partition.exact {
-            partition.would_be_start.to_string()
-        } else {
-            format!("at most {}", partition.would_be_start)
-        },
+        partition.shown_start(),
+        records.shown_start(),
         partition
-            .would_be_start
-            .saturating_sub(partition.log_start)
-            .max(0)
-            .to_string(),
-        if partition.exact {
-            units::about_bytes(partition.bytes_freed)
-        } else {
-            "unknown".to_owned()
-        },
+            .shown_bytes_freed()
+            .unwrap_or_else(|| "unknown".to_owned()),
     ]
+}
+
+/// `retention.ms 241h`. It is rounded up, so that it stays safe for a while, and can be written in a manifest.
+fn safe_limit(limit: &SafeLimit) -> String {
+    let SafeLimit { key, value, .. } = limit;
+    let rounded = |steps: &[i64]| {
+        // The largest step that adds at most a tenth.
+        let step = steps
+            .iter()
+            .copied()
+            .rfind(|step| *step <= value / 10)
+            .unwrap_or(1);
+        value
+            .checked_add(step - 1)
+            .map_or(*value, |value| value / step * step)
+    };
+    let value = if key.ends_with(".bytes") {
+        units::show_bytes(rounded(&[1 << 10, 1 << 20, 1 << 30]))
+    } else {
+        units::show_duration_ms(rounded(&[1_000, 60_000, 3_600_000]))
+    };
+    match limit.partition {
+        Some(partition) => format!("{key} {value} on partition {partition}"),
+        None => format!("{key} {value}"),
+    }
 }
 
 fn reader(reader: &ReaderAtRisk) -> [String; 6] {
@@ -119,7 +154,7 @@ fn reader(reader: &ReaderAtRisk) -> [String; 6] {
         reader
             .position
             .map_or_else(|| "unknown".to_owned(), |position| position.to_string()),
-        reader.records_at_risk.to_string(),
+        reader.shown_records(),
         reader
             .behind_ms
             .map_or_else(String::new, units::about_duration_ms),
@@ -133,51 +168,29 @@ fn indented(table: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use tidemark_core::contract::InForce;
-
     use super::*;
+    use crate::plan::planned::examples;
+
+    fn refused() -> Verdict {
+        let mut refused = examples::three().remove(0).verdict;
+        refused.message = "group billing would lose 350 records".to_owned();
+        refused.readers_at_risk[0].name = "billing".to_owned();
+        refused
+    }
+
+    fn plain(refused: &Verdict) -> String {
+        anstream::adapter::strip_str(&verdict("orders", refused, None)).to_string()
+    }
 
     #[test]
     fn a_refusal_names_reader_position_and_loss() {
-        let refused = Verdict {
-            verdict: Outcome::Refused,
-            reason: Reason::SlowReader,
-            message: "group billing would lose 350 records".to_owned(),
-            readers_checked: 1,
-            partitions: vec![PartitionVerdict {
-                partition: 0,
-                log_start: 0,
-                would_be_start_in_force: 0,
-                would_be_start: 600,
-                would_be_start_at_least: None,
-                bytes_freed: 3 << 20,
-                exact: true,
-            }],
-            readers_at_risk: vec![ReaderAtRisk {
-                kind: ReaderKind::Group,
-                name: "billing".to_owned(),
-                partition: 0,
-                position: Some(250),
-                records_at_risk: 350,
-                records_at_least: None,
-                behind_ms: Some(8 * 86_400_000),
-                detail: None,
-                certain: true,
-            }],
-            more_readers_at_risk: 2,
-            ignored: Vec::new(),
-            in_force: InForce::default(),
-            pending: false,
-            created: false,
-            topic_id: String::new(),
-            partition_count: 1,
-            not_applied: Vec::new(),
-            changes: Vec::new(),
-            lowest_safe: Vec::new(),
-            warnings: Vec::new(),
-            not_checked: Vec::new(),
-            closest_reader: None,
-        };
+        let mut refused = refused();
+        refused.more_readers_at_risk = 2;
+        refused.lowest_safe = vec![SafeLimit {
+            key: "retention.ms".to_owned(),
+            partition: None,
+            value: 8 * 86_400_000 + 1,
+        }];
         let expected = "\
 orders: would be refused (SlowReader)
 group billing would lose 350 records
@@ -188,8 +201,27 @@ group billing would lose 350 records
   READER          PARTITION   POSITION   RECORDS LOST   BEHIND BY
   group billing   0           250        350            8d
   and 2 more readers
+
+Lowest safe value now: retention.ms 193h
 ";
-        let shown = verdict("orders", &refused, None);
-        assert_eq!(anstream::adapter::strip_str(&shown).to_string(), expected);
+        assert_eq!(plain(&refused), expected);
+    }
+
+    #[test]
+    fn a_bound_is_worded_as_a_bound() {
+        let mut refused = refused();
+        let partition = &mut refused.partitions[0];
+        (partition.exact, partition.log_start) = (false, 100);
+        partition.would_be_start_at_least = Some(400);
+        refused.readers_at_risk[0].records_at_least = Some(150);
+        let shown = plain(&refused);
+        for cell in [
+            "at least 400, at most 600",
+            "at least 300, at most 500",
+            "about 3.0 MiB",
+            "at least 150, at most 350",
+        ] {
+            assert!(shown.contains(cell), "{cell}: {shown}");
+        }
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use notify::{RecursiveMode, Watcher};
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text;
 use tidemark_engine::state::data_directory;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::conditions::{ConditionStatus, READY, STORAGE_HEALTHY};
@@ -15,6 +16,7 @@ use tidemark_operator::source::directory::status_files::{CONTROL, StatusFiles, V
 
 use super::StatusView;
 use super::screen::{Screen, Shown, changed, paragraph, shown};
+use crate::flags::backend::announce;
 use crate::flags::shared::runtime;
 use crate::output;
 use crate::output::show;
@@ -64,6 +66,7 @@ impl<'a> StatusDirectory<'a> {
                 errors.trim_end()
             );
         }
+        announce(&self.source());
         let for_people = view.is_for_people();
         if for_people && !data_directory::is_in_use(self.data) {
             output::note(&format!(
@@ -87,6 +90,15 @@ impl<'a> StatusDirectory<'a> {
             self.watch(screen, shown)?;
         }
         Ok(())
+    }
+
+    /// Where the statuses are, and of which Kafka cluster if `tidemark run --kafka` has written them.
+    fn source(&self) -> String {
+        let source = format!("reading the statuses in {}", self.data.display());
+        match std::fs::read_to_string(self.directory.join("kafka")) {
+            Ok(cluster) => format!("{source}, of the Kafka cluster {}", text::escaped(cluster.trim())),
+            Err(_) => source,
+        }
     }
 
     /// Prints changes until standard output is closed.

@@ -10,6 +10,8 @@ use tidemark_operator::resource::topic::Topic;
 
 use super::complete::resource_names;
 use super::{ExitStatus, output};
+use crate::flags::backend::Backend;
+use crate::flags::given::GivenFlags;
 use crate::flags::shared::{ControlCredentials, DataFlag, EngineAddress, runtime};
 
 mod directory;
@@ -61,6 +63,8 @@ pub struct StatusView {
 #[command(after_help = EXAMPLES)]
 pub struct Status {
     #[command(flatten)]
+    given: GivenFlags,
+    #[command(flatten)]
     view: StatusView,
     #[command(flatten)]
     data: DataFlag,
@@ -79,9 +83,15 @@ impl Status {
     /// Topic is not there.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         match self.control {
-            None => StatusDirectory::new(&self.data.data, &self.view).show()?,
+            None => {
+                self.given
+                    .note_ignored::<ControlCredentials>(&[], "without --control");
+                StatusDirectory::new(&self.data.data, &self.view).show()?;
+            }
             Some(control) => {
                 let engine = EngineAddress::new(control, self.credentials);
+                self.given.note_ignored::<DataFlag>(&[], "with --control");
+                Backend::Engine(&engine).announce();
                 let client = engine.client()?;
                 runtime()?
                     .block_on(self.view.show(async || engine::from_engine(&client).await))

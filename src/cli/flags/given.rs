@@ -1,0 +1,82 @@
+//! Which flags were typed on the command line, as opposed to set by a variable or a default.
+//!
+//! A variable often serves several commands, so only a typed flag is reported as having no effect, and a typed
+//! flag wins over a variable that selects another mode.
+use std::collections::BTreeSet;
+
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Command, FromArgMatches};
+
+use crate::output;
+
+/// The flags on the command line, by the names of their fields. Flatten it as the first field: the parser
+/// removes a flag from its matches when it fills that flag's field.
+#[derive(Debug, Clone, Default)]
+pub struct GivenFlags(BTreeSet<String>);
+
+impl GivenFlags {
+    /// Whether the flag of this field was typed.
+    pub fn has(&self, field: &str) -> bool {
+        self.0.contains(field)
+    }
+
+    /// The typed flags of `T` as `--name`, without those of the fields in `except`.
+    pub fn among<T: Args>(&self, except: &[&str]) -> Vec<String> {
+        let command = T::augment_args(Command::new("flags"));
+        let typed = command.get_arguments().filter(|flag| {
+            let field = flag.get_id().as_str();
+            self.has(field) && !except.contains(&field)
+        });
+        typed
+            .filter_map(|flag| Some(format!("--{}", flag.get_long()?)))
+            .collect()
+    }
+
+    /// Notes the typed flags of `T`, except some, as having no effect `when`: "with --kafka".
+    pub fn note_ignored<T: Args>(&self, except: &[&str], when: &str) {
+        note(&self.among::<T>(except), when);
+    }
+
+    /// The same for single fields, whose flags have their names.
+    pub fn note_ignored_fields(&self, fields: &[&str], when: &str) {
+        let typed = fields.iter().filter(|field| self.has(field));
+        let flags: Vec<String> = typed
+            .map(|field| format!("--{}", field.replace('_', "-")))
+            .collect();
+        note(&flags, when);
+    }
+}
+
+fn note(flags: &[String], when: &str) {
+    match flags {
+        [] => {}
+        [flag] => output::note(&format!("{flag} has no effect {when}")),
+        [others @ .., last] => {
+            output::note(&format!("{} and {last} have no effect {when}", others.join(", ")))
+        }
+    }
+}
+
+impl FromArgMatches for GivenFlags {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let typed = matches
+            .ids()
+            .filter(|id| matches.value_source(id.as_str()) == Some(ValueSource::CommandLine));
+        Ok(Self(typed.map(ToString::to_string).collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        self.0.extend(Self::from_arg_matches(matches)?.0);
+        Ok(())
+    }
+}
+
+impl Args for GivenFlags {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}

@@ -1,0 +1,170 @@
+//! What a plan found, in each format that is asked for.
+use std::fmt::Write as _;
+use std::path::PathBuf;
+use std::str::FromStr;
+
+use anyhow::Context;
+use clap::ValueEnum;
+use serde::Serialize;
+use tidemark_core::telemetry::text;
+
+use super::manifests::ManifestError;
+use super::planned::{self, Planned};
+use super::subject::Subject;
+use super::{PlanFormat, github, junit, markdown, render, sarif};
+use crate::ExitStatus;
+use crate::flags::backend::announce;
+use crate::output::{self, PARTLY, painted, show};
+
+/// A format, and the file that it goes to; standard output without one.
+#[derive(Debug, Clone)]
+pub struct Output {
+    format: PlanFormat,
+    file: Option<PathBuf>,
+}
+
+impl FromStr for Output {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (format, file) = match text.split_once('=') {
+            Some((format, file)) => (format, Some(PathBuf::from(file))),
+            None => (text, None),
+        };
+        let known: Vec<String> = PlanFormat::value_variants()
+            .iter()
+            .filter_map(|format| Some(format.to_possible_value()?.get_name().to_owned()))
+            .collect();
+        let format = PlanFormat::from_str(format, false)
+            .map_err(|_| format!("FORMAT or FORMAT=FILE, with one of: {}", known.join(", ")))?;
+        Ok(Self { format, file })
+    }
+}
+
+/// The verdicts of one run, and what has none.
+#[derive(Debug, Default)]
+pub struct Report {
+    /// What gave the verdicts: "the engine at URL". `None` where nothing was asked.
+    pub asked: Option<String>,
+    pub planned: Vec<Planned>,
+    pub errors: Vec<ManifestError>,
+    /// What was not checked, one sentence each.
+    pub notes: Vec<String>,
+}
+
+/// An element of the JSON list.
+#[derive(Serialize)]
+struct PlannedJson<'a> {
+    #[serde(flatten)]
+    planned: &'a Planned,
+    asked: Option<&'a str>,
+}
+
+impl Report {
+    /// What there is to say before anything is asked.
+    pub fn of(subject: &Subject) -> Self {
+        Self {
+            errors: subject.errors.clone(),
+            notes: subject.notes.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// Prints the verdicts, also where other manifests are invalid.
+    ///
+    /// # Errors
+    /// There are such manifests, or an output cannot be written.
+    pub fn print(&self, outputs: &[Output]) -> anyhow::Result<ExitStatus> {
+        for Output { format, file } in outputs {
+            let text = self.text(*format, file.is_none().then(output::columns).flatten())?;
+            match file {
+                None => _ = show(&text)?,
+                Some(file) => {
+                    let plain = anstream::adapter::strip_str(&text).to_string();
+                    std::fs::write(file, plain).with_context(|| format!("write {}", file.display()))?;
+                }
+            }
+        }
+        // The formats for programs have no place for these.
+        let shows_all = |output: &Output| {
+            output.file.is_none() && matches!(output.format, PlanFormat::Table | PlanFormat::Markdown)
+        };
+        if !outputs.iter().any(shows_all) {
+            self.notes
+                .iter()
+                .for_each(|note| output::note(&text::escaped(note)));
+            self.asked
+                .iter()
+                .for_each(|asked| announce(&format!("asked {asked}")));
+        }
+        if !self.errors.is_empty() {
+            anyhow::bail!(
+                "manifests that cannot be planned:\n  {}",
+                self.error_lines().join("\n  ")
+            );
+        }
+        if self.planned.iter().any(Planned::is_refused) {
+            return Ok(ExitStatus::WouldBeRefused);
+        }
+        Ok(ExitStatus::Done)
+    }
+
+    pub fn error_lines(&self) -> Vec<String> {
+        self.errors.iter().map(ToString::to_string).collect()
+    }
+
+    fn text(&self, format: PlanFormat, columns: Option<usize>) -> anyhow::Result<String> {
+        let Self { planned, errors, .. } = self;
+        Ok(match format {
+            PlanFormat::Table => self.table(columns),
+            PlanFormat::Json => {
+                let asked = self.asked.as_deref();
+                let list: Vec<_> = planned
+                    .iter()
+                    .map(|planned| PlannedJson { planned, asked })
+                    .collect();
+                text::escaped_json(&serde_json::to_string_pretty(&list)?) + "\n"
+            }
+            PlanFormat::Markdown => markdown::document(self),
+            PlanFormat::Github => github::commands(planned, errors),
+            PlanFormat::Sarif => serde_json::to_string_pretty(&sarif::log(planned, errors))? + "\n",
+            PlanFormat::Junit => junit::report(planned, &self.error_lines())?,
+        })
+    }
+
+    fn table(&self, columns: Option<usize>) -> String {
+        let planned = &self.planned;
+        let is_alone = planned.len() == 1;
+        let shown = planned
+            .iter()
+            .filter(|one| is_alone || !one.is_plainly_unchanged());
+        let sections = shown.map(|one| {
+            let verdict = render::verdict(&one.topic, &one.verdict, columns);
+            // The title of the only Topic may add nothing.
+            if is_alone && one.changes().is_empty() && one.resource == one.topic {
+                return verdict;
+            }
+            format!("{}\n{verdict}", text::escaped(&one.title()))
+        });
+        let mut sections: Vec<String> = sections.collect();
+        let mut end = String::new();
+        let lead = format!("{} ", painted(PARTLY, "note:"));
+        for note in &self.notes {
+            let note = output::wrapped(&lead, &text::escaped(note), columns.unwrap_or(usize::MAX));
+            _ = writeln!(end, "{note}");
+        }
+        if let Some(unchanged) = planned::unchanged(planned).filter(|_| !is_alone) {
+            _ = writeln!(end, "{unchanged}");
+        }
+        // Without a verdict, "nothing changes" would be untrue of the invalid manifests.
+        let has_sum = !is_alone && (!planned.is_empty() || self.errors.is_empty());
+        let sum = has_sum.then(|| planned::sum(planned));
+        let asked = self.asked.as_ref().map(|asked| format!("asked {asked}"));
+        let last: Vec<String> = sum.into_iter().chain(asked).collect();
+        if !last.is_empty() {
+            _ = writeln!(end, "{}", last.join("; "));
+        }
+        sections.extend((!end.is_empty()).then_some(end));
+        sections.join("\n")
+    }
+}

@@ -1,0 +1,82 @@
+//! `tidemark plan --topic --set`: a change of single settings of a topic that exists, without a manifest.
+use std::collections::BTreeMap;
+
+use anyhow::Context;
+use clap::Args;
+use tidemark_core::contract::{DesiredTopic, Verdict};
+use tidemark_core::keys;
+use tidemark_core::telemetry::text;
+
+use super::planned::Planned;
+use crate::complete::topic_names;
+use crate::flags::readers::ReaderFlags;
+
+/// The topic and its new settings.
+#[derive(Debug, Args)]
+pub struct SettingsFlags {
+    /// Plan a change of this topic, without a manifest
+    #[arg(long, value_name = "TOPIC", requires = "settings", group = "subject", add = topic_names())]
+    pub topic: Option<String>,
+    /// A setting to change in the plan, with the units of a manifest; repeatable
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting, requires = "topic", conflicts_with = "files")]
+    settings: Vec<(String, String)>,
+}
+
+fn setting(text: &str) -> anyhow::Result<(String, String)> {
+    let (key, value) = text
+        .split_once('=')
+        .context("a setting is KEY=VALUE, such as retention.ms=1d")?;
+    Ok((key.to_owned(), value.to_owned()))
+}
+
+/// A storage that checks settings, whoever owns the topic.
+pub trait SettingsPlanner {
+    /// The desired state that leaves a topic as it is; `None` if there is no such topic.
+    async fn in_force(&self, topic: &str) -> anyhow::Result<Option<DesiredTopic>>;
+
+    /// The verdict on a desired state without an owner.
+    async fn settings(&self, topic: &str, desired: &DesiredTopic) -> anyhow::Result<Verdict>;
+
+    /// A value as this storage takes it.
+    fn parse(&self, key: &str, value: &str) -> anyhow::Result<String> {
+        Ok(keys::parse_with_units(key, value)?)
+    }
+}
+
+impl SettingsFlags {
+    /// The verdict of `planner`, which errors call `asked`; `None` without `--topic`.
+    ///
+    /// # Errors
+    /// A value is invalid, there is no such topic, or storage cannot be asked.
+    pub async fn plan(
+        &self,
+        planner: &impl SettingsPlanner,
+        readers: &ReaderFlags,
+        asked: &str,
+    ) -> anyhow::Result<Option<Planned>> {
+        let Some(topic) = &self.topic else { return Ok(None) };
+        let mut settings = BTreeMap::new();
+        for (key, value) in &self.settings {
+            let flag = || format!("--set {}={}", text::name(key), text::shortened(value));
+            let parsed = planner.parse(key, value).with_context(flag)?;
+            settings.insert(key.clone(), parsed);
+        }
+        let mut desired = planner.in_force(topic).await?.with_context(|| {
+            format!(
+                "{asked} has no topic {}; `tidemark topics` lists them",
+                text::name(topic)
+            )
+        })?;
+        desired.config.extend(settings);
+        desired.readers = readers.over(desired.readers);
+        let verdict = planner.settings(topic, &desired).await;
+        Ok(Some(Planned {
+            resource: topic.clone(),
+            topic: topic.clone(),
+            file: "--set".to_owned(),
+            line: 0,
+            setting_lines: BTreeMap::new(),
+            verdict: verdict.with_context(|| format!("plan {topic}"))?,
+        }))
+    }
+}

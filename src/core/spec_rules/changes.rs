@@ -1,0 +1,112 @@
+//! What a manifest changes beside the settings of its topic. A reviewer must see these too: more partitions
+//! cannot be taken back, and the rest decides who is protected.
+use std::collections::BTreeSet;
+use std::fmt;
+
+use super::CurrentTopic;
+use crate::access::AccessRule;
+use crate::contract::{DeletionPolicy, DesiredTopic, ReadersPolicy, SettingChange};
+use crate::telemetry::text;
+use crate::units;
+
+/// The parts of a spec that only Tidemark stores.
+#[derive(Debug, Clone, Copy)]
+pub struct DeclaredPolicies<'a> {
+    pub readers: &'a ReadersPolicy,
+    pub deletion_policy: DeletionPolicy,
+    pub access: &'a [AccessRule],
+}
+
+/// Whether the key of a change is the path of such a part, and no setting of the topic.
+pub fn is_policy_field(key: &str) -> bool {
+    key.starts_with("readers.") || matches!(key, "deletionPolicy" | "access")
+}
+
+/// The changes by their path below `spec`. `current` is `None` for a new topic.
+pub(super) fn of(current: Option<&CurrentTopic<'_>>, desired: &DesiredTopic) -> Vec<SettingChange> {
+    let mut changes = SpecChanges::default();
+    let policies = current.and_then(|current| current.policies);
+    // Without an owner the question is about settings only.
+    if let (Some(current), Some(_)) = (current, &desired.owner) {
+        let declared = desired.partitions.unwrap_or(current.partitions);
+        changes.value("partitions", &current.partitions, &declared);
+        if let Some(policies) = policies {
+            changes.0.extend(policy_changes(policies, desired));
+        }
+    }
+    let rules = [
+        policies.map_or(&[][..], |policies| policies.access),
+        &desired.access,
+    ];
+    changes.list(
+        "access",
+        rules.map(|rules| rules.iter().map(ToString::to_string).collect()),
+    );
+    changes.0
+}
+
+/// The changes of `deletionPolicy` and `readers`.
+pub fn policy_changes(from: DeclaredPolicies<'_>, to: &DesiredTopic) -> Vec<SettingChange> {
+    let mut changes = SpecChanges::default();
+    changes.choice("deletionPolicy", &from.deletion_policy, &to.deletion_policy);
+    changes.readers(from.readers, &to.readers);
+    changes.0
+}
+
+#[derive(Default)]
+struct SpecChanges(Vec<SettingChange>);
+
+impl SpecChanges {
+    fn readers(&mut self, from: &ReadersPolicy, to: &ReadersPolicy) {
+        let headroom = |policy: &ReadersPolicy| {
+            policy
+                .headroom_ms
+                .map_or_else(|| "default".to_owned(), units::show_duration_ms)
+        };
+        let names = |groups: &[String]| groups.iter().map(|group| text::name(group)).collect();
+        let ignored =
+            |policy: &ReadersPolicy| policy.ignored.iter().map(|one| text::name(&one.group)).collect();
+        let declared = |policy: &ReadersPolicy| {
+            let readers = policy.declared.iter().map(|reader| {
+                let behind = units::show_duration_ms(reader.behind_at_most_ms);
+                format!("{} (behindAtMost {behind})", text::name(&reader.name))
+            });
+            readers.collect()
+        };
+        self.choice("readers.onLoss", &from.on_loss, &to.on_loss);
+        self.choice("readers.whenNone", &from.when_none, &to.when_none);
+        self.value("readers.headroom", &headroom(from), &headroom(to));
+        self.list(
+            "readers.required",
+            [from, to].map(|policy| names(&policy.required)),
+        );
+        self.list("readers.ignored", [from, to].map(ignored));
+        self.list("readers.declared", [from, to].map(declared));
+        self.list(
+            "readers.commitLastRead",
+            [from, to].map(|policy| names(&policy.commit_last_read)),
+        );
+    }
+
+    /// One change for each entry that is removed or added.
+    fn list(&mut self, key: &str, [from, to]: [BTreeSet<String>; 2]) {
+        from.difference(&to)
+            .for_each(|removed| self.value(key, removed.as_str(), "(removed)"));
+        to.difference(&from)
+            .for_each(|added| self.value(key, "(new)", added));
+    }
+
+    /// The variants of a choice have the names that a manifest has for them.
+    fn choice<T: fmt::Debug>(&mut self, key: &str, from: &T, to: &T) {
+        self.value(key, &format!("{from:?}"), &format!("{to:?}"));
+    }
+
+    fn value<T: fmt::Display + PartialEq + ?Sized>(&mut self, key: &str, from: &T, to: &T) {
+        self.0.extend((from != to).then(|| SettingChange {
+            key: key.to_owned(),
+            partition: None,
+            from: from.to_string(),
+            to: to.to_string(),
+        }));
+    }
+}

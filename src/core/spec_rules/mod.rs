@@ -1,0 +1,323 @@
+//! The rules for a desired state that need no look at records or readers: who may declare a topic, what a
+//! storage cannot do, and what changes beside the settings.
+//!
+//! Every planner and every apply, on the engine and on a Kafka cluster, collects [`SpecFacts`] and asks here, so
+//! that a plan cannot approve what an apply rejects.
+mod changes;
+
+pub use changes::{DeclaredPolicies, is_policy_field, policy_changes};
+
+use crate::contract::{DesiredTopic, NotApplied, Outcome, Owner, SettingChange, Verdict};
+use crate::reason::Reason;
+
+/// What stores a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StorageKind {
+    Engine,
+    Kafka,
+}
+
+/// A topic that exists.
+#[derive(Debug, Clone, Copy)]
+pub struct CurrentTopic<'a> {
+    /// The resource that declares it.
+    pub owner: Option<&'a Owner>,
+    /// The deleted resource that it was kept for.
+    pub retained_for: Option<&'a Owner>,
+    pub partitions: i32,
+    /// Replicas of the partition that has fewest; `None` on the engine.
+    pub replicas: Option<i16>,
+    /// What was declared last; `None` where that is not known.
+    pub policies: Option<DeclaredPolicies<'a>>,
+}
+
+/// What the rules need to know of a storage.
+#[derive(Debug, Clone, Copy)]
+pub struct SpecFacts<'a> {
+    /// The topic that the desired state names.
+    pub name: &'a str,
+    pub storage: StorageKind,
+    /// `None` for a topic that would be created.
+    pub current: Option<CurrentTopic<'a>>,
+    /// The topic that the resource has instead of this one.
+    pub owned_instead: Option<&'a str>,
+    /// An existing topic whose name differs only in `.` and `_`.
+    pub collides_with: Option<&'a str>,
+}
+
+/// Why nothing of a desired state can be applied.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum SpecRejection {
+    #[error("{field} is not possible on a Kafka cluster")]
+    EngineOnly { field: String },
+    #[error(
+        "spec.topicName changed from {from} to {to}: a topic cannot be renamed; set it back, or create another Topic"
+    )]
+    Renamed { from: String, to: String },
+    #[error(
+        "topic {name} belongs to Topic {}/{}; delete that one, or choose another spec.topicName",
+        owner.namespace,
+        owner.name
+    )]
+    Owned { name: String, owner: Owner },
+    #[error(
+        "topic {name} was kept when Topic {}/{} was deleted; to take it over with its records, set spec.adopt to true",
+        owner.namespace,
+        owner.name
+    )]
+    Retained { name: String, owner: Owner },
+    #[error(
+        "topic {name} collides with existing topic {other}: they differ only in '.' and '_', which share a metric name"
+    )]
+    Collides { name: String, other: String },
+    #[error("partitionConfig[{partition}]: the topic has {}", partitions_of(*count))]
+    NoSuchPartition { partition: i32, count: i32 },
+    #[error(
+        "spec.replicas is {replicas}, but the number of brokers that are up is {brokers}; set it to at most {brokers}"
+    )]
+    TooFewBrokers { replicas: i16, brokers: usize },
+}
+
+impl SpecRejection {
+    /// The reason of the condition that reports it.
+    pub fn reason(&self) -> Reason {
+        match self {
+            Self::EngineOnly { .. } | Self::TooFewBrokers { .. } => Reason::Unsupported,
+            Self::Renamed { .. } => Reason::Immutable,
+            Self::Owned { .. } | Self::Retained { .. } => Reason::Conflict,
+            Self::Collides { .. } => Reason::NameCollision,
+            Self::NoSuchPartition { .. } => Reason::Invalid,
+        }
+    }
+
+    /// The answer to a plan.
+    pub fn verdict(&self) -> Verdict {
+        Verdict::of(Outcome::Refused, self.reason(), self.to_string())
+    }
+}
+
+impl From<SpecRejection> for NotApplied {
+    fn from(rejection: SpecRejection) -> Self {
+        Self::new(rejection.reason(), rejection.to_string())
+    }
+}
+
+/// What becomes of a desired state, apart from its settings.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Review {
+    /// The number of partitions after the apply. For a new topic that declares none it is 1, which a Kafka
+    /// cluster replaces with its default.
+    pub partitions: i32,
+    /// What changes beside the settings, by its path below `spec`.
+    pub changes: Vec<SettingChange>,
+    /// Parts that stay as they are while the rest is applied.
+    pub not_applied: Vec<NotApplied>,
+    pub warnings: Vec<String>,
+}
+
+impl SpecFacts<'_> {
+    /// Reviews a request to apply `desired`.
+    ///
+    /// # Errors
+    /// The first rule that it breaks, in the order in which a status reports them.
+    pub fn review(&self, desired: &DesiredTopic) -> Result<Review, SpecRejection> {
+        let name = || self.name.to_owned();
+        if let Some(from) = self.owned_instead {
+            let from = from.to_owned();
+            return Err(SpecRejection::Renamed { from, to: name() });
+        }
+        match (&self.current, self.collides_with) {
+            (Some(current), _) => current.check_owner(self.name, desired)?,
+            (None, Some(other)) => {
+                let other = other.to_owned();
+                return Err(SpecRejection::Collides { name: name(), other });
+            }
+            (None, None) => {}
+        }
+        if self.storage == StorageKind::Kafka {
+            check_kafka_support(desired)?;
+        }
+        let now = self.current.map(|current| current.partitions);
+        let partitions = desired.partitions.max(now).unwrap_or(1);
+        check_partition_config(desired, partitions)?;
+        let not_applied = self.current.into_iter().flat_map(|current| {
+            let decrease = partition_decrease(desired.partitions, current.partitions);
+            decrease
+                .into_iter()
+                .chain(replica_change(desired.replicas, current.replicas))
+        });
+        let warnings = single_copy(desired).filter(|_| self.storage == StorageKind::Engine);
+        Ok(Review {
+            partitions,
+            changes: changes::of(self.current.as_ref(), desired),
+            not_applied: not_applied.collect(),
+            warnings: warnings.into_iter().collect(),
+        })
+    }
+
+    /// Reviews a plan, and returns `desired` as the resource itself would request it: a manifest that is only
+    /// planned has no uid, so its owner is known by namespace and name. Without an owner the question is what
+    /// the settings would do, whoever owns the topic.
+    ///
+    /// # Errors
+    /// As [`Self::review`].
+    pub fn preview(&self, desired: &DesiredTopic) -> Result<(Review, DesiredTopic), SpecRejection> {
+        let mut requested = desired.clone();
+        match (
+            &mut requested.owner,
+            self.current.and_then(|current| current.owner),
+        ) {
+            (Some(asking), Some(owner)) if asking.uid.is_empty() && asking.is_namesake_of(owner) => {
+                asking.uid.clone_from(&owner.uid);
+            }
+            (None, Some(owner)) => requested.owner = Some(owner.clone()),
+            _ => {}
+        }
+        if requested.takes_over.as_deref() == Some("") {
+            let former = self.current.and_then(|current| current.retained_for);
+            requested.takes_over = former.map(|former| former.uid.clone());
+        }
+        let review = Review {
+            changes: changes::of(self.current.as_ref(), desired),
+            ..self.review(&requested)?
+        };
+        Ok((review, requested))
+    }
+}
+
+impl CurrentTopic<'_> {
+    /// A topic may be changed by its owner, by a resource that takes it over explicitly, or by one of the name
+    /// that its data was kept for.
+    fn check_owner(&self, name: &str, desired: &DesiredTopic) -> Result<(), SpecRejection> {
+        let takes_over = |owner: &Owner| desired.takes_over.as_deref() == Some(&owner.uid);
+        match (self.owner, self.retained_for, &desired.owner) {
+            (Some(owner), _, Some(asking)) if asking.uid == owner.uid || takes_over(owner) => Ok(()),
+            (Some(owner), _, _) => Err(SpecRejection::Owned {
+                name: name.to_owned(),
+                owner: owner.clone(),
+            }),
+            (None, Some(former), Some(asking)) if !asking.is_namesake_of(former) && !takes_over(former) => {
+                Err(SpecRejection::Retained {
+                    name: name.to_owned(),
+                    owner: former.clone(),
+                })
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Review {
+    /// The answer to a plan, from the verdict on the settings: what an apply would report as a Topic that is
+    /// not ready is a refusal here, with its reason.
+    pub fn planned(self, mut verdict: Verdict) -> Verdict {
+        for part in self.not_applied {
+            if !verdict.not_applied.contains(&part) {
+                verdict.not_applied.push(part);
+            }
+        }
+        if let Some(part) = verdict.not_applied.first()
+            && matches!(verdict.verdict, Outcome::Applied | Outcome::Unchanged)
+        {
+            (verdict.verdict, verdict.reason) = (Outcome::Refused, part.reason);
+            // The guard's sentence would contradict the outcome, unless there are settings that it is about.
+            if verdict.changes.is_empty() {
+                verdict.message.clone_from(&part.message);
+            }
+        }
+        for warning in self.warnings {
+            warn(&mut verdict, warning);
+        }
+        verdict.with_changes(self.changes)
+    }
+}
+
+/// Adds a warning to a verdict and to the end of its message.
+pub fn warn(verdict: &mut Verdict, warning: String) {
+    let message = verdict.message.trim_end_matches('.');
+    let separator = if message.is_empty() { "" } else { ". " };
+    verdict.message = format!("{message}{separator}Warning: {warning}");
+    verdict.warnings.push(warning);
+}
+
+/// The verdict on a topic that does not exist yet; `partitions` is `None` for a cluster's default.
+pub fn would_be_created(name: &str, partitions: Option<i32>) -> Verdict {
+    let count = partitions.map_or_else(|| "the default number of partitions".to_owned(), partitions_of);
+    let message = format!("{name}: topic would be created with {count}");
+    Verdict::of(Outcome::Applied, Reason::Applied, message)
+}
+
+fn partitions_of(count: i32) -> String {
+    format!("{count} partition{}", if count == 1 { "" } else { "s" })
+}
+
+/// Rejects what only the engine can do.
+///
+/// # Errors
+/// The first such field.
+pub fn check_kafka_support(desired: &DesiredTopic) -> Result<(), SpecRejection> {
+    let own_key = desired.config.keys().find(|key| key.starts_with("tidemark."));
+    let field = match own_key {
+        _ if !desired.partition_config.is_empty() => "partitionConfig",
+        Some(key) => key,
+        None if !desired.access.is_empty() => "access",
+        None => return Ok(()),
+    };
+    let field = field.to_owned();
+    Err(SpecRejection::EngineOnly { field })
+}
+
+/// Checks that a topic of `count` partitions has all that `partitionConfig` names.
+///
+/// # Errors
+/// The first partition that it does not have.
+pub fn check_partition_config(desired: &DesiredTopic, count: i32) -> Result<(), SpecRejection> {
+    let named = desired.partition_config.iter().map(|entry| entry.partition);
+    match named.filter(|partition| *partition >= count).min() {
+        Some(partition) => Err(SpecRejection::NoSuchPartition { partition, count }),
+        None => Ok(()),
+    }
+}
+
+/// Checks that `brokers` can hold the replicas of a new topic. Only for a cluster that cannot be asked: one may
+/// also place replicas on brokers that are down.
+///
+/// # Errors
+/// There are too few.
+pub fn check_brokers(desired: &DesiredTopic, brokers: usize) -> Result<(), SpecRejection> {
+    match desired.replicas {
+        Some(replicas) if usize::try_from(replicas).is_ok_and(|replicas| replicas > brokers) => {
+            Err(SpecRejection::TooFewBrokers { replicas, brokers })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Why a topic of `count` partitions cannot have the declared number; `None` if it can.
+pub fn partition_decrease(declared: Option<i32>, count: i32) -> Option<NotApplied> {
+    let declared = declared.filter(|declared| *declared < count)?;
+    let message = format!(
+        "spec.partitions is {declared}, the topic has {count}: partitions cannot be removed; set spec.partitions to {count}"
+    );
+    Some(NotApplied::new(Reason::PartitionDecrease, message))
+}
+
+/// Why a topic of a Kafka cluster does not get the declared number of replicas; `None` if it has it.
+pub fn replica_change(declared: Option<i16>, count: Option<i16>) -> Option<NotApplied> {
+    let (declared, count) = declared
+        .zip(count)
+        .filter(|(declared, count)| declared != count)?;
+    let message = format!(
+        "spec.replicas is {declared}, the topic has {count}: Tidemark does not move replicas; reassign them with \
+         kafka-reassign-partitions.sh, or set spec.replicas to {count}"
+    );
+    Some(NotApplied::new(Reason::Unsupported, message))
+}
+
+/// The warning about replicas that are declared for the engine.
+pub fn single_copy(desired: &DesiredTopic) -> Option<String> {
+    let replicas = desired.replicas.filter(|replicas| *replicas > 1)?;
+    Some(format!(
+        "spec.replicas is {replicas}, but the engine keeps one copy of each record"
+    ))
+}

@@ -1,0 +1,283 @@
+//! The plan of a whole desired state on a Kafka cluster: the rules of the spec, the brokers' own validation and
+//! the guard's check, as one verdict. The command line, the operator and the console all ask here.
+use std::sync::Arc;
+
+use tidemark_core::contract::{DesiredTopic, NotApplied, Outcome, ReadersPolicy, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+use tidemark_core::spec_rules::{self, CurrentTopic, DeclaredPolicies, Review, SpecFacts, StorageKind};
+use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
+use tidemark_protocol::error_code::ErrorCode;
+
+use crate::apply::change::overrides;
+use crate::apply::managed::ManagedTopic;
+use crate::apply::steps::edits;
+use crate::client::{ClusterClient, ClusterError, TopicMetadata};
+use crate::{CheckedChange, ClusterState, PlanError, check};
+
+/// What is known of a topic beside what its cluster stores.
+#[derive(Debug, Clone, Copy)]
+pub struct KnownSpec<'a> {
+    /// Its owner, the keys that the owner has set, and its policies.
+    pub managed: &'a ManagedTopic,
+    /// Whether those policies are the ones that were declared last, and not merely the defaults.
+    pub has_policies: bool,
+    /// Whether an apply removes every override that it does not name, as Strimzi's operator does.
+    pub removes_others: bool,
+    /// The topic that the resource named before, if that was another one.
+    pub renamed_from: Option<&'a str>,
+}
+
+impl<'a> KnownSpec<'a> {
+    /// Of a topic as Tidemark has stored it.
+    pub fn of(managed: &'a ManagedTopic) -> Self {
+        Self {
+            managed,
+            has_policies: true,
+            removes_others: false,
+            renamed_from: None,
+        }
+    }
+
+    fn facts(self, state: &ClusterState, topic: &'a str) -> SpecFacts<'a> {
+        let managed = self.managed;
+        let metadata = state.topics.get(topic).and_then(|found| found.as_ref().ok());
+        let current = metadata.map(|metadata| CurrentTopic {
+            owner: managed.owner.as_ref(),
+            retained_for: managed.retained_for.as_ref(),
+            partitions: i32::try_from(metadata.partitions.len()).unwrap_or(i32::MAX),
+            replicas: replicas(metadata),
+            policies: self.has_policies.then_some(DeclaredPolicies {
+                readers: &managed.readers,
+                deletion_policy: managed.deletion_policy,
+                access: &[],
+            }),
+        });
+        SpecFacts {
+            name: topic,
+            storage: StorageKind::Kafka,
+            current,
+            owned_instead: self.renamed_from.filter(|before| !is_missing(state, before)),
+            // The brokers know all names.
+            collides_with: None,
+        }
+    }
+}
+
+/// The replicas of the partition that has fewest; one that is being moved has more for a while.
+pub fn replicas(metadata: &TopicMetadata) -> Option<i16> {
+    let counts = metadata
+        .partitions
+        .values()
+        .map(|partition| partition.replicas.len());
+    i16::try_from(counts.min()?).ok()
+}
+
+/// Whether the cluster has no such topic. One that cannot be looked up is not missing.
+pub fn is_missing(state: &ClusterState, topic: &str) -> bool {
+    let is_unknown = |error: &ClusterError| error.code() == Some(ErrorCode::UnknownTopicOrPartition);
+    let found = state.topics.get(topic);
+    found.is_none_or(|found| found.as_ref().is_err_and(is_unknown))
+}
+
+/// Reviews a request to apply `desired` to a topic that `state` has, or is known to lack.
+///
+/// # Errors
+/// Why nothing of it is to be applied.
+pub fn review(
+    state: &ClusterState,
+    topic: &str,
+    managed: &ManagedTopic,
+    desired: &DesiredTopic,
+) -> Result<Review, NotApplied> {
+    Ok(KnownSpec::of(managed).facts(state, topic).review(desired)?)
+}
+
+/// Plans on one poll of a cluster, and changes nothing.
+#[derive(Debug)]
+pub struct TopicPlanner<'a, C> {
+    pub client: &'a C,
+    /// A poll that has the topics that are planned.
+    pub state: &'a ClusterState,
+    /// The time of the check, ms since 1970.
+    pub now_ms: i64,
+}
+
+impl<C: ClusterClient> TopicPlanner<'_, C> {
+    /// All that an apply of `desired` to a managed topic would report.
+    ///
+    /// # Errors
+    /// A value is invalid, or a broker that has to be asked does not answer.
+    pub async fn plan(
+        &self,
+        topic: &Arc<str>,
+        managed: &ManagedTopic,
+        desired: &DesiredTopic,
+    ) -> Result<Verdict, PlanError> {
+        self.plan_known(topic, KnownSpec::of(managed), desired).await
+    }
+
+    /// The same for a topic that is known otherwise, such as from an earlier manifest.
+    ///
+    /// # Errors
+    /// As [`Self::plan`].
+    pub async fn plan_known(
+        &self,
+        topic: &Arc<str>,
+        known: KnownSpec<'_>,
+        desired: &DesiredTopic,
+    ) -> Result<Verdict, PlanError> {
+        let exists = !is_missing(self.state, topic);
+        if let (true, Some(Err(error))) = (exists, self.state.topics.get(topic)) {
+            return Err(PlanError::Topic(topic.to_string(), error.clone()));
+        }
+        let review = match known.facts(self.state, topic).preview(desired) {
+            Ok((review, _)) => review,
+            Err(rejection) => return Ok(rejection.verdict()),
+        };
+        if !exists {
+            return Ok(review.planned(self.creation(topic, desired).await));
+        }
+        let before = self.overrides(topic).await?;
+        let after = if known.removes_others {
+            desired.config.clone()
+        } else if known.managed.owner.is_some() {
+            known.managed.overrides_after(&before, &desired.config)
+        } else {
+            // Adopting a topic removes no setting.
+            before.clone().into_iter().chain(desired.config.clone()).collect()
+        };
+        let verdict = self
+            .change(topic, &edits(&before, &after), &desired.readers)
+            .await?;
+        Ok(review.planned(verdict))
+    }
+
+    /// The verdict on the deletion of a topic.
+    ///
+    /// # Errors
+    /// A broker that has to be asked does not answer.
+    pub async fn deletion(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Result<Verdict, PlanError> {
+        if is_missing(self.state, topic) {
+            let message = format!("there is no topic {topic}");
+            return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
+        }
+        self.check(topic, CheckedChange::Deletion, policy).await
+    }
+
+    async fn check(
+        &self,
+        topic: &Arc<str>,
+        change: CheckedChange<'_>,
+        policy: &ReadersPolicy,
+    ) -> Result<Verdict, PlanError> {
+        check(self.client, self.state, (topic, change), policy, self.now_ms).await
+    }
+
+    /// The settings that a topic has of its own, from the first broker that answers.
+    async fn overrides(&self, topic: &str) -> Result<Overrides, PlanError> {
+        let failed = |error| PlanError::Topic(topic.to_owned(), error);
+        let resource = [ConfigResource::Topic(topic.to_owned())];
+        let mut last_error = ClusterError::from(ErrorCode::LeaderNotAvailable);
+        for broker in &self.state.cluster.brokers {
+            match self.client.settings(broker.id, &resource, &[]).await {
+                Ok(mut answers) => {
+                    let settings = answers.pop().unwrap_or(Err(last_error));
+                    return Ok(overrides(&settings.map_err(failed)?));
+                }
+                Err(error) => last_error = error,
+            }
+        }
+        Err(failed(last_error))
+    }
+
+    async fn creation(&self, topic: &str, desired: &DesiredTopic) -> Verdict {
+        let config = desired.config.iter();
+        let new = NewTopic {
+            name: topic.to_owned(),
+            partitions: desired.partitions,
+            config: config
+                .map(|(key, value)| (key.clone(), Some(value.clone())))
+                .collect(),
+            made_by: None,
+        };
+        let mut verdict = spec_rules::would_be_created(topic, desired.partitions);
+        match std::future::ready(Ok::<_, ClusterError>(drop(new))).await {
+            Ok(()) => {}
+            Err(error) if is_rejection(&error) => {
+                verdict.refuse(Reason::Unsupported, rejected(topic, &error))
+            }
+            Err(error) => {
+                if let Err(rejection) = spec_rules::check_brokers(desired, self.state.cluster.brokers.len()) {
+                    return rejection.verdict();
+                }
+                verdict.add_not_checked(not_validated(&error, "Create"));
+            }
+        }
+        verdict
+    }
+
+    async fn change(
+        &self,
+        topic: &Arc<str>,
+        edits: &[ConfigEdit],
+        policy: &ReadersPolicy,
+    ) -> Result<Verdict, PlanError> {
+        let validated = match edits {
+            [] => Ok(()),
+            _ => self.client.alter_topic(topic, edits, true).await,
+        };
+        let checked = self.check(topic, CheckedChange::Proposed(edits), policy).await;
+        // A policy of the brokers may be another guard, and the verdict of this one says more.
+        let is_blocked = checked
+            .as_ref()
+            .is_ok_and(|verdict| verdict.verdict == Outcome::Refused);
+        if let Err(error) = &validated
+            && is_rejection(error)
+            && !(is_blocked && error.code() == Some(ErrorCode::PolicyViolation))
+        {
+            return Ok(Verdict {
+                changes: checked.map(|verdict| verdict.changes).unwrap_or_default(),
+                ..Verdict::of(Outcome::Refused, Reason::Unsupported, rejected(topic, error))
+            });
+        }
+        let mut verdict = checked?;
+        if let (Err(error), Outcome::Applied) = (&validated, verdict.verdict) {
+            verdict.add_not_checked(not_validated(error, "AlterConfigs"));
+        }
+        if verdict.reason == Reason::SlowReader && policy.clamps() {
+            (verdict.verdict, verdict.reason) = (Outcome::Clamped, Reason::Clamped);
+            verdict
+                .message
+                .insert_str(0, "would be applied as far as readers allow. ");
+        }
+        Ok(verdict)
+    }
+}
+
+/// Whether the brokers have judged a request and will never take it.
+fn is_rejection(error: &ClusterError) -> bool {
+    matches!(
+        error.code(),
+        Some(
+            ErrorCode::PolicyViolation
+                | ErrorCode::InvalidConfig
+                | ErrorCode::InvalidRequest
+                | ErrorCode::InvalidPartitions
+                | ErrorCode::InvalidReplicationFactor
+                | ErrorCode::InvalidTopicException
+        )
+    )
+}
+
+fn rejected(topic: &str, error: &ClusterError) -> String {
+    format!("{topic}: the Kafka cluster rejects it: {error}")
+}
+
+fn not_validated(error: &ClusterError, operation: &str) -> String {
+    if error.is_denied() {
+        format!("whether the brokers accept these settings, which takes {operation} on the topic")
+    } else {
+        format!("whether the brokers accept these settings: {error}")
+    }
+}

@@ -1,0 +1,158 @@
+//! The verdict on a manifest from a Kafka cluster and from its earlier version alone, without what an operator
+//! has stored: for `tidemark plan --kafka`, and for resources that another operator applies.
+use std::sync::Arc;
+
+use tidemark_core::contract::{DesiredTopic, Outcome, ProblemCode, ReadersPolicy, Verdict, WhenNone};
+use tidemark_core::reason::Reason;
+use tidemark_core::spec_rules::{self, DeclaredPolicies};
+use tidemark_kafka::PlanError;
+use tidemark_kafka::apply::managed::ManagedTopic;
+use tidemark_kafka::client::ClusterClient;
+use tidemark_kafka::planned::{KnownSpec, TopicPlanner};
+
+use crate::backend::storage::StorageError;
+use crate::plan::blocked_by_error;
+use crate::preview;
+use crate::resource::topic::Topic;
+
+/// One version of a manifest.
+#[derive(Debug, Clone, Copy)]
+pub struct ManifestVersion<'a> {
+    pub topic: &'a Topic,
+    /// What it asks for.
+    pub desired: &'a DesiredTopic,
+}
+
+/// A manifest before its change.
+#[derive(Debug, Clone, Copy)]
+pub enum EarlierManifest<'a> {
+    Unknown,
+    /// There was none.
+    Absent,
+    Was(ManifestVersion<'a>),
+}
+
+/// A manifest that is applied to a Kafka cluster.
+#[derive(Debug, Clone, Copy)]
+pub struct AppliedManifest<'a> {
+    pub now: ManifestVersion<'a>,
+    pub earlier: EarlierManifest<'a>,
+    /// Whether what applies it removes every setting that it does not name, as Strimzi's operator does.
+    pub removes_others: bool,
+}
+
+impl ManifestVersion<'_> {
+    /// Readers of a cluster can be invisible, so there may be some although none is known.
+    fn readers(&self) -> ReadersPolicy {
+        let declared = self.topic.spec.readers.as_ref();
+        ReadersPolicy {
+            when_none: declared
+                .and_then(|readers| readers.when_none)
+                .unwrap_or(WhenNone::Refuse),
+            ..self.desired.readers.clone()
+        }
+    }
+
+    /// What an operator would have stored after applying it.
+    fn applied(&self) -> ManagedTopic {
+        ManagedTopic {
+            owner: self.desired.owner.clone(),
+            readers: self.readers(),
+            deletion_policy: self.desired.deletion_policy,
+            owned_keys: self.desired.config.keys().cloned().collect(),
+            ..ManagedTopic::default()
+        }
+    }
+}
+
+/// The policy of a topic on a Kafka cluster that declares none.
+pub fn default_readers() -> ReadersPolicy {
+    ReadersPolicy {
+        when_none: WhenNone::Refuse,
+        ..ReadersPolicy::default()
+    }
+}
+
+/// The verdict on a manifest that is applied. What would be a condition of its Topic is a verdict.
+///
+/// # Errors
+/// The cluster cannot be asked.
+pub async fn declared<C: ClusterClient>(
+    planner: &TopicPlanner<'_, C>,
+    manifest: AppliedManifest<'_>,
+) -> Result<Verdict, StorageError> {
+    let AppliedManifest { now, earlier, .. } = manifest;
+    let name = now.topic.topic_name();
+    let desired = DesiredTopic {
+        readers: now.readers(),
+        ..now.desired.clone()
+    };
+    let (managed, earlier_name) = match earlier {
+        EarlierManifest::Was(earlier) => (earlier.applied(), earlier.topic.topic_name()),
+        EarlierManifest::Unknown | EarlierManifest::Absent => {
+            let managed = ManagedTopic {
+                readers: default_readers(),
+                ..ManagedTopic::default()
+            };
+            (managed, name)
+        }
+    };
+    let known = KnownSpec {
+        managed: &managed,
+        has_policies: !matches!(earlier, EarlierManifest::Unknown),
+        removes_others: manifest.removes_others,
+        renamed_from: (earlier_name != name).then_some(earlier_name),
+    };
+    let verdict = planner.plan_known(&Arc::from(name), known, &desired).await;
+    let mut verdict = preview::if_paused(now.topic, verdict.or_else(condition)?);
+    if !known.has_policies && !manifest.removes_others && !verdict.topic_id.is_empty() {
+        note_policies(&mut verdict, &managed, &desired);
+    }
+    Ok(verdict)
+}
+
+/// The verdict on the deletion of the topic of a manifest.
+///
+/// # Errors
+/// The cluster cannot be asked.
+pub async fn deleted<C: ClusterClient>(
+    planner: &TopicPlanner<'_, C>,
+    manifest: ManifestVersion<'_>,
+) -> Result<Verdict, StorageError> {
+    let topic = Arc::from(manifest.topic.topic_name());
+    planner
+        .deletion(&topic, &manifest.readers())
+        .await
+        .or_else(condition)
+}
+
+/// Names the policies that are not the defaults: the cluster does not store them, so they may be new.
+fn note_policies(verdict: &mut Verdict, defaults: &ManagedTopic, desired: &DesiredTopic) {
+    let defaults = DeclaredPolicies {
+        readers: &defaults.readers,
+        deletion_policy: defaults.deletion_policy,
+        access: &[],
+    };
+    let changes = spec_rules::policy_changes(defaults, desired);
+    let fields = changes
+        .iter()
+        .map(|change| format!("{}: {}", change.key, change.to));
+    let fields = fields.collect::<Vec<_>>().join(", ");
+    if !fields.is_empty() && verdict.verdict == Outcome::Unchanged {
+        verdict.add_not_checked(format!(
+            "whether these fields are new, which a Kafka cluster does not store and --base shows: {fields}"
+        ));
+    }
+}
+
+/// An error that the operator would report as a condition of one Topic.
+fn condition(error: PlanError) -> Result<Verdict, StorageError> {
+    let error = StorageError::from(error);
+    let reason = match error.code() {
+        Some(ProblemCode::Invalid) => Reason::Invalid,
+        _ if blocked_by_error(&error).reason == Reason::Unsupported => Reason::Unsupported,
+        // Also a missing permission: the operator has credentials of its own.
+        _ => return Err(error),
+    };
+    Ok(Verdict::of(Outcome::Refused, reason, error.to_string()))
+}
