@@ -13,6 +13,7 @@ pub mod note;
 pub mod reason;
 pub mod retention;
 pub mod settings;
+pub mod spec_rules;
 pub mod suggestions;
 pub mod telemetry;
 pub mod units;

@@ -15,11 +15,13 @@ use tidemark_broker::groups::Groups;
 use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_broker::groups::config::GroupConfig;
 use tidemark_broker::groups::topics::TopicImage;
-use tidemark_core::contract::{DesiredTopic, Outcome, Verdict};
+use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, PartitionConfig, ReadersPolicy, Verdict};
 use tidemark_core::names::collide;
 use tidemark_core::retention::{
-    CheckPeriod, PartitionView, ProjectedPartition, Proposed, Rules, SegmentProfile, check_readers,
+    self, CheckPeriod, Decision, PartitionView, ProjectedPartition, Proposed, Rules, SegmentProfile,
+    check_readers,
 };
+use tidemark_core::spec_rules::SpecFacts;
 use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_log::error::LogError;
 use tidemark_log::fs::files::{DiskFiles, Files};
@@ -29,7 +31,7 @@ use tidemark_log::inspect::{Depth, partition, plan};
 use tidemark_log::store::{Store, StoreError, Table};
 use uuid::Uuid;
 
-use crate::guard::{declare, planned, spec_changes};
+use crate::guard::{declare, planned};
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectoryError;
 use crate::state::log_starts::DurableLogStarts;
@@ -148,24 +150,28 @@ impl AtRest {
     /// # Errors
     /// An invalid setting, or a log that cannot be read.
     pub fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, OfflineError> {
-        if let Some(verdict) = planned::renamed(self.records.values(), topic, desired.owner.as_ref()) {
-            return Ok(verdict);
-        }
-        let others = spec_changes::of(self.records.get(topic), desired);
-        let Some(record) = self.records.get(topic) else {
-            if let Some(other) = self.records.keys().find(|other| collide(topic, other)) {
-                let (name, other) = (topic.to_owned(), other.clone());
-                return Ok(planned::verdict(Err(Refusal::NameCollision { name, other }))?);
-            }
-            let partitions = desired.partitions.unwrap_or(1);
-            let record = TopicRecord::new(topic, Uuid::nil(), partitions, Layers::default(), 0);
-            return Ok(declare::would_be_created(&record).with_changes(others));
+        let record = self.records.get(topic);
+        let collision = || {
+            self.records
+                .keys()
+                .map(String::as_str)
+                .find(|other| collide(topic, other))
         };
-        let desired = &planned::as_requested(Some(record), desired);
-        if let Err(refusal) = declare::check_owner(record, desired) {
-            return Ok(planned::verdict(Err(refusal))?);
-        }
-        let proposed = declare::target(desired)?.layers(&record.layers.engine_defaults);
+        let facts = SpecFacts {
+            owned_instead: planned::owned_instead(self.records.values(), record, desired.owner.as_ref()),
+            collides_with: record.map_or_else(collision, |_| None),
+            ..planned::facts(topic, record)
+        };
+        let review = match facts.preview(desired) {
+            Ok((review, _)) => review,
+            Err(rejection) => return Ok(planned::rejected(rejection)?),
+        };
+        let target = declare::target(desired)?;
+        let Some(record) = record else {
+            let record = TopicRecord::new(topic, Uuid::nil(), review.partitions, Layers::default(), 0);
+            return Ok(review.planned(declare::would_be_created(&record)));
+        };
+        let proposed = target.layers(&record.layers.engine_defaults);
         let now_ms = self.clock.wall_ms();
         let period = CheckPeriod {
             now_ms,
@@ -179,14 +185,13 @@ impl AtRest {
         let mut reports = BTreeMap::new();
         for number in 0..record.partitions {
             let report = self.inspect(topic, number)?;
-            projections.push(projection(baseline, &proposed, number, &report, period)?);
+            let project = |view: &PartitionView<'_>| ProjectedPartition::of(view, period);
+            projections.push(with_view(baseline, &proposed, number, &report, project)?);
             reports.insert(number, report);
         }
         let readers = self.groups.readers(topic, record.id, record.partitions);
-        let guard_verdict = check_readers(&projections, &readers, &desired.readers, &mut |number, range| {
-            reports.get(&number).and_then(|report| last_data(report, &range))
-        })
-        .on(topic);
+        let mut last_data = |number: i32, range: Range<i64>| last_data(reports.get(&number)?, &range);
+        let guard_verdict = check_readers(&projections, &readers, &desired.readers, &mut last_data).on(topic);
         let mut verdict = guard_verdict.verdict();
         for (reader, risk) in verdict.readers_at_risk.iter_mut().zip(&guard_verdict.at_risk) {
             let unread = reports
@@ -199,10 +204,38 @@ impl AtRest {
         }
         record.describe(&mut verdict);
         verdict.changes = record.layers.changes_to(&proposed);
-        if desired.partitions.is_some_and(|count| count < record.partitions) {
-            verdict.not_applied.push(declare::partition_decrease(record));
+        let clamping = ReadersPolicy {
+            on_loss: OnLoss::Clamp,
+            ..desired.readers.clone()
+        };
+        let clamp = check_readers(&projections, &readers, &clamping, &mut last_data);
+        if clamp.decision == Decision::Clamp {
+            let clamped = clamp.blocked.iter().filter_map(|blocked| {
+                let (number, slowest) = (blocked.partition, blocked.slowest);
+                let clamp =
+                    |view: &PartitionView<'_>| retention::clamp(view, slowest, period, &mut last_data);
+                let clamped = with_view(baseline, &proposed, number, reports.get(&number)?, clamp).ok()??;
+                Some((number, clamped.rules))
+            });
+            verdict.lowest_safe = planned::lowest_safe(&proposed, clamped.collect());
         }
-        Ok(planned::verdict(Ok(verdict.with_changes(others)))?)
+        Ok(review.planned(verdict))
+    }
+
+    /// The state that a topic has, as a desired state without an owner.
+    pub fn declared_state(&self, topic: &str) -> Option<DesiredTopic> {
+        let record = self.records.get(topic)?;
+        let partitions = record.layers.partition_config.clone().into_iter();
+        Some(DesiredTopic {
+            config: record.layers.config.clone(),
+            partition_config: partitions
+                .map(|(partition, config)| PartitionConfig { partition, config })
+                .collect(),
+            readers: record.readers.clone(),
+            access: record.access.clone(),
+            deletion_policy: record.deletion_policy,
+            ..DesiredTopic::default()
+        })
     }
 
     fn inspect(&self, topic: &str, number: i32) -> Result<PartitionReport, OfflineError> {
@@ -247,13 +280,14 @@ fn lock(data: &Path) -> Result<Option<fs::File>, OfflineError> {
     }
 }
 
-fn projection(
+/// Calls `use_view` with a partition as the guard sees it.
+fn with_view<T>(
     baseline: &Layers,
     proposed: &Layers,
     number: i32,
     report: &PartitionReport,
-    period: CheckPeriod,
-) -> Result<ProjectedPartition, Refusal> {
+    use_view: impl FnOnce(&PartitionView<'_>) -> T,
+) -> Result<T, Refusal> {
     let rules = |layers: &Layers| {
         layers
             .settings(number)
@@ -276,7 +310,7 @@ fn projection(
         in_force: rules(baseline)?,
         proposed: Proposed::Rules(rules(proposed)?),
     };
-    Ok(ProjectedPartition::of(&view, period))
+    Ok(use_view(&view))
 }
 
 /// Offset of the last record within `range` that is no transaction marker.

@@ -10,6 +10,7 @@ use tidemark_core::contract::{
     Verdict,
 };
 use tidemark_core::reason::{Progress, Reason};
+use tidemark_core::spec_rules;
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 
@@ -362,7 +363,10 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
     let failed = [retention, storage]
         .into_iter()
         .find(|finding| finding.state != ConditionStatus::True);
-    if let (None, Some(part)) = (failed, partitions_not_applied(facts)) {
+    if let (None, Some(part)) = (
+        failed,
+        partitions_not_applied(facts).or_else(|| replicas_not_applied(facts)),
+    ) {
         return Finding::new(
             READY,
             ConditionStatus::False,
@@ -395,15 +399,26 @@ fn partitions_not_applied(facts: &Facts<'_>) -> Option<NotApplied> {
     })
 }
 
+fn replicas_not_applied(facts: &Facts<'_>) -> Option<NotApplied> {
+    spec_rules::replica_change(
+        facts.plan.desired.as_ref()?.replicas,
+        facts.after.topic()?.replicas,
+    )
+}
+
 fn retention(facts: &Facts<'_>) -> Finding {
     let (state, reason, message) = retention_applied(facts);
     let message = facts.topic.without_name(&message);
     // Without a full stop, as in `Ready`.
     let mut message = message.trim_end_matches('.').to_owned();
     if let Some(desired) = &facts.plan.desired
+        && let Some(found) = facts.after.topic()
         && state != ConditionStatus::Unknown
     {
-        message.push_str(&notes::appended(facts.topic, desired));
+        message.push_str(&notes::appended(
+            notes::storage_of(facts.topic, Some(found)),
+            desired,
+        ));
     }
     Finding::new(RETENTION_APPLIED, state, reason, message)
 }

@@ -31,10 +31,6 @@ pub struct Declared {
     pub setting_lines: BTreeMap<String, usize>,
     /// Whether what applies it removes every setting that it does not name, as Strimzi's operator does.
     pub removes_others: bool,
-    /// Settings that the manifest named before the change and no longer does.
-    pub removed_keys: Vec<String>,
-    /// The topic that the manifest named before the change, if that was another one.
-    pub renamed_from: Option<String>,
 }
 
 /// Why a manifest, or a Topic in it, has no verdict.
@@ -140,18 +136,6 @@ fn text(file: &Path) -> io::Result<String> {
 }
 
 impl Read {
-    /// Finds the settings and the topic name that each Topic had in `base` only.
-    pub fn compare_with(&mut self, base: &BTreeMap<Key, Declared>) {
-        for (key, declared) in &mut self.topics {
-            let Some(before) = base.get(key) else { continue };
-            let name = before.topic.topic_name();
-            declared.renamed_from = (name != declared.topic.topic_name()).then(|| name.to_owned());
-            let before = before.desired.config.keys();
-            let removed = before.filter(|key| !declared.desired.config.contains_key(*key));
-            declared.removed_keys = removed.cloned().collect();
-        }
-    }
-
     /// Reports the Topics that are removed and were invalid in `base`: what their deletion does is unknown.
     pub fn check_removed(&mut self, base: &Self) {
         // So is which Topics an unreadable file had.
@@ -199,8 +183,6 @@ impl Read {
                         file: file.to_owned(),
                         line,
                         removes_others,
-                        removed_keys: Vec::new(),
-                        renamed_from: None,
                     };
                     self.topics.insert(key, declared);
                 }

@@ -3,16 +3,15 @@ use std::collections::BTreeMap;
 
 use tidemark_core::access;
 use tidemark_core::access::AccessRule;
-use tidemark_core::contract::{DesiredTopic, NotApplied, Outcome, Owner, PartitionConfig, Verdict};
-use tidemark_core::reason::Reason;
+use tidemark_core::contract::{DesiredTopic, NotApplied, PartitionConfig, Verdict};
 use tidemark_core::settings::Overrides;
+use tidemark_core::spec_rules;
 
 use crate::guard::decide::DeclaredTopic;
 use crate::guard::pending::Target;
 use crate::refusal::Refusal;
 use crate::topics::alter;
 use crate::topics::record::TopicRecord;
-use crate::topics::registry::partitions_of;
 
 /// The settings of a desired state.
 ///
@@ -74,64 +73,9 @@ fn partition_overrides(partitions: &[PartitionConfig]) -> Result<BTreeMap<i32, O
     Ok(checked)
 }
 
-/// Checks that a topic of `partitions` partitions has all that the settings name.
-///
-/// # Errors
-/// The first partition that it does not have.
-pub(crate) fn check_partitions(target: &Target, partitions: i32) -> Result<(), Refusal> {
-    let Target::Settings { partition_config, .. } = target else {
-        return Ok(());
-    };
-    match partition_config
-        .keys()
-        .find(|partition| **partition >= partitions)
-    {
-        Some(beyond) => Err(Refusal::InvalidConfig {
-            field: format!("partitionConfig[{beyond}]"),
-            message: format!("the topic has {partitions} partitions"),
-        }),
-        None => Ok(()),
-    }
-}
-
-/// Checks that the resource that asks may change the topic: its owner, one that takes it over explicitly, or
-/// one of the name that its data was kept for.
-///
-/// # Errors
-/// [`Refusal::Conflict`] with the owner.
-pub(crate) fn check_owner(record: &TopicRecord, desired: &DesiredTopic) -> Result<(), Refusal> {
-    let takes_over = |owner: &Owner| desired.takes_over.as_deref() == Some(&owner.uid);
-    let owner = match (&record.owner, &record.retained_for, &desired.owner) {
-        (Some(owner), _, Some(asking)) if asking.uid == owner.uid || takes_over(owner) => return Ok(()),
-        (Some(owner), _, _) => owner,
-        (None, Some(former), Some(asking)) if !(asking.is_namesake_of(former) || takes_over(former)) => {
-            former
-        }
-        _ => return Ok(()),
-    };
-    Err(Refusal::Conflict {
-        name: record.name.clone(),
-        owner: owner.clone(),
-    })
-}
-
-/// What becomes of fewer partitions than there are.
-pub(crate) fn partition_decrease(record: &TopicRecord) -> NotApplied {
-    NotApplied {
-        reason: Reason::PartitionDecrease,
-        message: format!(
-            "The topic {} has {}, and partitions are never removed: their records would be lost.",
-            record.name,
-            partitions_of(record.partitions)
-        ),
-    }
-}
-
 /// The answer to the plan of a topic that does not exist.
 pub(crate) fn would_be_created(record: &TopicRecord) -> Verdict {
-    let count = partitions_of(record.partitions);
-    let message = format!("{}: topic would be created with {count}", record.name);
-    let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);
+    let mut verdict = spec_rules::would_be_created(&record.name, Some(record.partitions));
     record.describe(&mut verdict);
     verdict.topic_id.clear();
     verdict

@@ -22,7 +22,6 @@ mod movers;
 pub mod pending;
 pub(crate) mod pending_runner;
 pub(crate) mod planned;
-pub(crate) mod spec_changes;
 
 use std::sync::Arc;
 
@@ -39,6 +38,8 @@ use tidemark_core::contract::{
     ReadersPolicy, Verdict,
 };
 use tidemark_core::reason::Reason;
+use tidemark_core::retention::Decision;
+use tidemark_core::spec_rules::{self, Review, SpecFacts};
 use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_log::delete::HIGH_WATERMARK;
@@ -161,14 +162,18 @@ impl Guard {
     /// The desired state is invalid, or storage cannot answer.
     pub fn plan(&self, name: &str, desired: &DesiredTopic, query: PlanQuery) -> Result<Verdict, Refusal> {
         let topics = self.topics.catalog.snapshot();
-        let records = topics.iter().map(|topic| &topic.record);
-        if let Some(verdict) = planned::renamed(records, name, desired.owner.as_ref()) {
-            return Ok(verdict);
-        }
         let record = topics.by_name(name).map(|topic| &topic.record);
-        let others = spec_changes::of(record, desired);
-        let desired = planned::as_requested(record, desired);
-        let mut verdict = planned::verdict(self.declare(name, &desired, Some(query)))?;
+        let records = topics.iter().map(|topic| &topic.record);
+        let facts = SpecFacts {
+            owned_instead: planned::owned_instead(records, record, desired.owner.as_ref()),
+            collides_with: record.map_or_else(|| topics.colliding(name), |_| None),
+            ..planned::facts(name, record)
+        };
+        let (review, desired) = match facts.preview(desired) {
+            Ok(previewed) => previewed,
+            Err(rejection) => return planned::rejected(rejection),
+        };
+        let mut verdict = self.declare(name, &desired, Some(query))?;
         if let Some(topic) = topics.by_name(name) {
             let layers = declare::target(&desired)?.layers(&self.config.defaults);
             verdict.changes = topic.record.layers.changes_to(&layers);
@@ -180,10 +185,12 @@ impl Guard {
                 let clamp = self
                     .checker
                     .check_from(query.at_ms, topic, Proposal::Settings(&layers), &policy);
-                verdict.lowest_safe = planned::lowest_safe(&layers, &clamp);
+                if clamp.decision() == Decision::Clamp {
+                    verdict.lowest_safe = planned::lowest_safe(&layers, clamp.clamped_rules());
+                }
             }
         }
-        Ok(verdict.with_changes(others))
+        Ok(review.planned(verdict))
     }
 
     fn declare(&self, name: &str, spec: &DesiredTopic, plan: Option<PlanQuery>) -> Result<Verdict, Refusal> {
@@ -192,12 +199,12 @@ impl Guard {
             return self.create(&lock, name, spec, plan.is_some());
         };
         let target = declare::target(spec)?;
-        declare::check_owner(&topic.record, spec)?;
+        let review = planned::facts(name, Some(&topic.record)).review(spec)?;
         if let Some(answer) = topic.record.stale_answer(&spec.request_id) {
             return Ok(answer.clone());
         }
-        let (partitions, not_applied) = self.check_growth(&lock, &topic, spec.partitions)?;
-        declare::check_partitions(&target, partitions)?;
+        let (partitions, not_applied) = self.check_growth(&lock, &topic, review)?;
+        spec_rules::check_partition_config(spec, partitions)?;
         let topic = self.grow(&lock, topic, partitions, plan.is_some())?;
         let declaration = declare::declaration(spec, target, &self.config.defaults, not_applied);
         self.change_or_plan(&lock, &topic, Change::Declare(Box::new(declaration)), plan)
@@ -212,9 +219,8 @@ impl Guard {
     ) -> Result<Verdict, Refusal> {
         let target = declare::target(desired)?;
         // What is declared is the same on every engine: `num.partitions` is for topics that clients create.
-        let partitions = desired.partitions.unwrap_or(1);
-        self.topics.check_new(name, partitions)?;
-        declare::check_partitions(&target, partitions)?;
+        self.topics.check_new(name, desired.partitions.unwrap_or(1))?;
+        let partitions = planned::facts(name, None).review(desired)?.partitions;
         let declaration = declare::declaration(desired, target, &self.config.defaults, Vec::new());
         let mut record = self.topics.new_record(name, partitions, declaration.layers);
         record.owner = declaration.owner;
@@ -254,20 +260,16 @@ impl Guard {
         &self,
         lock: &TopicLock<'_>,
         topic: &TopicState,
-        declared: Option<i32>,
+        review: Review,
     ) -> Result<(i32, Vec<NotApplied>), Refusal> {
         let now = topic.record.partitions;
-        let Some(count) = declared.filter(|count| *count != now) else {
-            return Ok((now, Vec::new()));
-        };
-        match self.topics.grow(lock, topic, count, None, true) {
-            Ok(_) => Ok((count, Vec::new())),
+        if review.partitions == now {
+            return Ok((now, review.not_applied));
+        }
+        match self.topics.grow(lock, topic, review.partitions, None, true) {
+            Ok(_) => Ok((review.partitions, review.not_applied)),
             Err(Refusal::InvalidPartitions(message)) => {
-                let reason = match count < now {
-                    true => Reason::PartitionDecrease,
-                    false => Reason::Invalid,
-                };
-                Ok((now, vec![NotApplied { reason, message }]))
+                Ok((now, vec![NotApplied::new(Reason::Invalid, message)]))
             }
             Err(refusal) => Err(refusal),
         }

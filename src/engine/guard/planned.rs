@@ -1,85 +1,88 @@
-//! The answer to a plan: all that an apply of the same manifest would report, as one verdict.
-//!
-//! A manifest that is only planned has no uid yet, so its owner is known by namespace and name.
+//! What the engine gives to the rules of a spec, and what only the answer to a plan has.
 use std::collections::BTreeMap;
 
-use tidemark_core::contract::{DesiredTopic, Outcome, Owner, SafeLimit, Verdict};
-use tidemark_core::reason::Reason;
-use tidemark_core::retention::Decision;
+use tidemark_core::contract::{Owner, SafeLimit, Verdict};
+use tidemark_core::retention::Rules;
+use tidemark_core::spec_rules::{CurrentTopic, DeclaredPolicies, SpecFacts, SpecRejection, StorageKind};
 
-use crate::guard::evaluation::Evaluation;
 use crate::refusal::Refusal;
 use crate::topics::record::{Layers, TopicRecord};
 
-/// The desired state as the resource itself would request it. Without an owner the question is what the
-/// settings would do, regardless of who owns the topic.
-pub(crate) fn as_requested(record: Option<&TopicRecord>, desired: &DesiredTopic) -> DesiredTopic {
-    let mut desired = desired.clone();
-    let known = record.and_then(|record| record.owner.as_ref());
-    match (&mut desired.owner, known) {
-        (Some(asking), Some(owner)) if asking.uid.is_empty() && asking.is_namesake_of(owner) => {
-            asking.uid.clone_from(&owner.uid);
-        }
-        (None, Some(owner)) => desired.owner = Some(owner.clone()),
-        _ => {}
-    }
-    if desired.takes_over.as_deref() == Some("") {
-        let former = record.and_then(|record| record.retained_for.as_ref());
-        desired.takes_over = former.map(|former| former.uid.clone());
-    }
-    desired
-}
-
-/// The verdict on a resource that owns another topic instead of the one that it names now: a topic is not
-/// renamed.
-pub(crate) fn renamed<'a>(
-    records: impl Iterator<Item = &'a TopicRecord>,
-    name: &str,
-    asking: Option<&Owner>,
-) -> Option<Verdict> {
-    let asking = asking?;
-    let owned = records.filter(|record| {
-        let owner = record.owner.as_ref();
-        owner.is_some_and(|owner| owner.is_namesake_of(asking))
+/// The facts about a topic itself; `record` is `None` if it does not exist.
+pub(crate) fn facts<'a>(name: &'a str, record: Option<&'a TopicRecord>) -> SpecFacts<'a> {
+    let current = record.map(|record| CurrentTopic {
+        owner: record.owner.as_ref(),
+        retained_for: record.retained_for.as_ref(),
+        partitions: record.partitions,
+        replicas: None,
+        policies: Some(DeclaredPolicies {
+            readers: &record.readers,
+            deletion_policy: record.deletion_policy,
+            access: &record.access,
+        }),
     });
-    let names: Vec<&str> = owned.map(|record| record.name.as_str()).collect();
-    let before = names.first().filter(|_| !names.contains(&name))?;
-    let message = format!(
-        "spec.topicName was {before} and is now {name}: a topic is not renamed; {before} stays as it is"
-    );
-    Some(Verdict::of(Outcome::Refused, Reason::Immutable, message))
+    SpecFacts {
+        name,
+        storage: StorageKind::Engine,
+        current,
+        owned_instead: None,
+        collides_with: None,
+    }
 }
 
-/// What an apply would report as a condition that is not `True` is a refusal here, with its reason.
+/// The topic among `records` that a resource owns, if it does not own the one that it names.
+pub(crate) fn owned_instead<'a>(
+    mut records: impl Iterator<Item = &'a TopicRecord>,
+    named: Option<&TopicRecord>,
+    asking: Option<&Owner>,
+) -> Option<&'a str> {
+    let asking = asking?;
+    let owns = |record: &TopicRecord| {
+        record
+            .owner
+            .as_ref()
+            .is_some_and(|owner| owner.is_namesake_of(asking))
+    };
+    if named.is_some_and(owns) {
+        return None;
+    }
+    Some(&records.find(|record| owns(record))?.name)
+}
+
+/// The answer to a plan that the rules reject.
 ///
 /// # Errors
-/// The request is invalid, or storage cannot answer.
-pub(crate) fn verdict(answer: Result<Verdict, Refusal>) -> Result<Verdict, Refusal> {
-    let refused = |reason, refusal: &Refusal| Ok(Verdict::of(Outcome::Refused, reason, refusal.to_string()));
-    match answer {
-        Ok(mut verdict) => {
-            if let Some(part) = verdict.not_applied.first()
-                && !matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped)
-            {
-                verdict.verdict = Outcome::Refused;
-                verdict.reason = part.reason;
+/// The request is invalid; every other rejection is a verdict.
+pub(crate) fn rejected(rejection: SpecRejection) -> Result<Verdict, Refusal> {
+    match rejection {
+        SpecRejection::NoSuchPartition { .. } => Err(rejection.into()),
+        _ => Ok(rejection.verdict()),
+    }
+}
+
+impl From<SpecRejection> for Refusal {
+    fn from(rejection: SpecRejection) -> Self {
+        match rejection {
+            SpecRejection::Owned { name, owner } | SpecRejection::Retained { name, owner } => {
+                Self::Conflict { name, owner }
             }
-            Ok(verdict)
+            SpecRejection::Collides { name, other } => Self::NameCollision { name, other },
+            SpecRejection::NoSuchPartition { partition, count } => Self::InvalidConfig {
+                field: format!("partitionConfig[{partition}]"),
+                message: format!("the topic has {count} partitions"),
+            },
+            SpecRejection::Renamed { .. }
+            | SpecRejection::EngineOnly { .. }
+            | SpecRejection::TooFewBrokers { .. } => Self::InvalidRequest(rejection.to_string()),
         }
-        Err(refusal @ Refusal::Conflict { .. }) => refused(Reason::Conflict, &refusal),
-        Err(refusal @ Refusal::NameCollision { .. }) => refused(Reason::NameCollision, &refusal),
-        Err(refusal) => Err(refusal),
     }
 }
 
 /// The limits that a clamp of `asked` finds, as a manifest would have them: a value of the topic has to be
 /// safe on every partition that does not override it.
-pub(crate) fn lowest_safe(asked: &Layers, clamp: &Evaluation) -> Vec<SafeLimit> {
-    if clamp.decision() != Decision::Clamp {
-        return Vec::new();
-    }
+pub(crate) fn lowest_safe(asked: &Layers, clamped: BTreeMap<i32, Rules>) -> Vec<SafeLimit> {
     let mut limits = BTreeMap::new();
-    for (partition, safe) in clamp.clamped_rules() {
+    for (partition, safe) in clamped {
         let Ok(settings) = asked.settings(partition) else {
             continue;
         };

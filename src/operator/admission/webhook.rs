@@ -124,7 +124,9 @@ impl<S: Storage> Webhook<S> {
             Place::Unknown => Answer::unchecked("this process is not connected to the Kafka cluster"),
         };
         match change {
-            ManifestChange::Declared(topic, desired) => answer.with_notes(&notes::of(topic, desired)),
+            ManifestChange::Declared(topic, desired) => {
+                answer.with_notes(&notes::of(notes::storage_of(topic, None), desired))
+            }
             ManifestChange::Deleted(_) => answer,
         }
     }

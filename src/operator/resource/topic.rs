@@ -94,8 +94,8 @@ pub struct TopicSpec {
     #[schemars(schema_with = "schema::partitions")]
     pub partitions: Option<i32>,
 
-    /// Number of replicas of each partition, on a Kafka cluster, when the topic is created; later edits have
-    /// no effect. Absent, the cluster has a default.
+    /// Number of replicas of each partition, on a Kafka cluster, when the topic is created. If the topic has
+    /// another number, Ready is False: replicas are not moved. Absent, the cluster has a default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1000))]
     pub replicas: Option<i32>,

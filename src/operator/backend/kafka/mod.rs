@@ -7,6 +7,7 @@ mod clamp;
 mod drift;
 mod errors;
 mod inspect;
+pub mod manifests;
 mod other_writers;
 mod poller;
 
