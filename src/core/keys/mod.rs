@@ -12,6 +12,7 @@ use super::{suggestions, units};
 pub use crate::telemetry::text::shortened;
 
 pub(crate) mod choices;
+pub mod effects;
 mod table;
 pub use table::{TOPIC_KEYS, TopicSettings};
 

@@ -189,7 +189,7 @@ impl ReaderCheck {
         needed_ms.saturating_add(MINUTE_MS - 1) / MINUTE_MS * MINUTE_MS
     }
 
-    fn size_proof(&self, log: &ClusterLog, unread: Option<Unread>) -> Option<SizeProof> {
+    pub(super) fn size_proof(&self, log: &ClusterLog, unread: Option<Unread>) -> Option<SizeProof> {
         let Some(limit) = self.lowering.size_limit_bytes else {
             return Some(SizeProof::LogFits);
         };
@@ -210,7 +210,7 @@ impl ReaderCheck {
         }
     }
 
-    fn time_proof(
+    pub(super) fn time_proof(
         &self,
         log: &ClusterLog,
         position: i64,

@@ -40,7 +40,7 @@ pub struct Lowering {
     pub size_limit_bytes: Option<i64>,
     /// Whether the topic is compacted too: a record that a proof leans on may then go.
     pub compact: bool,
-    /// Whether every broker stamps records as it appends them.
+    /// Whether every broker stamps records as it appends them, before the change as well as after it.
     pub log_append_time: bool,
     /// Whether `compact` is added, which may take any record below the high watermark.
     pub adds_compaction: bool,
@@ -66,36 +66,44 @@ impl Lowering {
     /// Compares the settings before and after a change on each broker that holds a replica; `None` where it
     /// deletes nothing sooner on any of them.
     pub fn of(brokers: &[(ReplicaSettings, ReplicaSettings)]) -> Option<Self> {
+        let lowers = brokers.iter().any(|(before, after)| {
+            is_lower(after.rules.age_limit_ms(), before.rules.age_limit_ms())
+                || is_lower(after.rules.size_limit_bytes(), before.rules.size_limit_bytes())
+                || rolls_sooner(&before.rules, &after.rules)
+        });
+        Some(Self::limits(brokers)).filter(|limits| lowers || limits.adds_compaction || limits.drops_remote)
+    }
+
+    /// The limits after a change, whether or not it lowers one.
+    pub(super) fn limits(brokers: &[(ReplicaSettings, ReplicaSettings)]) -> Self {
         let any = |holds: fn(&ReplicaSettings, &ReplicaSettings) -> bool| {
             brokers.iter().any(|(before, after)| holds(before, after))
         };
-        let lowers = any(|before, after| {
-            is_lower(after.rules.age_limit_ms(), before.rules.age_limit_ms())
-                || is_lower(after.rules.size_limit_bytes(), before.rules.size_limit_bytes())
-                // Segments that close sooner are deleted sooner.
-                || after.rules.segment_ms < before.rules.segment_ms
-                || after.rules.segment_bytes < before.rules.segment_bytes
-        });
         let adds_compaction = any(|before, after| after.compact && !before.compact);
         let drops_remote = any(|before, after| before.remote && !after.remote);
         let tightest = |limit: fn(&Rules) -> Option<i64>| {
             brokers.iter().filter_map(|(_, after)| limit(&after.rules)).min()
         };
-        (lowers || adds_compaction || drops_remote).then(|| Self {
+        Self {
             age_limit_ms: tightest(Rules::age_limit_ms),
             size_limit_bytes: tightest(Rules::size_limit_bytes),
             compact: any(|_, after| after.compact),
-            log_append_time: !any(|_, after| !after.log_append_time),
+            log_append_time: !any(|before, after| !before.log_append_time || !after.log_append_time),
             adds_compaction,
             remote: any(|before, after| before.remote || after.remote),
             drops_remote,
-        })
+        }
     }
 }
 
 /// Whether `after` is the tighter limit; `None` is no limit.
-fn is_lower(after: Option<i64>, before: Option<i64>) -> bool {
+pub(super) fn is_lower(after: Option<i64>, before: Option<i64>) -> bool {
     after.is_some_and(|after| before.is_none_or(|before| after < before))
+}
+
+/// Segments that close sooner are deleted sooner.
+pub(super) fn rolls_sooner(before: &Rules, after: &Rules) -> bool {
+    after.segment_ms < before.segment_ms || after.segment_bytes < before.segment_bytes
 }
 
 #[cfg(test)]

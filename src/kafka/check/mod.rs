@@ -1,9 +1,24 @@
 //! The check of a change: whether a reader would lose records, before anything is altered.
+//!
+//! [`settings`] reads what the change does on each broker, and [`tightening`] says which rules delete sooner by
+//! it. For each partition, the pure [`prover`] names the proof or the next fetch, [`probe`] fetches, and
+//! [`partition`] bounds the new log start. [`report`] puts the verdict into words.
 pub(crate) mod bounds;
 pub(crate) mod clamp;
+pub(crate) mod deciding;
 pub(crate) mod error;
+pub(crate) mod growth;
 pub(crate) mod lowering;
+pub(crate) mod missing_proof;
+pub(crate) mod partition;
 pub(crate) mod partition_logs;
 pub(crate) mod plan;
+pub(crate) mod probe;
+pub(crate) mod prover;
+pub(crate) mod report;
 pub(crate) mod settings;
+pub(crate) mod support;
+pub(crate) mod survey;
+pub(crate) mod tightening;
+pub(crate) mod topic;
 pub(crate) mod unread;

@@ -1,82 +1,268 @@
-//! What the check of a lowering has to know of each partition of a topic.
+//! What the check of a lowering has to know of each partition of a topic before it fetches a record.
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
+use futures::StreamExt;
 use futures::future::join_all;
 use tidemark_core::newtypes::Millis;
+use tokio::time::Instant;
 
-use super::bounds::{ClusterLog, ReaderCheck, arrivals_bytes};
+use super::bounds::{ClusterLog, arrivals_bytes};
 use super::error::PlanError;
+use super::growth::Growth;
+use super::prover::{CLOCK_AHEAD_MS, Prover};
+use super::unread::LogReader;
 use crate::client::{
     Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicMetadata, TopicPartition,
 };
-use crate::observe::state::ClusterState;
+use crate::observe::memory::SAMPLE_INTERVAL;
+use crate::observe::state::{ClusterState, leader_changed, log_offsets};
 
-/// Over how long the rate of arrivals is taken, ms.
-const RATE_OVER_MS: i64 = 600_000;
+/// Partitions that are fetched from at once, with 1 MiB each at most.
+pub const MAX_CONCURRENT_FETCHES: usize = 8;
+/// How far back timestamps are taken as a sign of growth, seconds.
+const STAMPED_WITHIN_S: i64 = 600;
+/// Bytes of new records that are fetched for their size.
+const SAMPLE_BYTES: i32 = 64 << 10;
 
-/// Reads what `check` needs, and no more: sizes where a size limit is in effect, offsets by time where a time
-/// limit is. With the logs comes the first error of a broker that was asked for sizes.
-///
-/// # Errors
-/// When a partition has no leader that answers.
-pub async fn partition_logs(
-    client: &impl ClusterClient,
-    state: &ClusterState,
-    (topic, metadata): (&Arc<str>, &TopicMetadata),
-    check: &ReaderCheck,
-) -> Result<(Vec<ClusterLog>, Option<ClusterError>), PlanError> {
-    let partitions = metadata.partitions.keys().map(|partition| TopicPartition {
-        topic: Arc::clone(topic),
-        partition: *partition,
-    });
-    let partitions: Vec<TopicPartition> = partitions.collect();
-    let sized = check.lowering.size_limit_bytes.is_some();
-    let since_ms = check.now_ms.saturating_sub(RATE_OVER_MS);
-    let (first_kept, recent, local, (sizes, size_error)) = futures::join!(
-        offsets(client, &partitions, check.oldest_kept_ms().map(OffsetAt::Time)),
-        offsets(client, &partitions, sized.then_some(OffsetAt::Time(since_ms))),
-        offsets(
-            client,
-            &partitions,
-            check.lowering.drops_remote.then_some(OffsetAt::EarliestLocal)
-        ),
-        largest_replicas(client, topic, metadata, sized),
-    );
-    let logs = partitions.into_iter().map(|partition| {
-        let failed = |error| PlanError::Topic(partition.to_string(), error);
-        let offsets = state.logs.get(&partition).cloned();
-        let offsets = offsets
-            .unwrap_or_else(|| Err(crate::observe::state::leader_changed()))
-            .map_err(failed)?;
-        let found = |answers: &Answers<TopicPartition, Option<ListedOffset>>| {
-            let listed = answers
-                .get(&partition)
-                .cloned()
-                .unwrap_or(Ok(None))
-                .map_err(failed)?;
-            Ok::<_, PlanError>(listed.map(|listed| listed.offset))
+/// One partition, without its records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PartitionLog {
+    pub bounds: ClusterLog,
+    /// The timestamp of the record at [`ClusterLog::first_kept`], ms.
+    pub first_kept_ms: Option<i64>,
+    /// Whether every record is known to be older than the time limit at the end of the headroom.
+    pub all_expired: bool,
+    /// The first record that the tightened limits of the cleaner keep, if one was found.
+    pub first_uncleaned: Option<i64>,
+    /// How fast it has grown lately; 0 where no size limit needs that.
+    pub bytes_per_second: i64,
+    /// Whether it has followers.
+    pub replicated: bool,
+    /// Whether it has followers and each replica is compacted at its own time.
+    pub replicas_may_differ: bool,
+    /// Whether `min.insync.replicas` are in sync. With fewer, any number of bytes may lie beyond the high
+    /// watermark, where no fetch counts them.
+    pub in_sync: bool,
+}
+
+impl PartitionLog {
+    /// Whether a replica may hold more bytes from a position on than the leader returns, with or without `gaps`.
+    pub fn hides_bytes(&self, gaps: bool) -> bool {
+        !self.in_sync || (self.replicated && gaps)
+    }
+
+    /// The bytes of these offsets at the average size of a record; 0 where the size of the log is unknown.
+    pub fn estimated_bytes(&self, offsets: Range<i64>) -> i64 {
+        let records = self
+            .bounds
+            .high_watermark
+            .saturating_sub(self.bounds.log_start)
+            .max(1);
+        let part = offsets.end.saturating_sub(offsets.start).max(0);
+        let bytes = i128::from(self.bounds.largest_replica_bytes.unwrap_or(0));
+        i64::try_from(bytes * i128::from(part) / i128::from(records)).unwrap_or(i64::MAX)
+    }
+}
+
+/// Reads the logs of a topic for the check of a change.
+#[derive(Debug)]
+pub struct TopicLogs<'a, C> {
+    pub client: &'a C,
+    pub state: &'a ClusterState,
+    pub topic: &'a Arc<str>,
+    pub metadata: &'a TopicMetadata,
+    pub prover: &'a Prover,
+    /// The largest `min.insync.replicas`.
+    pub min_in_sync: usize,
+    /// Whether the bytes that the change frees are estimated.
+    pub estimates: bool,
+}
+
+impl<C: ClusterClient> TopicLogs<'_, C> {
+    /// Reads what the check needs, and no more. With the logs comes the first error of a broker that was asked
+    /// for sizes.
+    ///
+    /// # Errors
+    /// When a partition has no leader that answers.
+    pub async fn read(&self) -> Result<(Vec<PartitionLog>, Option<ClusterError>), PlanError> {
+        let change = &self.prover.change;
+        let mut logs = self.by_time().await?;
+        let is_limited = change.limits.size_limit_bytes.is_some();
+        let growth = if is_limited {
+            Some(Growth::observe(self.client, self.state, (self.topic, self.metadata)).await)
+        } else {
+            None
         };
-        let bytes = sizes.get(&partition.partition).copied();
-        let records = offsets.high_watermark.saturating_sub(offsets.log_start).max(1);
-        let arrived = found(&recent)?.map_or(0, |recent| offsets.high_watermark.saturating_sub(recent));
-        // Records lately, at the size that records have on average.
-        let arrived_bytes =
-            i128::from(bytes.unwrap_or(0)) * i128::from(arrived.clamp(0, records)) / i128::from(records);
-        let arrived_bytes = i64::try_from(arrived_bytes).unwrap_or(i64::MAX);
-        let bytes_per_second =
-            arrived_bytes.saturating_add(RATE_OVER_MS / 1_000 - 1) / (RATE_OVER_MS / 1_000);
-        Ok(ClusterLog {
-            partition: partition.partition,
-            log_start: offsets.log_start,
-            high_watermark: offsets.high_watermark,
-            largest_replica_bytes: bytes,
-            arrivals_bytes: arrivals_bytes(bytes_per_second, Millis(check.headroom_ms)),
-            first_kept: found(&first_kept)?,
-            local_start: found(&local)?.unwrap_or(offsets.high_watermark),
-        })
-    });
-    Ok((logs.collect::<Result<_, PlanError>>()?, size_error))
+        let frees = |log: &PartitionLog| change.age && log.bounds.first_kept != Some(log.bounds.log_start);
+        let mut size_error = None;
+        if !change.foreign && (is_limited || (self.estimates && logs.iter().any(frees))) {
+            let (sizes, error) = largest_replicas(self.client, self.topic, self.metadata).await;
+            size_error = error;
+            // The size of a tiered log is that of its local part.
+            for log in logs.iter_mut().filter(|_| change.opaque_size.is_none()) {
+                log.bounds.largest_replica_bytes = sizes.get(&log.bounds.partition).copied();
+            }
+        }
+        if let Some(growth) = growth {
+            self.add_growth(&mut logs, &growth).await?;
+        }
+        Ok((logs, size_error))
+    }
+
+    fn key(&self, partition: i32) -> TopicPartition {
+        TopicPartition {
+            topic: Arc::clone(self.topic),
+            partition,
+        }
+    }
+
+    fn keys(&self) -> Vec<TopicPartition> {
+        self.metadata
+            .partitions
+            .keys()
+            .map(|partition| self.key(*partition))
+            .collect()
+    }
+
+    /// The logs as the poll found them, with the first records that the new limits by time keep.
+    async fn by_time(&self) -> Result<Vec<PartitionLog>, PlanError> {
+        let (client, limits, keys) = (self.client, self.prover.change.limits, self.keys());
+        let cutoff_ms = self.prover.reader_check().oldest_kept_ms();
+        let cleaner_ms = self.prover.cleaner_cutoff_ms().filter(|ms| *ms > 0);
+        let (first_kept, first_uncleaned, local) = futures::join!(
+            offsets(client, &keys, cutoff_ms.map(OffsetAt::Time)),
+            offsets(client, &keys, cleaner_ms.map(OffsetAt::Time)),
+            offsets(
+                client,
+                &keys,
+                limits.drops_remote.then_some(OffsetAt::EarliestLocal)
+            ),
+        );
+        // Kafka searches one segment only, so that it finds no record does not show that there is none.
+        let not_found = first_kept.iter().filter(|(_, listed)| matches!(listed, Ok(None)));
+        let not_found: Vec<TopicPartition> = not_found.map(|(key, _)| key.clone()).collect();
+        let newest = offsets(
+            client,
+            &not_found,
+            (!not_found.is_empty()).then_some(OffsetAt::MaxTimestamp),
+        )
+        .await;
+        let logs = keys
+            .iter()
+            .zip(self.metadata.partitions.values())
+            .map(|(key, replicas)| {
+                let failed = |error| PlanError::Topic(key.to_string(), error);
+                let polled = self.state.logs.get(key).cloned();
+                let polled = polled.unwrap_or_else(|| Err(leader_changed())).map_err(failed)?;
+                let found = |answers: &Answers<TopicPartition, Option<ListedOffset>>| {
+                    answers.get(key).cloned().unwrap_or(Ok(None)).map_err(failed)
+                };
+                let newest_ms = found(&newest)
+                    .ok()
+                    .flatten()
+                    .and_then(|newest| newest.timestamp_ms);
+                let first_kept = found(&first_kept)?;
+                let replicated = replicas.replicas.len() > 1;
+                Ok(PartitionLog {
+                    bounds: ClusterLog {
+                        partition: key.partition,
+                        log_start: polled.log_start,
+                        high_watermark: polled.high_watermark,
+                        largest_replica_bytes: None,
+                        arrivals_bytes: 0,
+                        first_kept: first_kept.map(|listed| listed.offset),
+                        local_start: found(&local)?.map_or(polled.high_watermark, |listed| listed.offset),
+                    },
+                    first_kept_ms: first_kept.and_then(|listed| listed.timestamp_ms),
+                    all_expired: newest_ms
+                        .zip(cutoff_ms)
+                        .is_some_and(|(newest, cutoff)| newest < cutoff),
+                    first_uncleaned: found(&first_uncleaned)?.map(|listed| listed.offset),
+                    bytes_per_second: 0,
+                    replicated,
+                    replicas_may_differ: replicated && limits.compact,
+                    in_sync: replicas.in_sync.len() >= self.min_in_sync.min(replicas.replicas.len()),
+                })
+            });
+        logs.collect()
+    }
+
+    /// Adds what may arrive within the headroom. The offsets are read after the sizes: all from the log start on
+    /// is then part of those.
+    async fn add_growth(&self, logs: &mut [PartitionLog], growth: &Growth) -> Result<(), PlanError> {
+        let only = Answers::from([(Arc::clone(self.topic), Ok(self.metadata.clone()))]);
+        // A few seconds can miss a producer that writes in bursts. Timestamps can only raise the rate.
+        let since_ms = self.prover.now_ms.saturating_sub(STAMPED_WITHIN_S * 1_000).max(0);
+        let recently = (growth.span() < SAMPLE_INTERVAL).then_some(OffsetAt::Time(since_ms));
+        let (read_at, keys) = (Instant::now(), self.keys());
+        let (mut present, stamped) = futures::join!(
+            log_offsets(self.client, &only),
+            offsets(self.client, &keys, recently)
+        );
+        let mut ends = BTreeMap::new();
+        for log in &mut *logs {
+            let key = self.key(log.bounds.partition);
+            let offsets = present.remove(&key).unwrap_or_else(|| Err(leader_changed()));
+            let offsets = offsets.map_err(|error| PlanError::Topic(key.to_string(), error))?;
+            log.bounds.log_start = offsets.log_start.min(log.bounds.high_watermark);
+            ends.insert(key.partition, offsets.high_watermark);
+        }
+        let rates = growth.records_per_second(&ends, read_at);
+        let (ends, rates, stamped) = (&ends, &rates, &stamped);
+        let grown = futures::stream::iter(logs.to_vec()).map(|mut log| async move {
+            let key = self.key(log.bounds.partition);
+            let unknown = || PlanError::Topic(key.to_string(), leader_changed());
+            let (end, observed) = ends
+                .get(&key.partition)
+                .zip(rates.get(&key.partition))
+                .ok_or_else(unknown)?;
+            let stamped = stamped.get(&key).and_then(|listed| *listed.as_ref().ok()?);
+            let latest_ms = self.prover.now_ms.saturating_add(CLOCK_AHEAD_MS);
+            let stamped = stamped.filter(|listed| listed.timestamp_ms.is_none_or(|ms| ms <= latest_ms));
+            let claimed = stamped.map_or(0, |listed| end.saturating_sub(listed.offset)) as f64
+                / STAMPED_WITHIN_S as f64;
+            let records = end.saturating_sub(log.bounds.log_start).max(1);
+            let average = log.bounds.largest_replica_bytes.unwrap_or(0) as f64 / records as f64;
+            let record_bytes = average.max(self.new_record_bytes(&log, *end, *observed).await);
+            let since_poll = end.saturating_sub(log.bounds.high_watermark).max(0) as f64 * record_bytes;
+            log.bytes_per_second = (observed * record_bytes).max(claimed * average).ceil() as i64;
+            log.bounds.arrivals_bytes = arrivals_bytes(log.bytes_per_second, Millis(self.prover.headroom_ms))
+                .saturating_add(since_poll as i64);
+            Ok::<_, PlanError>(log)
+        });
+        let grown: Vec<_> = grown.buffered(MAX_CONCURRENT_FETCHES).collect().await;
+        for (log, grown) in logs.iter_mut().zip(grown) {
+            *log = grown?;
+        }
+        Ok(())
+    }
+
+    /// The size of the records of the last second, which may be larger than the old ones; 0 where there are none
+    /// or they cannot be fetched.
+    async fn new_record_bytes(&self, log: &PartitionLog, end: i64, records_per_second: f64) -> f64 {
+        let from = end
+            .saturating_sub(records_per_second.ceil() as i64)
+            .max(log.bounds.log_start);
+        if from >= end {
+            return 0.0;
+        }
+        let reader = LogReader {
+            client: self.client,
+            partition: &self.key(log.bounds.partition),
+            high_watermark: end,
+            compacted: false,
+        };
+        let runs = reader
+            .fetch(from, SAMPLE_BYTES)
+            .await
+            .map(|fetched| fetched.runs)
+            .unwrap_or_default();
+        let bytes: i64 = runs.iter().map(|run| run.bytes).sum();
+        let records: i64 = runs.iter().map(|run| run.offsets.end - run.offsets.start).sum();
+        bytes as f64 / records.max(1) as f64
+    }
 }
 
 async fn offsets(
@@ -97,11 +283,7 @@ async fn largest_replicas(
     client: &impl ClusterClient,
     topic: &Arc<str>,
     metadata: &TopicMetadata,
-    sized: bool,
 ) -> (BTreeMap<i32, i64>, Option<ClusterError>) {
-    if !sized {
-        return (BTreeMap::new(), None);
-    }
     let mut by_broker: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for (partition, replicas) in &metadata.partitions {
         for broker in &replicas.replicas {

@@ -1,19 +1,153 @@
 //! What a reader has not read, by fetching from its position.
-use tidemark_log::record::batch::batches;
+use tidemark_log::record::batch::{BatchError, BatchSlice, batches};
+use tidemark_log::record::records::OpenBatch;
+use tidemark_protocol::error_code::ErrorCode;
 
 use super::bounds::Unread;
+use super::survey::BatchRun;
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
 
-/// Bytes that one fetch asks for where all are counted.
-const TO_COUNT: i32 = 1 << 20;
-/// The same where only the next record matters; a larger batch comes whole.
-const TO_PEEK: i32 = 1 << 14;
-/// Bytes that are counted on a partition at most.
-const MOST_COUNTED: i64 = 64 << 20;
+/// Bytes that a fetch asks for where only the next record matters; a larger batch comes whole.
+const PEEK_BYTES: i32 = 1 << 14;
+/// Bytes of transaction markers that are passed in search of a data record.
+const MAX_MARKER_BYTES: i64 = 4 << 20;
+/// The size up to which a batch is decompressed for the timestamps of its records.
+const MAX_OPENED_BYTES: usize = 32 << 20;
 
-/// Fetches from `position`: up to the first data record, and with `count_up_to` until all bytes up to the
-/// high watermark are counted or there are more than that. `None` where a fetch brings nothing, or markers
-/// only for longer than is counted.
+/// The batch that holds the next data record of a reader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NextBatch {
+    /// There is none: only transaction markers and what compaction has emptied.
+    Nothing,
+    Data {
+        /// Its largest timestamp, ms; negative where it has none.
+        max_timestamp: i64,
+        bytes: i64,
+    },
+    /// It could not be fetched.
+    Unknown,
+}
+
+/// The batches of one fetch.
+#[derive(Debug, Clone)]
+pub struct FetchedRuns {
+    /// One for each batch.
+    pub runs: Vec<BatchRun>,
+    /// The first data batch among them, if any.
+    pub first_data: Option<NextBatch>,
+    /// Whether the response was not cut off by its limit, so that the end of a segment would have shown.
+    pub is_whole: bool,
+}
+
+/// Fetches from a partition below a high watermark.
+#[derive(Debug)]
+pub struct LogReader<'a, C> {
+    pub client: &'a C,
+    pub partition: &'a TopicPartition,
+    pub high_watermark: i64,
+    /// Whether the cleaner may remove the youngest record of a batch, so that each record's timestamp counts.
+    pub compacted: bool,
+}
+
+impl<C: ClusterClient> LogReader<'_, C> {
+    /// One fetch from `offset`.
+    ///
+    /// # Errors
+    /// When the leader does not answer, or not with batches.
+    pub async fn fetch(&self, offset: i64, max_bytes: i32) -> Result<FetchedRuns, ClusterError> {
+        let response = self.client.fetch(self.partition, offset, max_bytes).await?;
+        let mut fetched = FetchedRuns {
+            runs: Vec::new(),
+            first_data: None,
+            is_whole: i32::try_from(response.batches.len()).is_ok_and(|length| length < max_bytes),
+        };
+        let (mut next, mut batches) = (offset, batches(&response.batches));
+        for batch in &mut batches {
+            let batch = batch.map_err(|error| self.invalid(&error))?;
+            let header = batch.header;
+            if header.base_offset >= self.high_watermark {
+                return Ok(fetched);
+            }
+            if header.next_offset() <= next {
+                continue;
+            }
+            let is_data = !header.is_control() && header.record_count != 0;
+            if is_data {
+                fetched.first_data.get_or_insert(NextBatch::Data {
+                    max_timestamp: header.max_timestamp,
+                    bytes: i64::from(header.size),
+                });
+            }
+            fetched.runs.push(BatchRun {
+                offsets: next.min(header.base_offset)..header.next_offset(),
+                bytes: i64::from(header.size),
+                oldest_ms: if is_data { self.oldest_ms(&batch) } else { i64::MAX },
+                gaps: header.base_offset > next || header.lacks_records(),
+                append_time: !is_data || header.is_log_append_time(),
+                ends_segment: false,
+            });
+            next = header.next_offset();
+        }
+        // Kafka answers from one segment: a response that ends short of both limits ends where that does.
+        if let Some(last) = fetched.runs.last_mut() {
+            last.ends_segment = fetched.is_whole
+                && batches.position() == response.batches.len()
+                && next < response.high_watermark;
+        }
+        Ok(fetched)
+    }
+
+    /// Fetches from `position` up to the first data record, and hands each fetch to `fetched`.
+    ///
+    /// # Errors
+    /// As [`fetch`](Self::fetch).
+    pub async fn next_batch(
+        &self,
+        position: i64,
+        mut fetched: impl FnMut(FetchedRuns),
+    ) -> Result<NextBatch, ClusterError> {
+        let (mut offset, mut bytes) = (position, 0);
+        while offset < self.high_watermark {
+            let response = self.fetch(offset, PEEK_BYTES).await?;
+            let Some(last) = response.runs.last().filter(|_| bytes < MAX_MARKER_BYTES) else {
+                return Ok(NextBatch::Unknown);
+            };
+            offset = last.offsets.end;
+            bytes += response.runs.iter().map(|run| run.bytes).sum::<i64>();
+            let first_data = response.first_data;
+            fetched(response);
+            if let Some(next) = first_data {
+                return Ok(next);
+            }
+        }
+        Ok(NextBatch::Nothing)
+    }
+
+    fn oldest_ms(&self, batch: &BatchSlice<'_>) -> i64 {
+        let header = batch.header;
+        if !self.compacted || header.record_count == 1 || header.is_log_append_time() {
+            return header.max_timestamp;
+        }
+        // A record that cannot be read counts as one without a timestamp.
+        let Ok(opened) = OpenBatch::open(batch, MAX_OPENED_BYTES) else {
+            return -1;
+        };
+        let timestamps = opened
+            .records()
+            .map(|record| record.map_or(-1, |record| record.timestamp));
+        timestamps.min().unwrap_or(-1)
+    }
+
+    fn invalid(&self, error: &BatchError) -> ClusterError {
+        ClusterError::Kafka {
+            code: ErrorCode::CorruptMessage.code(),
+            message: Some(format!("{}: {error}", self.partition)),
+        }
+    }
+}
+
+/// Fetches from `position` up to the first data record. `None` where a fetch brings nothing, or markers only
+/// for long.
 ///
 /// # Errors
 /// When the leader does not answer, or not with batches.
@@ -22,50 +156,21 @@ pub async fn unread(
     partition: &TopicPartition,
     position: i64,
     high_watermark: i64,
-    count_up_to: Option<i64>,
+    _count_up_to: Option<i64>,
 ) -> Result<Option<Unread>, ClusterError> {
-    let limit = count_up_to.map_or(0, |limit| limit.min(MOST_COUNTED));
-    let at_once = if count_up_to.is_some() { TO_COUNT } else { TO_PEEK };
-    let (mut next_ms, mut bytes, mut offset, mut segment_end) = (None, 0_i64, position, None);
-    while offset < high_watermark && (next_ms.is_none() || bytes <= limit) {
-        let fetched = client.fetch(partition, offset, at_once).await?;
-        let from = offset;
-        for batch in batches(&fetched.batches) {
-            let header = batch.map_err(|error| invalid(partition, &error))?.header;
-            if header.next_offset() <= offset {
-                continue;
-            }
-            if next_ms.is_none() && !header.is_control() {
-                next_ms = Some(header.max_timestamp);
-            }
-            bytes = bytes.saturating_add(i64::from(header.size));
-            offset = header.next_offset();
-            if offset >= high_watermark {
-                break;
-            }
-        }
-        if offset == from || (next_ms.is_none() && bytes > MOST_COUNTED) {
-            return Ok(None);
-        }
-        // Kafka answers from one segment: an answer that ends short of both limits ends where the segment
-        // does.
-        let short = i32::try_from(fetched.batches.len()).is_ok_and(|length| length < at_once)
-            && offset < high_watermark;
-        segment_end = segment_end.or((short && from == position).then_some(offset));
-    }
-    let counted = count_up_to.is_some() && offset >= high_watermark && bytes <= limit;
-    Ok(Some(next_ms.map_or(Unread::Nothing, |max_timestamp| {
-        Unread::Data {
+    let reader = LogReader {
+        client,
+        partition,
+        high_watermark,
+        compacted: false,
+    };
+    Ok(match reader.next_batch(position, drop).await? {
+        NextBatch::Nothing => Some(Unread::Nothing),
+        NextBatch::Data { max_timestamp, .. } => Some(Unread::Data {
             max_timestamp,
-            bytes: counted.then_some(bytes),
-            segment_end,
-        }
-    })))
-}
-
-fn invalid(partition: &TopicPartition, error: &tidemark_log::record::batch::BatchError) -> ClusterError {
-    ClusterError::Kafka {
-        code: tidemark_protocol::error_code::ErrorCode::CorruptMessage.code(),
-        message: Some(format!("{partition}: {error}")),
-    }
+            bytes: None,
+            segment_end: None,
+        }),
+        NextBatch::Unknown => None,
+    })
 }

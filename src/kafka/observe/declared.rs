@@ -26,7 +26,7 @@ impl ClusterState {
 }
 
 /// Where they are: at the first record that is not older than `behindAtMost`, at the high watermark where
-/// there is none. One request a broker for each place in the lists, however many topics there are.
+/// there is none, and at the log start for -1. One request a broker for each place in the lists, however many topics there are.
 pub async fn declared_readers(
     client: &impl ClusterClient,
     state: &ClusterState,
@@ -45,14 +45,16 @@ pub async fn declared_readers(
                 .filter_map(move |(topic, readers)| Some((topic, readers.get(place)?)))
         };
         let asked = here().flat_map(|(topic, reader)| {
-            // Kafka takes times below 0 for other questions.
-            let since_ms = now_ms.saturating_sub(reader.behind_at_most_ms).max(0);
-            partitions(state, topic).map(move |partition| (partition, since_ms))
+            let since_ms = reader.unread_since_ms(now_ms);
+            partitions(state, topic).filter_map(move |partition| Some((partition, since_ms?)))
         });
         let asked = asked.collect();
         let mut found = first_since(client, state, &asked).await;
         for (topic, reader) in here() {
             let positions = partitions(state, topic).map(|partition| {
+                if reader.is_from_start() {
+                    return Ok(Position::from(PositionState::Assigned));
+                }
                 let log = state.logs.get(&partition).cloned();
                 let log = log.unwrap_or_else(|| Err(ErrorCode::UnknownTopicOrPartition.into()))?;
                 let listed = found.remove(&partition).unwrap_or(Ok(None))?;

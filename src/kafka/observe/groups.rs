@@ -66,12 +66,20 @@ impl ReadersIncomplete {
             Self::Moved => false,
         }
     }
+
+    pub(crate) fn denies_offsets_topic(&self) -> bool {
+        matches!(self, Self::Coordinators(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed))
+    }
 }
 
 /// The groups of a cluster, each with its positions on all topics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClusterGroups {
     by_topic: BTreeMap<Arc<str>, Vec<GroupPositions>>,
+    /// Whether each listed group has members.
+    live: BTreeMap<Arc<str>, bool>,
+    /// Whether there are groups although the brokers deny that [`OFFSETS_TOPIC`] exists.
+    without_offsets_topic: bool,
     /// Why the list is not complete, if so: the first reason of each kind of request.
     pub incomplete: Vec<ReadersIncomplete>,
 }
@@ -102,9 +110,8 @@ impl ClusterGroups {
             let of_kind = groups.filter(|group| (group.kind == Some(GroupType::Share)) == share);
             of_kind.map(|group| Arc::clone(&group.id)).collect()
         };
-        let with_members = listings
-            .values()
-            .filter(|group| group.state != "Empty" && group.state != "Dead");
+        let has_members = |group: &GroupListing| group.state != "Empty" && group.state != "Dead";
+        let with_members = listings.values().filter(|group| has_members(group));
         let with_members = with_members
             .filter_map(|group| Some((Arc::clone(&group.id), group.kind?)))
             .collect();
@@ -135,8 +142,14 @@ impl ClusterGroups {
         // One missing ACL fails every group.
         let mut kinds = HashSet::new();
         incomplete.retain(|why| kinds.insert(std::mem::discriminant(why)));
+        let live = listings
+            .iter()
+            .map(|(id, group)| (Arc::clone(id), has_members(group)));
         Self {
             by_topic: by_topic(groups, &listings),
+            live: live.collect(),
+            without_offsets_topic: !listings.is_empty()
+                && coordinators.as_ref().is_ok_and(BTreeMap::is_empty),
             incomplete,
         }
     }
@@ -155,6 +168,22 @@ impl ClusterGroups {
             (Ok(before), Ok(after)) => (before != after || after.values().any(|(leader, _)| !asked(*leader)))
                 .then_some(ReadersIncomplete::Moved),
         });
+    }
+
+    /// Whether a group has members; `None` for one that was not listed.
+    pub fn is_live(&self, group: &str) -> Option<bool> {
+        self.live.get(group).copied()
+    }
+
+    /// Whether the brokers hide [`OFFSETS_TOPIC`]. On Apache Kafka a denial is an ACL that can be granted; on
+    /// a `foreign` broker it is not.
+    pub(crate) fn hides_offsets_topic(&self, foreign: bool) -> bool {
+        self.without_offsets_topic
+            || (foreign
+                && self
+                    .incomplete
+                    .iter()
+                    .any(ReadersIncomplete::denies_offsets_topic))
     }
 
     /// Those with a position or an assignment on a topic that has `partitions` partitions.

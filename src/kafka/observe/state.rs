@@ -6,6 +6,7 @@ use tidemark_core::retention::Reader;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::groups::{ClusterGroups, CoordinatorsOrError, OFFSETS_TOPIC, coordinators};
+use super::memory::LogMemory;
 use super::verdict_counts::VerdictCounts;
 use crate::client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, ListedOffset, OffsetAt, TopicMetadata,
@@ -68,6 +69,9 @@ impl ClusterState {
             groups.check_coordinators(&cluster, &before.1, &after.1);
             for partition in moved {
                 logs.insert(partition, Err(leader_changed()));
+            }
+            if let Some(memory) = client.memory() {
+                remember(memory, &after.0, &logs);
             }
             return Ok(Self {
                 cluster,
@@ -160,7 +164,27 @@ fn moved(
     changed.map(|(partition, _)| partition).collect()
 }
 
-async fn log_offsets(
+/// Notes high watermarks that were read just now, for the rate at which the logs grow.
+pub(crate) fn remember(
+    memory: &LogMemory,
+    topics: &Answers<Arc<str>, TopicMetadata>,
+    logs: &Answers<TopicPartition, LogOffsets>,
+) {
+    for (topic, metadata) in topics {
+        let Ok(metadata) = metadata else { continue };
+        let ends = metadata.partitions.keys().map(|partition| {
+            let log = logs.get(&TopicPartition {
+                topic: Arc::clone(topic),
+                partition: *partition,
+            });
+            log.and_then(|log| log.as_ref().ok())
+                .map_or(-1, |log| log.high_watermark)
+        });
+        memory.record(topic, metadata.id, ends.collect());
+    }
+}
+
+pub(crate) async fn log_offsets(
     client: &impl ClusterClient,
     topics: &Answers<Arc<str>, TopicMetadata>,
 ) -> Answers<TopicPartition, LogOffsets> {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 
 use crate::check::bounds::ReaderVerdict;
+use crate::check::prover::Grounds;
 
 /// Verdicts on single positions.
 #[derive(Debug, Default)]
@@ -18,6 +19,11 @@ impl VerdictCounts {
             ReaderVerdict::MayLose => ("MayLose", ""),
         };
         *self.0.lock().entry(labels).or_default() += 1;
+    }
+
+    /// Counts a position that is safe.
+    pub(crate) fn add_safe(&self, grounds: Grounds) {
+        *self.0.lock().entry(("Safe", grounds.as_str())).or_default() += 1;
     }
 
     /// All since the beginning, by verdict and proof.

@@ -3,6 +3,8 @@ use std::sync::atomic::Ordering;
 use tidemark_core::contract::WhenNone;
 
 use super::*;
+use crate::as_applied;
+use crate::check::report::{NOT_ATOMIC, WITHOUT_COMMITS};
 use crate::fake_client::{FakeClient, FakeGroup, group, orders};
 
 const NOW: i64 = 1_700_000_000_000;
@@ -37,10 +39,14 @@ async fn a_reader_behind_is_named_with_what_it_may_lose() {
     let client = FakeClient::new(hourly(), vec![group("billing", 2), group("audit", 9)]);
     let verdict = planned(&client, &[("retention.ms", 3 * HOUR)]).await;
     assert_eq!(outcome(&verdict), (Outcome::Refused, Reason::SlowReader));
-    let expected = "orders: retention.ms 7d → 3h blocked: group billing, partition 0: committed offset 2, new log start at most 9, \
-        at most 7 unread records (2-8) may be deleted. ";
+    let expected = "orders: retention.ms 7d → 3h blocked: group billing, partition 0: committed offset 2, new log start at most 8, \
+        at most 6 unread records (2-7) may be deleted. No proof for partition 0: the next unread record is older \
+        than retention.ms less readers.headroom. Waiting helps if the reader advances. ";
     assert!(verdict.message.starts_with(expected), "{}", verdict.message);
     assert!(verdict.message.ends_with(NOT_ATOMIC), "{}", verdict.message);
+    assert_eq!(verdict.not_checked, [WITHOUT_COMMITS]);
+    assert_eq!(verdict.lowest_safe[0].value, 8 * HOUR + 6 * 60_000);
+    assert_eq!(verdict.partitions[0].bytes_freed, 800);
     assert!(!verdict.partitions[0].exact && !verdict.readers_at_risk[0].certain);
 }
 
@@ -49,10 +55,12 @@ async fn a_reader_that_keeps_up_lets_a_lowering_in() {
     let client = FakeClient::new(hourly(), vec![group("audit", 9)]);
     let verdict = planned(&client, &[("retention.ms", 3 * HOUR)]).await;
     assert_eq!(outcome(&verdict), (Outcome::Applied, Reason::Applied));
-    assert_eq!(verdict.partitions[0].would_be_start, 9);
+    assert_eq!(verdict.partitions[0].would_be_start, 8);
+    let closest = verdict.closest_reader.unwrap();
+    assert_eq!((closest.name.as_str(), closest.headroom_ms), ("audit", 2 * HOUR));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn bytes_are_counted_where_the_log_exceeds_the_limit() {
     let client = FakeClient::new(hourly(), vec![group("audit", 6)]);
     let at = async |limit| outcome(&planned(&client, &[("retention.bytes", limit)]).await).0;
@@ -62,8 +70,8 @@ async fn bytes_are_counted_where_the_log_exceeds_the_limit() {
         0,
         "the log fits, so no record is needed"
     );
-    assert_eq!(at(400).await, Outcome::Applied);
-    assert_eq!(at(399).await, Outcome::Refused);
+    assert_eq!(at(301).await, Outcome::Applied);
+    assert_eq!(at(300).await, Outcome::Refused);
 }
 
 #[tokio::test]
@@ -85,6 +93,27 @@ async fn without_a_reader_a_lowering_that_takes_nothing_goes_in() {
     let at = async |hours| outcome(&planned(&client, &[("retention.ms", hours * HOUR)]).await);
     assert_eq!(at(20).await, (Outcome::Applied, Reason::Applied));
     assert_eq!(at(5).await, (Outcome::Refused, Reason::NoReadersKnown));
+}
+
+#[tokio::test]
+async fn segments_that_close_sooner_by_any_setting_are_checked() {
+    let mut client = FakeClient::new(hourly(), vec![group("billing", 2)]);
+    client.settings.insert("retention.ms", (3 * HOUR).to_string());
+    for key in [
+        "segment.ms",
+        "segment.bytes",
+        "segment.index.bytes",
+        "segment.jitter.ms",
+        "index.interval.bytes",
+    ] {
+        let verdict = planned(&client, &[(key, 12)]).await;
+        assert_eq!(outcome(&verdict), (Outcome::Refused, Reason::SlowReader), "{key}");
+        assert!(
+            verdict.message.starts_with(&format!("orders: {key} ")),
+            "{}",
+            verdict.message
+        );
+    }
 }
 
 #[tokio::test]

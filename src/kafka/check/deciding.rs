@@ -1,0 +1,111 @@
+//! The settings of a topic that decide what one broker deletes.
+//!
+//! Only what the guard needs is parsed, and no range is checked: the broker judges the rest. A setting that
+//! the broker does not report is never taken to have Kafka's default.
+use tidemark_core::keys::{InvalidValue, shortened};
+use tidemark_core::retention::Rules;
+use tidemark_core::settings::Overrides;
+
+use super::lowering::ReplicaSettings;
+
+pub const REMOTE: &str = "remote.storage.enable";
+const POLICY: &str = "cleanup.policy";
+
+/// What one broker deletes of a topic. A limit that it does not report is here as none, so that any value for
+/// it is a lowering.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DecidingSettings {
+    pub replica: ReplicaSettings,
+    /// `min.compaction.lag.ms`, where the topic is compacted.
+    pub compaction_lag_ms: Option<i64>,
+    /// `delete.retention.ms`, where the topic is compacted.
+    pub tombstones_ms: Option<i64>,
+    /// `segment.jitter.ms`.
+    pub jitter_ms: i64,
+    /// `segment.index.bytes`.
+    pub index_bytes: i64,
+    /// `index.interval.bytes`.
+    pub index_interval_bytes: i64,
+    /// Whether part of the log may be in remote storage although `remote.storage.enable` is not reported.
+    pub remote_unreported: bool,
+    /// A setting that deletes under this policy, and that the broker does not report.
+    pub unreported: Option<&'static str>,
+}
+
+impl DecidingSettings {
+    /// # Errors
+    /// When one of these settings has a value of another type.
+    pub fn parse(values: &Overrides) -> Result<Self, InvalidValue> {
+        let number = |key: &'static str, unreported: i64| match values.get(key) {
+            Some(text) => text
+                .trim()
+                .parse()
+                .map_err(|_| invalid(key, text, "Not a whole number")),
+            None => Ok(unreported),
+        };
+        let is = |key: &str, word: &str| {
+            values
+                .get(key)
+                .is_some_and(|text| text.trim().eq_ignore_ascii_case(word))
+        };
+        let (delete, compact) = values.get(POLICY).map_or(Ok((true, true)), |text| policy(text))?;
+        let mut segment_ms = number("segment.ms", i64::MAX)?;
+        if compact {
+            segment_ms = segment_ms.min(number("max.compaction.lag.ms", i64::MAX)?);
+        }
+        let rules = Rules {
+            delete,
+            retention_ms: number("retention.ms", -1)?,
+            retention_bytes: number("retention.bytes", -1)?,
+            segment_ms,
+            segment_bytes: number("internal.segment.bytes", number("segment.bytes", i64::MAX)?)?,
+            ..Rules::default()
+        };
+        let needed = [
+            (POLICY, true),
+            ("retention.ms", delete),
+            ("retention.bytes", delete),
+            ("min.compaction.lag.ms", compact),
+            ("delete.retention.ms", compact),
+        ];
+        let unreported = needed
+            .into_iter()
+            .find(|(key, acts)| *acts && !values.contains_key(*key));
+        // Kafka before 3.6 has no tiered storage, and reports none of its settings.
+        let predates_remote =
+            values.contains_key("message.format.version") && !values.contains_key("local.retention.ms");
+        Ok(Self {
+            replica: ReplicaSettings {
+                rules,
+                compact,
+                log_append_time: is("message.timestamp.type", "LogAppendTime"),
+                remote: is(REMOTE, "true"),
+            },
+            compaction_lag_ms: compact.then_some(number("min.compaction.lag.ms", i64::MAX)?),
+            tombstones_ms: compact.then_some(number("delete.retention.ms", i64::MAX)?),
+            jitter_ms: number("segment.jitter.ms", 0)?,
+            index_bytes: number("segment.index.bytes", i64::MAX)?,
+            index_interval_bytes: number("index.interval.bytes", i64::MAX)?,
+            remote_unreported: !values.contains_key(REMOTE) && !predates_remote,
+            unreported: unreported.map(|(key, _)| key),
+        })
+    }
+}
+
+/// Whether a `cleanup.policy` has `delete`, and whether it has `compact`.
+fn policy(text: &str) -> Result<(bool, bool), InvalidValue> {
+    let members = || text.split(',').map(str::trim).filter(|member| !member.is_empty());
+    if members().any(|member| member != "delete" && member != "compact") {
+        return Err(invalid(POLICY, text, "String must be one of: compact, delete"));
+    }
+    let has = |policy| members().any(|member| member == policy);
+    Ok((has("delete"), has("compact")))
+}
+
+fn invalid(key: &'static str, text: &str, bound: &str) -> InvalidValue {
+    InvalidValue::Value {
+        key,
+        value: shortened(text),
+        bound: bound.to_owned(),
+    }
+}

@@ -1,0 +1,128 @@
+//! Which of a broker's rules a change makes delete sooner. Only those need a proof.
+use super::deciding::DecidingSettings;
+use super::lowering::{Lowering, is_lower, rolls_sooner};
+
+/// Why the size of a log proves nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OpaqueSize {
+    /// Brokers report local bytes, and add up remote segments of several leader epochs, so that bytes may
+    /// count twice (`RemoteLogManager.buildRetentionSizeData`).
+    Tiered,
+    /// The brokers do not report whether the topic is tiered.
+    TieringUnreported,
+    /// The brokers are not Apache Kafka.
+    Foreign,
+}
+
+/// What a change can delete sooner, on any broker with a replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Tightening {
+    /// The tightest limits after it, changed or not.
+    pub limits: Lowering,
+    /// Whether the time rule can take a segment sooner.
+    pub age: bool,
+    /// Whether the size rule can.
+    pub size: bool,
+    /// The new `min.compaction.lag.ms`, where it is lowered or compaction is switched on.
+    pub compaction_lag_ms: Option<i64>,
+    /// The new `delete.retention.ms`, where it is lowered on a compacted topic.
+    pub tombstones_ms: Option<i64>,
+    /// Whether no unread record counts as kept, as when the topic is deleted.
+    pub deletion: bool,
+    /// Whether the brokers are not Apache Kafka.
+    pub foreign: bool,
+    pub opaque_size: Option<OpaqueSize>,
+    /// A deciding setting that a broker does not report.
+    pub unreported: Option<&'static str>,
+}
+
+impl Tightening {
+    pub const DELETION: Self = Self {
+        limits: Lowering::DELETION,
+        age: false,
+        size: false,
+        compaction_lag_ms: None,
+        tombstones_ms: None,
+        deletion: true,
+        foreign: false,
+        opaque_size: None,
+        unreported: None,
+    };
+
+    /// Compares the settings before and after a change on each broker; `None` where it deletes nothing sooner.
+    pub fn of(brokers: &[(DecidingSettings, DecidingSettings)], foreign: bool) -> Option<Self> {
+        type Pair = (DecidingSettings, DecidingSettings);
+        let any = |holds: fn(&Pair) -> bool| brokers.iter().any(holds);
+        let replicas: Vec<_> = brokers
+            .iter()
+            .map(|(before, after)| (before.replica, after.replica))
+            .collect();
+        let limits = Lowering::limits(&replicas);
+        let rolls = any(|(before, after)| {
+            rolls_sooner(&before.replica.rules, &after.replica.rules)
+                || after.jitter_ms > before.jitter_ms
+                || after.index_bytes < before.index_bytes
+                || after.index_interval_bytes < before.index_interval_bytes
+        });
+        let age = any(|(before, after)| {
+            is_lower(
+                after.replica.rules.age_limit_ms(),
+                before.replica.rules.age_limit_ms(),
+            )
+        });
+        let size = any(|(before, after)| {
+            is_lower(after.replica.rules.size_limit_bytes(), before.replica.rules.size_limit_bytes())
+                // A log that is no longer compacted reaches its limit sooner.
+                || (before.replica.compact && !after.replica.compact)
+        });
+        let lag = any(|(before, after)| is_lower(after.compaction_lag_ms, before.compaction_lag_ms));
+        // Where compaction is switched on, the lag keeps the cleaner away from tombstones as well.
+        let tombstones = any(|(before, after)| {
+            before.replica.compact && is_lower(after.tombstones_ms, before.tombstones_ms)
+        });
+        let least = |limit: fn(&DecidingSettings) -> Option<i64>| {
+            brokers.iter().filter_map(|(_, after)| limit(after)).min()
+        };
+        let tightening = Self {
+            limits,
+            age: limits.age_limit_ms.is_some() && (age || rolls),
+            size: limits.size_limit_bytes.is_some() && (size || rolls),
+            compaction_lag_ms: if lag {
+                least(|after| after.compaction_lag_ms)
+            } else {
+                None
+            },
+            tombstones_ms: if tombstones {
+                least(|after| after.tombstones_ms)
+            } else {
+                None
+            },
+            deletion: false,
+            foreign,
+            opaque_size: if foreign {
+                Some(OpaqueSize::Foreign)
+            } else if limits.remote {
+                Some(OpaqueSize::Tiered)
+            } else {
+                any(|(before, _)| before.remote_unreported).then_some(OpaqueSize::TieringUnreported)
+            },
+            unreported: brokers
+                .iter()
+                .find_map(|(before, after)| after.unreported.or(before.unreported)),
+        };
+        // What another policy deletes depends on settings that are unknown.
+        let is_blind = tightening.unreported.is_some()
+            && any(|(before, after)| {
+                let policy =
+                    |settings: &DecidingSettings| (settings.replica.rules.delete, settings.replica.compact);
+                policy(before) != policy(after)
+            });
+        (tightening.age || tightening.size || lag || tombstones || limits.drops_remote || is_blind)
+            .then_some(tightening)
+    }
+
+    /// Whether the cleaner can remove records sooner.
+    pub fn compacts_sooner(&self) -> bool {
+        self.compaction_lag_ms.is_some() || self.tombstones_ms.is_some()
+    }
+}

@@ -1,0 +1,183 @@
+//! The check of a lowering on all partitions of a topic.
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt};
+use tidemark_core::contract::Verdict;
+use tidemark_core::retention::{CountedReader, Reader, counted_readers};
+
+use super::bounds::ReaderVerdict;
+use super::error::PlanError;
+use super::partition::PartitionCheck;
+use super::partition_logs::{MAX_CONCURRENT_FETCHES, PartitionLog, TopicLogs};
+use super::plan::CheckedChange;
+use super::probe::{FetchBudget, Probe};
+use super::prover::Prover;
+use super::report::{CheckedPartition, Report};
+use super::survey::Survey;
+use super::tightening::Tightening;
+use super::unread::LogReader;
+use crate::client::{ClusterClient, TopicMetadata, TopicPartition};
+use crate::observe::declared::declared_readers;
+
+/// Bytes that one check fetches for the proofs of a topic, and that all checks fetch for one partition.
+const MAX_PROOF_BYTES: i64 = 1 << 30;
+/// The share of a partition, however many there are.
+const MIN_PROOF_BYTES: i64 = 64 << 20;
+/// Bytes that one check fetches for the figures of a topic.
+const MAX_FIGURES_BYTES: i64 = 256 << 20;
+/// The same where nothing can be remembered, so that every check of a pending change fetches them again.
+const MAX_REPEATED_FIGURES_BYTES: i64 = 8 << 20;
+/// The share of a partition, however many there are.
+const MIN_FIGURES_BYTES: i64 = 1 << 20;
+
+/// A topic whose lowering is checked.
+#[derive(Debug)]
+pub struct TopicCheck<'a, C> {
+    pub client: &'a C,
+    pub metadata: &'a TopicMetadata,
+    pub report: &'a Report<'a>,
+    pub now_ms: i64,
+}
+
+impl<C: ClusterClient> TopicCheck<'_, C> {
+    /// # Errors
+    /// When a partition has no leader that answers.
+    pub async fn verdict(&self, mut change: Tightening) -> Result<Verdict, PlanError> {
+        let Report {
+            topic,
+            state,
+            settings,
+            policy,
+            ..
+        } = *self.report;
+        let readers = self.readers().await?;
+        if let Some(verdict) = self.report.incomplete(&readers) {
+            return Ok(verdict);
+        }
+        // The rules that both guards share find such a reader by the limits alone.
+        change.deletion |= policy.readers_from_start().next().is_some() && !self.report.lowers_a_limit();
+        let prover = &Prover {
+            change,
+            now_ms: self.now_ms,
+            headroom_ms: policy.headroom_ms.unwrap_or(settings.headroom_ms),
+        };
+        let logs = TopicLogs {
+            client: self.client,
+            state,
+            topic,
+            metadata: self.metadata,
+            prover,
+            min_in_sync: settings.min_in_sync,
+            estimates: self.estimates(),
+        };
+        let (logs, size_error) = logs.read().await?;
+        let counted = &counted_readers(readers.clone(), policy);
+        let partitions = futures::stream::iter(logs).map(|log| self.partition(prover, counted, log));
+        let partitions: Vec<_> = partitions.buffered(MAX_CONCURRENT_FETCHES).try_collect().await?;
+        Ok(self
+            .report
+            .lowering(prover, &readers, &partitions, size_error.as_ref()))
+    }
+
+    /// A change that is in force needs figures only if it is not safe.
+    fn estimates(&self) -> bool {
+        !matches!(self.report.change, CheckedChange::Made(_))
+    }
+
+    async fn readers(&self) -> Result<Vec<Reader>, PlanError> {
+        let Report {
+            topic, state, policy, ..
+        } = *self.report;
+        let mut readers = state.groups.readers(topic, self.metadata.partitions.len());
+        if !policy.declared.is_empty() {
+            let asked = [(Arc::clone(topic), policy.declared.clone())].into();
+            for (topic, declared) in declared_readers(self.client, state, &asked, self.now_ms).await {
+                readers.extend(declared.map_err(|error| PlanError::Topic(topic.to_string(), error))?);
+            }
+        }
+        Ok(readers)
+    }
+
+    async fn partition(
+        &self,
+        prover: &Prover,
+        counted: &[CountedReader],
+        log: PartitionLog,
+    ) -> Result<CheckedPartition, PlanError> {
+        let (report, bounds) = (self.report, log.bounds);
+        let key = TopicPartition {
+            topic: Arc::clone(report.topic),
+            partition: bounds.partition,
+        };
+        let readers = counted.iter().filter_map(|counted| {
+            let position = counted.counted_position(bounds.partition, bounds.high_watermark)?;
+            Some((position.next_offset(bounds.log_start), &counted.reader))
+        });
+        let positions: BTreeSet<i64> = readers.clone().map(|(position, _)| position).collect();
+        let slowest = readers.min_by_key(|(position, _)| *position);
+        // The cleaner changes what was fetched.
+        let compacted = report.is_compacted();
+        let memory = self.client.memory();
+        let epoch = self
+            .metadata
+            .partitions
+            .get(&bounds.partition)
+            .map_or(-1, |found| found.leader_epoch);
+        let remembered = memory
+            .filter(|_| !compacted)
+            .map(|memory| memory.survey(&key, self.metadata.id, epoch));
+        let share = |bytes: i64| {
+            bytes
+                / i64::try_from(self.metadata.partitions.len())
+                    .unwrap_or(i64::MAX)
+                    .max(1)
+        };
+        let left = share(MAX_PROOF_BYTES).max(MIN_PROOF_BYTES);
+        let (later, figures_bytes) = match remembered {
+            Some(_) => (MAX_PROOF_BYTES - left, MAX_FIGURES_BYTES),
+            None => (0, MAX_REPEATED_FIGURES_BYTES),
+        };
+        let mut survey = remembered.unwrap_or_default();
+        survey.forget_below(bounds.log_start);
+        let reader = LogReader {
+            client: self.client,
+            partition: &key,
+            high_watermark: bounds.high_watermark,
+            compacted,
+        };
+        let mut check = PartitionCheck {
+            probe: Probe::new(reader, &log, survey, FetchBudget { left, later }),
+            prover,
+            positions,
+            figures_bytes: share(figures_bytes).max(MIN_FIGURES_BYTES),
+            estimates: self.estimates(),
+            is_certain: report.is_certain(&prover.change),
+        };
+        let outcome = check.run().await;
+        let Probe { survey, denied, .. } = check.probe;
+        if let Some(memory) = memory {
+            memory.store(
+                &key,
+                self.metadata.id,
+                epoch,
+                if compacted { Survey::default() } else { survey },
+            );
+        }
+        let outcome = outcome?;
+        let verdicts = &report.state.verdicts;
+        match outcome.slowest {
+            Ok(grounds) => verdicts.add_safe(grounds),
+            Err(_) if slowest.map_or(bounds.log_start, |(position, _)| position) < outcome.start_at_least => {
+                verdicts.add(ReaderVerdict::Loses(outcome.start_at_least));
+            }
+            Err(_) => verdicts.add(ReaderVerdict::MayLose),
+        }
+        Ok(CheckedPartition {
+            log,
+            outcome,
+            slowest: slowest.map(|(_, reader)| (reader.kind, Arc::clone(&reader.name))),
+            denied,
+        })
+    }
+}

@@ -1,0 +1,142 @@
+//! What a client remembers of logs from one poll or check to the next: how they grew, and what was fetched.
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use crate::check::survey::Survey;
+use crate::client::TopicPartition;
+
+/// The shortest time over which growth is measured.
+pub(crate) const MIN_WINDOW: Duration = Duration::from_secs(2);
+/// The longest one, and how long anything is remembered.
+const MAX_WINDOW: Duration = Duration::from_secs(600);
+/// The distance of the samples that are kept for long. A rate needs one that is younger.
+pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What a client remembers of the logs of its cluster, for ten minutes.
+#[derive(Debug, Default)]
+pub struct LogMemory(Mutex<Topics>);
+
+#[derive(Debug, Default)]
+struct Topics {
+    by_name: HashMap<Arc<str>, TopicMemory>,
+    swept_at: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+struct TopicMemory {
+    id: Uuid,
+    /// The oldest first.
+    samples: VecDeque<GrowthSample>,
+    /// By partition: when it was stored, and the leader epoch that it was fetched in.
+    surveys: HashMap<i32, (Instant, i32, Survey)>,
+}
+
+/// The high watermarks of a topic at one moment.
+#[derive(Debug, Clone)]
+pub(crate) struct GrowthSample {
+    pub at: Instant,
+    /// By partition; negative where it is unknown.
+    pub high_watermarks: Arc<[i64]>,
+}
+
+impl LogMemory {
+    /// Notes the high watermarks of a topic, which were read just now.
+    pub(crate) fn record(&self, topic: &Arc<str>, id: Uuid, high_watermarks: Arc<[i64]>) {
+        let at = Instant::now();
+        let mut topics = self.0.lock();
+        topics.sweep(at);
+        let samples = &mut topics.entry(topic, id).samples;
+        let is_repeated = |last: &GrowthSample| {
+            at - last.at < MIN_WINDOW && last.high_watermarks.len() == high_watermarks.len()
+        };
+        if samples.back().is_some_and(is_repeated) {
+            return;
+        }
+        samples.push_back(GrowthSample { at, high_watermarks });
+        // The last two stay, so that one of them is old enough for a rate.
+        if let Some(earlier) = samples.len().checked_sub(4)
+            && samples[earlier + 1].at - samples[earlier].at < SAMPLE_INTERVAL
+        {
+            samples.remove(earlier + 1);
+        }
+    }
+
+    /// The samples of the last ten minutes, the oldest first.
+    pub(crate) fn samples(&self, topic: &Arc<str>, id: Uuid) -> Vec<GrowthSample> {
+        let mut topics = self.0.lock();
+        let samples = topics.entry(topic, id).samples.iter();
+        let recent = samples.filter(|sample| sample.at.elapsed() <= MAX_WINDOW);
+        recent.cloned().collect()
+    }
+
+    /// What was fetched of a partition in this leader epoch. Another leader may have other records.
+    pub(crate) fn survey(&self, partition: &TopicPartition, id: Uuid, leader_epoch: i32) -> Survey {
+        let mut topics = self.0.lock();
+        let stored = topics
+            .entry(&partition.topic, id)
+            .surveys
+            .get(&partition.partition);
+        let current = stored.filter(|(_, epoch, _)| *epoch == leader_epoch);
+        current.map(|(_, _, survey)| survey.clone()).unwrap_or_default()
+    }
+
+    /// Replaces what was fetched of a partition.
+    pub(crate) fn store(&self, partition: &TopicPartition, id: Uuid, leader_epoch: i32, survey: Survey) {
+        let mut topics = self.0.lock();
+        let surveys = &mut topics.entry(&partition.topic, id).surveys;
+        if survey.is_empty() {
+            surveys.remove(&partition.partition);
+        } else {
+            surveys.insert(partition.partition, (Instant::now(), leader_epoch, survey));
+        }
+    }
+}
+
+impl Topics {
+    fn entry(&mut self, topic: &Arc<str>, id: Uuid) -> &mut TopicMemory {
+        let memory = self.by_name.entry(Arc::clone(topic)).or_default();
+        if memory.id != id {
+            *memory = TopicMemory {
+                id,
+                ..TopicMemory::default()
+            };
+        }
+        memory
+    }
+
+    fn sweep(&mut self, now: Instant) {
+        if self.swept_at.is_some_and(|at| now - at < SAMPLE_INTERVAL) {
+            return;
+        }
+        self.swept_at = Some(now);
+        self.by_name.retain(|_, memory| {
+            memory.samples.retain(|sample| now - sample.at <= MAX_WINDOW);
+            memory.surveys.retain(|_, (at, ..)| now - *at <= MAX_WINDOW);
+            !memory.samples.is_empty() || !memory.surveys.is_empty()
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn samples_are_thinned_and_belong_to_one_topic() {
+        let (memory, topic) = (LogMemory::default(), Arc::from("orders"));
+        for second in 0..3_600 {
+            memory.record(&topic, Uuid::nil(), [second].into());
+            tokio::time::advance(Duration::from_secs(1)).await;
+        }
+        let samples = memory.samples(&topic, Uuid::nil());
+        assert!((10..=13).contains(&samples.len()), "{samples:?}");
+        let is_usable = |sample: &GrowthSample| (MIN_WINDOW..SAMPLE_INTERVAL).contains(&sample.at.elapsed());
+        assert!(samples.iter().any(is_usable));
+        assert!(memory.samples(&topic, Uuid::max()).is_empty());
+    }
+}
