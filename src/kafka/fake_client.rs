@@ -203,7 +203,21 @@ impl ClusterClient for FakeClient {
             source: Some(ConfigSource::DynamicTopic),
             inherited: None,
         });
-        let settings: Vec<Setting> = settings.collect();
+        let defaults = [
+            ("cleanup.policy", "delete"),
+            ("remote.storage.enable", "false"),
+            ("retention.bytes", "-1"),
+        ];
+        let defaults = defaults
+            .into_iter()
+            .filter(|(key, _)| asked(key) && !self.settings.contains_key(key));
+        let defaults = defaults.map(|(key, value)| Setting {
+            name: key.to_owned(),
+            value: Some(value.to_owned()),
+            source: Some(ConfigSource::Default),
+            inherited: Some(value.to_owned()),
+        });
+        let settings: Vec<Setting> = settings.chain(defaults).collect();
         Ok(resources.iter().map(|_| Ok(settings.clone())).collect())
     }
 

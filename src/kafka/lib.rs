@@ -18,11 +18,14 @@ pub use check::bounds::{
 pub use check::clamp::least_retention_ms;
 pub use check::error::PlanError;
 pub use check::lowering::{Lowering, ReplicaSettings};
-pub use check::plan::{CheckedChange, as_applied, check, check_support, partition_decrease, plan};
-pub use check::settings::{CHECK_INTERVAL, DELETING_KEYS, LIMIT_KEYS};
+pub use check::plan::{CheckedChange, can_clamp, check, plan};
+pub use check::settings::{CHECK_INTERVAL, DECIDING_KEYS, DELETING_KEYS, LIMIT_KEYS};
+pub use check::support::{as_applied, check_support, partition_decrease};
 pub use exporter::lag::{LagPoller, Lags, ReaderLag};
 pub use exporter::limits::Lowered;
+pub use observe::assumptions::{Assumption, assumptions, foreign_key};
 pub use observe::declared::DeclaredByTopic;
 pub use observe::groups::{ClusterGroups, ReadersIncomplete};
+pub use observe::memory::LogMemory;
 pub use observe::state::{ClusterState, LogOffsets};
 pub use observe::verdict_counts::VerdictCounts;

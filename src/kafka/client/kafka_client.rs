@@ -33,6 +33,7 @@ use super::{
     GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt, Positions, ReplicaOnDisk,
     Setting, TopicMetadata, TopicPartition, Traffic, groups, streams_groups,
 };
+use crate::observe::memory::LogMemory;
 
 /// Bytes of record batches that may be on their way from all brokers together.
 const FETCH_BUDGET: usize = 8 << 20;
@@ -53,6 +54,7 @@ const BROKER: i8 = 4;
 pub struct KafkaClient {
     routing: Routing,
     loaded: Loaded,
+    memory: LogMemory,
     fetches: Semaphore,
 }
 
@@ -62,6 +64,7 @@ impl KafkaClient {
         Self {
             routing: Routing::new(options),
             loaded: Loaded::default(),
+            memory: LogMemory::default(),
             fetches: Semaphore::new(FETCH_BUDGET),
         }
     }
@@ -359,6 +362,10 @@ impl ClusterClient for KafkaClient {
         self.routing
             .learn_coordinator(broker, groups.iter().map(|group| Arc::clone(&group.id)));
         Ok(groups)
+    }
+
+    fn memory(&self) -> Option<&LogMemory> {
+        Some(&self.memory)
     }
 
     fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool {

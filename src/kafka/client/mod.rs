@@ -45,6 +45,8 @@ pub use topics::{BrokerEndpoint, ClusterDescription, PartitionMetadata, ReplicaO
 pub use traffic::Traffic;
 use uuid::Uuid;
 
+use crate::observe::memory::LogMemory;
+
 /// An answer for each key that was asked for, or why there is none. A broker that cannot be reached fails
 /// only its own keys.
 pub type Answers<K, V> = BTreeMap<K, Result<V, ClusterError>>;
@@ -87,6 +89,12 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         resources: &[ConfigResource],
         keys: &[&str],
     ) -> impl Future<Output = Result<Vec<Result<Vec<Setting>, ClusterError>>, ClusterError>> + Send;
+
+    /// What this client remembers of logs between polls. Without that, each check of a size limit measures the
+    /// growth of the log anew, which takes two seconds.
+    fn memory(&self) -> Option<&LogMemory> {
+        None
+    }
 
     /// Groups of every type whose coordinator is `broker`. Kafka silently leaves out groups that this client
     /// may not Describe.
