@@ -16,7 +16,7 @@ spec:
         - alert: TidemarkEngineNotScraped
           expr: >-
             group by (namespace, job) (last_over_time(tidemark_build_info[1d])) unless group by (namespace, job) (tidemark_build_info)
-            or absent_over_time(tidemark_build_info[1d])
+            or (absent_over_time(tidemark_build_info[1d]) unless on () max_over_time(tidemark_operator_without_engine[1d]) == 1)
           for: 5m
           labels: {severity: critical}
           annotations:
@@ -98,3 +98,51 @@ spec:
             summary: "Retention deleted records of {{ $labels.topic }} that {{ $labels.reader }} had not read"
             description: "tidemark_reader_lost_records_total and the events of the Topic say how many."
             runbook_url: docs/how-to/monitoring.md#tidemarkrecordslost
+        - alert: TidemarkNoLeader
+          expr: max by (namespace, job) (tidemark_operator_leader) == 0
+          for: 5m
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "No operator holds the lease: Topics are not applied, and Kafka clusters are not watched"
+            description: "The logs of the operator say why the lease cannot be renewed."
+            runbook_url: docs/how-to/monitoring.md#tidemarknoleader
+        - alert: TidemarkClusterUnreachable
+          expr: max by (namespace, cluster) (tidemark_cluster_up) == 0
+          for: 5m
+          keep_firing_for: 10m
+          labels: {severity: critical}
+          annotations:
+            summary: "The Kafka cluster {{ $labels.cluster }} cannot be polled: it is unknown whether readers lose records"
+            description: "`kubectl get kafkaclusters -A -o wide`, or the log of the exporter, says why."
+            runbook_url: docs/reasons/ClusterUnreachable.md
+        - alert: TidemarkReadersIncomplete
+          expr: max by (namespace, cluster) (tidemark_readers_complete) == 0 and max by (namespace, cluster) (tidemark_cluster_up) == 1
+          for: 15m
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "Consumer groups of {{ $labels.cluster }} may be missing: lowerings are blocked, and losses can go unnoticed"
+            description: "`tidemark readers --kafka` names the permission that is missing, or the coordinator that does not answer."
+            runbook_url: docs/reasons/ReadersIncomplete.md
+        - alert: TidemarkLoweredFromOutside
+          expr: sum by (namespace, cluster, topic) (increase(tidemark_retention_lowered_outside_total[15m])) > 0
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "The retention of {{ $labels.topic }} on {{ $labels.cluster }} was lowered past the guard"
+            description: "The events of the Topic say whether a reader was behind, and whether the limits were restored."
+            runbook_url: docs/how-to/monitoring.md#tidemarkloweredfromoutside
+        # The engine's rule: less than an hour, and less than a quarter of retention.ms.
+        - alert: TidemarkClusterReaderInDanger
+          expr: >-
+            min by (namespace, cluster, topic, reader) (tidemark_reader_headroom_seconds{cluster!=""}) < 3600
+            unless min by (namespace, cluster, topic, reader) (tidemark_reader_headroom_seconds)
+            >= on (namespace, cluster, topic) group_left () min by (namespace, cluster, topic) (tidemark_retention_limit_seconds) / 4
+          for: 5m
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.reader }} is about to lose records of {{ $labels.topic }} on {{ $labels.cluster }}"
+            description: "Start its consumers, or raise the retention until it has caught up."
+            runbook_url: docs/how-to/monitoring.md#tidemarkreaderindanger

@@ -2,7 +2,7 @@
 //! `tidemark run` too.
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -10,8 +10,10 @@ use anyhow::{Context, bail};
 use clap::Args;
 use http::HeaderName;
 use tidemark_console::access::ConsoleAccess;
+use tidemark_console::manifests::ManifestFolder;
 use tidemark_console::network::Cidr;
-use tidemark_console::serve::{ConsoleContent, serve};
+use tidemark_console::serve::{ConsoleContent, ConsoleExtras, serve_with};
+use tidemark_operator::read_api::ApiRoutes;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -92,6 +94,7 @@ pub struct ConsoleFlags {
 pub struct BoundConsole {
     listener: TcpListener,
     access: ConsoleAccess,
+    extras: ConsoleExtras,
     /// Where browsers find it.
     pub address: SocketAddr,
 }
@@ -159,6 +162,7 @@ impl ConsoleFlags {
         Ok(Some(BoundConsole {
             address: listener.local_addr().context("the console's own address")?,
             listener,
+            extras: ConsoleExtras::default(),
             access: ConsoleAccess {
                 hosts: self.console_host.clone(),
                 token_file: self.console_token_file.clone(),
@@ -181,12 +185,33 @@ impl BoundConsole {
             address: listener.local_addr().context("the console's own address")?,
             listener,
             access: ConsoleAccess::default(),
+            extras: ConsoleExtras::default(),
         })
+    }
+
+    /// The same with these routes of the read-only API, behind the console's check of who asks.
+    #[must_use]
+    pub fn with_api(mut self, routes: ApiRoutes) -> Self {
+        self.extras.api = routes;
+        self
+    }
+
+    /// The same with the invalid manifests of this directory, or of this file.
+    #[must_use]
+    pub fn with_manifests(mut self, manifests: &Path) -> Self {
+        self.extras.manifests = Some(Arc::new(ManifestFolder::new(manifests)));
+        self
     }
 
     /// Serves in a task of its own until `stop`.
     pub fn spawn(self, content: ConsoleContent, stop: &CancellationToken) -> JoinHandle<()> {
-        tokio::spawn(serve(self.listener, content, self.access, stop.clone()))
+        tokio::spawn(serve_with(
+            self.listener,
+            content,
+            self.extras,
+            self.access,
+            stop.clone(),
+        ))
     }
 
     /// Prints `line` and serves until SIGTERM or SIGINT.

@@ -1,4 +1,4 @@
-//! `tidemark operator`: keeps the Topics of a cluster in force on one engine.
+//! `tidemark operator`: keeps the Topics of a Kubernetes cluster in force, on one engine and on Kafka clusters.
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use anyhow::{Context, bail};
 use clap::Args;
 use tidemark_console::serve::ConsoleContent;
 use tidemark_core::telemetry::clock::SystemClock;
+use tidemark_operator::backend::no_engine::NoEngine;
 use tidemark_operator::source::kubernetes;
 use tidemark_operator::source::kubernetes::ClusterSettings;
 use tidemark_operator::{probes, read_api};
@@ -25,14 +26,21 @@ const EXAMPLES: &str = "\
 Examples:
   tidemark operator                          Topics of its own namespace, engine in the same pod
   tidemark operator --selector engine=blue   only Topics with that label: one engine of several
+  tidemark operator --control off            no engine: only the Topics of KafkaClusters
   tidemark operator --control http://127.0.0.1:9097 --namespace shop --namespace web";
 
 /// The longest that a stop waits for running reconciliations.
 const STOP_WITHIN: Duration = Duration::from_secs(20);
 
-/// Keeps Topic resources in force on one engine.
+/// The value of `--control` for an operator without an engine.
+const NO_ENGINE: &str = "off";
+
+/// Keeps Topic resources in force on one engine and on Kafka clusters.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, mut_arg("console", |console| console.default_value("off")))]
+#[command(mut_arg("control", |control| control
+    .value_name("URL|off")
+    .help("The engine's control API; off for an operator of Kafka clusters alone, of which several can run")))]
 pub struct Operator {
     #[command(flatten)]
     engine: EngineAddress,
@@ -125,14 +133,14 @@ impl Operator {
                     .to_owned(),
             ))?;
         let own = client.default_namespace().to_owned();
-        let storage = Arc::new(self.engine.client()?);
+        let has_engine = self.engine.control != NO_ENGINE;
+        let engine = has_engine
+            .then(|| self.engine.client())
+            .transpose()?
+            .map(Arc::new);
         let mut settings = self.settings(own);
 
-        let (metrics, readiness, stop) = (
-            settings.metrics.clone(),
-            settings.readiness.clone(),
-            CancellationToken::new(),
-        );
+        let (metrics, readiness) = (settings.metrics.clone(), settings.readiness.clone());
         settings
             .clusters
             .collector
@@ -141,37 +149,59 @@ impl Operator {
             .await
             .with_context(|| format!("serve on {}", self.probes))?;
         let serving = CancellationToken::new();
-        let probes = tokio::spawn(probes::serve(
-            listener,
-            readiness.clone(),
-            metrics.clone(),
-            Arc::clone(&storage),
-            serving.clone(),
-        ));
+        let probes = match engine.clone() {
+            Some(engine) => tokio::spawn(probes::serve(
+                listener,
+                readiness,
+                metrics,
+                engine,
+                serving.clone(),
+            )),
+            None => tokio::spawn(probes::serve_without_engine(
+                listener,
+                readiness,
+                metrics,
+                serving.clone(),
+            )),
+        };
         tracing::info!(control = self.engine.control, namespaces = ?settings.namespaces, probes = %self.probes, "operator started");
 
+        let clusters = read_api::clusters::routes(&settings, has_engine);
         if let Some(address) = self.read_api {
             let listener = read_api_listener(address, self.read_api_token_file.as_deref()).await?;
-            let engine = Arc::clone(&storage);
-            tokio::spawn(read_api::serve(
+            let of_engine = engine.clone().map(read_api::routes).unwrap_or_default();
+            let routes = of_engine.merge(clusters.clone());
+            tokio::spawn(read_api::serve_routes(
                 listener,
-                engine,
+                routes,
                 self.read_api_token_file,
                 serving.clone(),
             ));
         }
         if let Some(console) = self.console.bind_before_token().await? {
-            let content = ConsoleContent::of(Arc::clone(&storage));
+            let content = engine.clone().map(ConsoleContent::of).unwrap_or_default();
             settings.storages = content.storages.clone();
-            console.spawn(content, &serving);
+            console.with_api(clusters).spawn(content, &serving);
         }
 
-        self.admission
-            .start(client.clone(), &storage, &settings, &serving)
+        let (clock, stop) = (Arc::new(SystemClock::new()), CancellationToken::new());
+        let admission = self.admission;
+        if let Some(engine) = engine {
+            admission
+                .start(client.clone(), &engine, &settings, &serving)
+                .await?;
+            run_until_signal(
+                kubernetes::run(client, engine, clock, settings, stop.clone()),
+                &stop,
+            )
             .await?;
-        let clock = Arc::new(SystemClock::new());
-        let work = kubernetes::run(client, storage, clock, settings, stop.clone());
-        run_until_signal(work, &stop).await?;
+        } else {
+            admission
+                .start(client.clone(), &Arc::new(NoEngine), &settings, &serving)
+                .await?;
+            let work = kubernetes::run_without_engine(client, clock, settings, stop.clone());
+            run_until_signal(work, &stop).await?;
+        }
         serving.cancel();
         probes.await.context("serve probes")?.context("serve probes")?;
         Ok(())

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | [`serve`], [`access`], `live`, `assets` | HTTP: routes, who may read, notifications, static files |
 //! | `load` | fetches what a page shows, and no more |
+//! | [`manifests`] | reads a directory of manifests |
 //! | `pages` | pure: observations in, HTML out |
 //! | `address`, `question`, `stops`, `timeline`, `topic_view` | pure: links, questions, coordinates |
 //!
@@ -16,6 +17,7 @@ mod address;
 mod assets;
 mod live;
 mod load;
+pub mod manifests;
 pub mod network;
 mod pages;
 mod question;

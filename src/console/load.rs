@@ -9,6 +9,7 @@ use tidemark_operator::backend::inspect::InspectStorage;
 use tidemark_operator::backend::storage::StorageError;
 
 use super::address::PageAddress;
+use super::manifests::FolderReading;
 use super::pages::{self, Page, ROWS, error_pages};
 use super::question::WhatIf;
 use super::timeline::MOST_BARS;
@@ -36,6 +37,8 @@ pub enum PageKind {
 pub struct PageLoader<'a> {
     pub storage: &'a dyn InspectStorage,
     pub address: &'a PageAddress,
+    /// The directory of manifests, where there is one.
+    pub folder: Option<&'a FolderReading>,
     /// Wall time, ms.
     pub now_ms: i64,
 }
@@ -47,6 +50,7 @@ impl PageLoader<'_> {
         let Self {
             storage,
             address,
+            folder,
             now_ms,
         } = *self;
         let (offset, limit) = (pages::first_row(address), Some(ROWS));
@@ -61,7 +65,7 @@ impl PageLoader<'_> {
                         limit,
                     })
                     .await?;
-                pages::topics::page(&list, address, storage.is_exact(), now_ms)
+                pages::topics::page(&list, folder, address, storage.is_exact(), now_ms)
             }
             PageKind::Readers => {
                 let list = storage.all_readers(ReaderQuery { offset, limit }).await?;
@@ -129,6 +133,7 @@ impl PageLoader<'_> {
             storage,
             address,
             now_ms,
+            ..
         } = *self;
         let (question, number) = (WhatIf::read(address), partition.partition);
         let answer = match &question {

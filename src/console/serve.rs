@@ -26,6 +26,7 @@ use super::address::PageAddress;
 use super::assets;
 use super::live::{self, Live};
 use super::load::{PageKind, PageLoader};
+use super::manifests::ManifestFolder;
 use super::pages::{self, Freshness, Page, PageFrame, error_pages};
 use super::sandbox::{self, Sandbox, SandboxForm};
 
@@ -71,10 +72,20 @@ impl ConsoleContent {
     }
 }
 
+/// What a console has besides its storages.
+#[derive(Debug, Default)]
+pub struct ConsoleExtras {
+    /// More routes of the read-only API.
+    pub api: Router,
+    /// The directory that declares the topics of the main storage.
+    pub manifests: Option<Arc<ManifestFolder>>,
+}
+
 /// What the pages share.
 #[derive(Debug)]
 struct Console {
     content: ConsoleContent,
+    manifests: Option<Arc<ManifestFolder>>,
     /// The last version of pages by address, with its time in ms.
     kept: Cache<String, Arc<(i64, Page)>>,
     engine_loads: Semaphore,
@@ -91,11 +102,22 @@ pub async fn serve(
     access: ConsoleAccess,
     stop: CancellationToken,
 ) {
+    serve_with(listener, content, ConsoleExtras::default(), access, stop).await;
+}
+
+/// As [`serve`], with extras.
+pub async fn serve_with(
+    listener: TcpListener,
+    content: ConsoleContent,
+    extras: ConsoleExtras,
+    access: ConsoleAccess,
+    stop: CancellationToken,
+) {
     if let Some(engine) = &content.engine {
         content.storages.insert("", engine, &stop);
     }
     let live = Live::follow(content.storages.clone(), stop.clone());
-    let routes = routes(content, live, Arc::new(BrowserSessions::new(access)));
+    let routes = routes(content, extras, live, Arc::new(BrowserSessions::new(access)));
     let serve = |stream: TcpStream, peer: SocketAddr| {
         let served = http::serve_connection(stream, routes.clone().layer(Extension(peer)), stop.clone());
         async move {
@@ -109,10 +131,16 @@ pub async fn serve(
     accept(listener, MAX_CONNECTIONS, stop.clone(), serve, rejected).await;
 }
 
-fn routes(content: ConsoleContent, live: Live, sessions: Arc<BrowserSessions>) -> Router {
+fn routes(
+    content: ConsoleContent,
+    extras: ConsoleExtras,
+    live: Live,
+    sessions: Arc<BrowserSessions>,
+) -> Router {
     let api = content.engine.clone().map(read_api::routes);
     let console = Console {
         content,
+        manifests: extras.manifests,
         kept: Cache::new(KEPT_PAGES),
         engine_loads: Semaphore::new(MOST_LOADS),
         cluster_loads: Semaphore::new(MOST_LOADS),
@@ -135,6 +163,7 @@ fn routes(content: ConsoleContent, live: Live, sessions: Arc<BrowserSessions>) -
         .layer(DefaultBodyLimit::max(MOST_BODY_BYTES))
         .with_state(Arc::new(console))
         .merge(api.unwrap_or_default())
+        .merge(extras.api)
         .layer(middleware::from_fn_with_state(sessions, access::check))
         .layer(middleware::map_response(add_headers))
 }
@@ -151,7 +180,14 @@ async fn add_headers(mut response: Response) -> Response {
 }
 
 impl Console {
-    async fn show(&self, kind: PageKind, address: PageAddress) -> Response {
+    async fn show(&self, kind: PageKind, mut address: PageAddress) -> Response {
+        if address.get("cluster").is_empty() {
+            // Without an engine, the first cluster takes its place.
+            address = address.with(
+                "cluster",
+                self.content.storages.names().first().map_or("", String::as_str),
+            );
+        }
         let Some(storage) = self.content.storages.get(address.get("cluster")) else {
             return self.framed(&error_pages::no_cluster(&address), address, None);
         };
@@ -161,7 +197,12 @@ impl Console {
             true => self.engine_loads.acquire().await,
             false => self.cluster_loads.acquire().await,
         };
+        let folder = match &self.manifests {
+            Some(manifests) => Some(manifests.read().await),
+            None => None,
+        };
         let loader = PageLoader {
+            folder: folder.as_deref(),
             storage: &*storage,
             address: &address,
             now_ms,

@@ -72,6 +72,8 @@ metrics! {
     pub engine_events: Counter, "tidemark_operator_engine_events", "Events received from the engine";
     pub leader: Gauge,
         "tidemark_operator_leader", "Whether this process reconciles the Topics: it holds the lease, or needs none";
+    pub without_engine: Gauge,
+        "tidemark_operator_without_engine", "Whether this operator runs without an engine, for Kafka clusters alone";
     topics: Family<TopicsLabel, Gauge>, "tidemark_operator_topics", "Topics by status and reason of Ready";
     over_capacity: Gauge,
         "tidemark_operator_topics_over_capacity", "Topics whose worst-case size exceeds their volume";

@@ -1,7 +1,7 @@
 //! `/healthz`, `/readyz` and `/metrics` of the operator, and `/engine/metrics`: those of its engine, whose
 //! control API is not reachable from outside the pod.
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use axum::Router;
 use axum::body::Body;
@@ -19,6 +19,17 @@ use crate::backend::engine::ControlClient;
 #[derive(Debug, Clone, Default)]
 pub struct Readiness {
     ready: Arc<AtomicBool>,
+    holds: Arc<AtomicUsize>,
+}
+
+/// Keeps a process from being ready for as long as it exists.
+#[derive(Debug)]
+pub struct ReadinessHold(Arc<AtomicUsize>);
+
+impl Drop for ReadinessHold {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
 }
 
 impl Readiness {
@@ -27,8 +38,14 @@ impl Readiness {
         self.ready.store(ready, Ordering::Relaxed);
     }
 
+    /// For a part that cannot serve yet.
+    pub fn hold(&self) -> ReadinessHold {
+        self.holds.fetch_add(1, Ordering::Relaxed);
+        ReadinessHold(Arc::clone(&self.holds))
+    }
+
     pub fn is_ready(&self) -> bool {
-        self.ready.load(Ordering::Relaxed)
+        self.ready.load(Ordering::Relaxed) && self.holds.load(Ordering::Relaxed) == 0
     }
 }
 
@@ -43,6 +60,36 @@ pub async fn serve(
     engine: Arc<ControlClient>,
     stop: CancellationToken,
 ) -> std::io::Result<()> {
+    // Passed on as it comes: a large engine has more of it than an operator has memory.
+    let scrape_engine = move |headers: HeaderMap| async move {
+        let format = Exposition::accepted(&headers);
+        match engine.stream("/metrics", format.media_type()).await {
+            Ok(text) => ([(CONTENT_TYPE, format.media_type())], Body::new(text)).into_response(),
+            Err(error) => (StatusCode::BAD_GATEWAY, format!("{error}\n")).into_response(),
+        }
+    };
+    let router = routes(readiness, metrics).route("/engine/metrics", get(scrape_engine));
+    axum::serve(listener, router)
+        .with_graceful_shutdown(stop.cancelled_owned())
+        .await
+}
+
+/// Serves until `stop`, without `/engine/metrics`.
+///
+/// # Errors
+/// Those of the listener.
+pub async fn serve_without_engine(
+    listener: TcpListener,
+    readiness: Readiness,
+    metrics: OperatorMetrics,
+    stop: CancellationToken,
+) -> std::io::Result<()> {
+    axum::serve(listener, routes(readiness, metrics))
+        .with_graceful_shutdown(stop.cancelled_owned())
+        .await
+}
+
+fn routes(readiness: Readiness, metrics: OperatorMetrics) -> Router {
     let ready = move || async move {
         if readiness.is_ready() {
             (StatusCode::OK, "ok\n")
@@ -54,24 +101,13 @@ pub async fn serve(
         let format = Exposition::accepted(&headers);
         ([(CONTENT_TYPE, format.media_type())], metrics.encode(format))
     };
-    // Passed on as it comes: a large engine has more of it than an operator has memory.
-    let scrape_engine = move |headers: HeaderMap| async move {
-        let format = Exposition::accepted(&headers);
-        match engine.stream("/metrics", format.media_type()).await {
-            Ok(text) => ([(CONTENT_TYPE, format.media_type())], Body::new(text)).into_response(),
-            Err(error) => (StatusCode::BAD_GATEWAY, format!("{error}\n")).into_response(),
-        }
-    };
     let router = Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
         .route("/readyz", get(ready))
-        .route("/metrics", get(scrape))
-        .route("/engine/metrics", get(scrape_engine));
+        .route("/metrics", get(scrape));
     #[cfg(feature = "failpoints")]
     let router = router.route("/failpoints/{point}/{hits}", axum::routing::post(arm));
-    axum::serve(listener, router)
-        .with_graceful_shutdown(stop.cancelled_owned())
-        .await
+    router
 }
 
 #[cfg(feature = "failpoints")]

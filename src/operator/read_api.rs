@@ -3,6 +3,9 @@
 //! It passes on what changes nothing, and nothing else: each route here is a question. Who may ask is decided
 //! by a token of its own, or by who reaches the loopback address of the pod, which takes the right
 //! `pods/portforward`.
+pub mod clusters;
+mod storage_routes;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -21,6 +24,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+pub use self::storage_routes::{routes_of, v1_routes_of};
 use crate::backend::engine::{ControlClient, segment};
 
 /// Connections at one time.
@@ -30,6 +34,9 @@ const MAX_CONNECTIONS: usize = 64;
 const MAX_RELAYED: usize = 24;
 /// The largest request: a Topic to plan.
 const MAX_BODY_BYTES: usize = 4 << 20;
+
+/// Routes below `/api`, without a check of who asks.
+pub type ApiRoutes = Router;
 
 /// What the routes share.
 #[derive(Debug, Clone)]
@@ -45,7 +52,17 @@ pub async fn serve(
     token_file: Option<PathBuf>,
     stop: CancellationToken,
 ) {
-    let routes = routes(engine).layer(axum::middleware::from_fn_with_state(token_file, admit));
+    serve_routes(listener, routes(engine), token_file, stop).await;
+}
+
+/// As [`serve`], for these routes.
+pub async fn serve_routes(
+    listener: TcpListener,
+    routes: Router,
+    token_file: Option<PathBuf>,
+    stop: CancellationToken,
+) {
+    let routes = routes.layer(axum::middleware::from_fn_with_state(token_file, admit));
     let serve = |stream: TcpStream, peer| {
         let served = http::serve_connection(stream, routes.clone(), stop.clone());
         async move {

@@ -172,3 +172,82 @@ tests:
       - eval_time: 30m
         alertname: TidemarkOperatorNotScraped
         exp_alerts: [{exp_labels: {severity: warning}, exp_annotations: *operator_gone_why}]
+
+  - name: operators without an engine, of which one leads, and then none
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_operator_without_engine{namespace="n", job="o", instance="i"}', values: 1+0x60}
+      - {series: 'tidemark_operator_leader{namespace="n", job="o", instance="i"}', values: 1+0x30 0+0x30}
+      - {series: 'tidemark_operator_leader{namespace="n", job="o", instance="j"}', values: 0+0x60}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: TidemarkEngineNotScraped}
+      - {eval_time: 30m, alertname: TidemarkNoLeader}
+      - eval_time: 40m
+        alertname: TidemarkNoLeader
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: o}
+            exp_annotations:
+              summary: "No operator holds the lease: Topics are not applied, and Kafka clusters are not watched"
+              description: The logs of the operator say why the lease cannot be renewed.
+              runbook_url: docs/how-to/monitoring.md#tidemarknoleader
+
+  - name: one cluster goes down, and another one hides groups
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_cluster_up{namespace="n", job="o", instance="i", cluster="down"}', values: 1+0x20 0+0x40}
+      - {series: 'tidemark_readers_complete{namespace="n", job="o", instance="i", cluster="down"}', values: 1+0x20 0+0x40}
+      - {series: 'tidemark_cluster_up{namespace="n", job="o", instance="i", cluster="hides"}', values: 1+0x60}
+      - {series: 'tidemark_readers_complete{namespace="n", job="o", instance="i", cluster="hides"}', values: 1+0x20 0+0x40}
+    alert_rule_test:
+      - {eval_time: 23m, alertname: TidemarkClusterUnreachable}
+      - {eval_time: 30m, alertname: TidemarkReadersIncomplete}
+      - eval_time: 40m
+        alertname: TidemarkClusterUnreachable
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: n, cluster: down}
+            exp_annotations:
+              summary: "The Kafka cluster down cannot be polled: it is unknown whether readers lose records"
+              description: "`kubectl get kafkaclusters -A -o wide`, or the log of the exporter, says why."
+              runbook_url: docs/reasons/ClusterUnreachable.md
+      - eval_time: 40m
+        alertname: TidemarkReadersIncomplete
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, cluster: hides}
+            exp_annotations:
+              summary: "Consumer groups of hides may be missing: lowerings are blocked, and losses can go unnoticed"
+              description: "`tidemark readers --kafka` names the permission that is missing, or the coordinator that does not answer."
+              runbook_url: docs/reasons/ReadersIncomplete.md
+
+  - name: a lowering from outside
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_retention_lowered_outside_total{namespace="n", job="o", instance="i", cluster="c", topic="t"}', values: 0+0x20 1+0x40}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: TidemarkLoweredFromOutside}
+      - eval_time: 22m
+        alertname: TidemarkLoweredFromOutside
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, cluster: c, topic: t}
+            exp_annotations:
+              summary: The retention of t on c was lowered past the guard
+              description: The events of the Topic say whether a reader was behind, and whether the limits were restored.
+              runbook_url: docs/how-to/monitoring.md#tidemarkloweredfromoutside
+      - {eval_time: 55m, alertname: TidemarkLoweredFromOutside}
+
+  - name: a reader on a cluster runs out of headroom; that of a short-lived topic never has an hour
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_retention_limit_seconds{namespace="n", job="o", instance="i", cluster="c", topic="t"}', values: 604800+0x60}
+      - {series: 'tidemark_reader_headroom_seconds{namespace="n", job="o", instance="i", cluster="c", topic="t", reader="g"}', values: 5400-60x60}
+      - {series: 'tidemark_retention_limit_seconds{namespace="n", job="o", instance="i", cluster="c", topic="short"}', values: 600+0x60}
+      - {series: 'tidemark_reader_headroom_seconds{namespace="n", job="o", instance="i", cluster="c", topic="short", reader="g"}', values: 590+0x60}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: TidemarkClusterReaderInDanger}
+      - eval_time: 40m
+        alertname: TidemarkClusterReaderInDanger
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, cluster: c, topic: t, reader: g}
+            exp_annotations:
+              summary: g is about to lose records of t on c
+              description: Start its consumers, or raise the retention until it has caught up.
+              runbook_url: docs/how-to/monitoring.md#tidemarkreaderindanger

@@ -95,6 +95,18 @@ fn the_chart_gives_the_objects_of_the_kustomizations() {
         ],
     );
     compare(
+        &overlay("alone/kustomization.yaml"),
+        &["--set=engine.enabled=false,admission.enabled=true"],
+    );
+    compare(
+        "resources: [../deploy]\nnamespace: tidemark\n\
+         components: [../deploy/console, ../deploy/monitoring, ../deploy/without-engine]\n",
+        &[
+            "--set=engine.enabled=false,console.enabled=true",
+            "--set=monitoring.serviceMonitor=true,monitoring.rules=true,monitoring.dashboard=true",
+        ],
+    );
+    compare(
         "resources: [../deploy]\ncomponents: [../deploy/existing-claim]\n",
         &["--set=storage.existingClaim=tidemark-data"],
     );
@@ -121,12 +133,13 @@ fn compare(overlay: &str, args: &[&str]) {
 
     let mut charted = objects(&template("tidemark", args).arg("--no-hooks").run());
     // The one difference: alerts on the old names of metrics are older than the chart.
-    let set = charted.get_mut(r#""StatefulSet" "tidemark""#).expect("an engine");
-    let engine = &mut set["spec"]["template"]["spec"]["initContainers"][0];
-    let variables = engine["env"].as_array_mut().expect("a list");
-    let switch = serde_json::json!({"name": "TIDEMARK_OLD_METRIC_NAMES", "value": "false"});
-    let place = variables.iter().position(|variable| *variable == switch);
-    variables.remove(place.expect("the switch"));
+    if let Some(set) = charted.get_mut(r#""StatefulSet" "tidemark""#) {
+        let engine = &mut set["spec"]["template"]["spec"]["initContainers"][0];
+        let variables = engine["env"].as_array_mut().expect("a list");
+        let switch = serde_json::json!({"name": "TIDEMARK_OLD_METRIC_NAMES", "value": "false"});
+        let place = variables.iter().position(|variable| *variable == switch);
+        variables.remove(place.expect("the switch"));
+    }
     for (name, object) in &mut charted {
         let once = ["ClusterRole", "CustomResourceDefinition"]
             .iter()
@@ -165,6 +178,8 @@ fn wrong_values_are_refused_with_their_place() {
             r"engine.defaults.retention\.ms=1.5d",
             "'/engine/defaults/retention.ms'",
         ),
+        ("engine.enabled=false,secure.enabled=true", "'/secure/enabled'"),
+        ("operator.replicas=-1", "'/operator/replicas'"),
         ("storage.size=lots", "'/storage/size'"),
         ("engine.advertise=kafka.example.org", "'/engine/advertise'"),
         (

@@ -37,6 +37,7 @@ mod scraped;
 mod uninstall;
 mod volume;
 mod with_engine;
+mod without_engine;
 
 use tidemark_testkit as support;
 use tidemark_testkit::certificates;

@@ -63,7 +63,11 @@ fn monitoring_is_taken_and_names_what_there_is() {
         Scraped::read(&reply.body)
     };
     let (of_engine, of_operator) = (page("/engine/metrics"), page("/metrics"));
+    let of_cluster = ClusterMetrics::new("any", Arc::default());
+    of_cluster.lowered_outside(&"orders".into());
+    let of_cluster = Scraped::read(&of_cluster.encode(Exposition::Text));
     let jobs = [
+        ("tidemark-exporter", &of_cluster),
         ("tidemark-engine", &of_engine),
         ("tidemark-operator", &of_operator),
     ];
@@ -71,10 +75,12 @@ fn monitoring_is_taken_and_names_what_there_is() {
 
     let mut series = of_engine.series();
     series.extend(of_operator.series());
+    // Every series of a Kafka cluster has the label `cluster`, also those that are empty before a poll.
+    for (name, labels) in of_cluster.series() {
+        let known = series.entry(name).or_default();
+        known.extend(labels.into_iter().chain(["cluster".to_owned()]));
+    }
     alerts_name_what_is_scraped(&series);
-    // Pages speak of the exporter for Kafka clusters too.
-    let of_cluster = ClusterMetrics::new("any", Arc::default()).encode(Exposition::Text);
-    series.extend(Scraped::read(&of_cluster).series());
     documentation_names_what_is_scraped(&series);
     the_reference_is_complete(&of_engine, &of_operator);
 }

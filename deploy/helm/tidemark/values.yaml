@@ -19,6 +19,9 @@ image:
   pullSecrets: []
 
 engine:
+  # False installs the operator alone, for the Topics of KafkaClusters: a Deployment without a volume and without a Kafka port. The other values
+  # here, and storage, service, external and secure, are the engine's.
+  enabled: true
   # Broker defaults of topic settings, as a Topic writes them: {retention.ms: 14d}
   defaults: {}
   # HOST:PORT advertised to clients. The name of the Service in the cluster when empty.
@@ -46,6 +49,8 @@ storage:
   existingClaim: ""
 
 operator:
+  # Pods of an operator without an engine. One reconciles; all answer admission.
+  replicas: 2
   # Namespaces whose Topics are kept, besides the release's own. They must exist: each gets a Role and its binding. It does not cover Secrets.
   namespaces: []
   # False keeps the Topics of `namespaces` only, where another release has those of this namespace.
@@ -105,7 +110,8 @@ admission:
   effect: warn
   # The port of the pod that API servers connect to. The firewall of a private GKE cluster admits 10250.
   port: 9443
-  # generated: the operator makes its certificate in memory. mounted: it is in the Secret NAME-admission, from cert-manager for example.
+  # generated: the operator makes its certificate; without an engine its pods share it in the Secret NAME-generated.
+  # mounted: it is in the Secret NAME-admission, from cert-manager for example.
   certificate: generated
   # Of the ValidatingWebhookConfiguration: {cert-manager.io/inject-ca-from: tidemark/tidemark-admission}
   annotations: {}

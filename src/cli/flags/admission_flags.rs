@@ -9,7 +9,7 @@ use clap::{Args, ValueEnum};
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_operator::admission;
 use tidemark_operator::admission::registration::Scope;
-use tidemark_operator::admission::{AdmissionSettings, Surroundings};
+use tidemark_operator::admission::{AdmissionSettings, CertificateSecret, Surroundings};
 use tidemark_operator::backend::storage::Storage;
 use tidemark_operator::source::kubernetes::ClusterSettings;
 use tokio::net::TcpListener;
@@ -61,7 +61,11 @@ pub struct AdmissionFlags {
     /// certificate in memory
     #[arg(long, env = "TIDEMARK_ADMISSION_CERTIFICATE", value_name = "DIR")]
     admission_certificate: Option<PathBuf>,
-    /// How often the certificate in memory is replaced
+    /// A Secret in the namespace of the lease in which replicas share one generated certificate; it must exist,
+    /// and may be empty. --admission-certificate takes its place
+    #[arg(long, env = "TIDEMARK_ADMISSION_SECRET", value_name = "NAME")]
+    admission_secret: Option<String>,
+    /// How often a generated certificate is replaced
     #[arg(
         long,
         env = "TIDEMARK_ADMISSION_ROTATION",
@@ -117,7 +121,14 @@ impl AdmissionFlags {
             leading: cluster.leading.subscribe(),
             stop: stop.clone(),
         };
-        tokio::spawn(admission::start(client, listener, settings, around)?);
+        let secret = self.admission_secret.map(|name| CertificateSecret {
+            namespace: cluster.lease_namespace.clone(),
+            name,
+            unready: cluster.readiness.hold(),
+        });
+        tokio::spawn(admission::start_replica(
+            client, listener, settings, secret, around,
+        )?);
         tracing::info!(%address, "admission webhook started");
         Ok(())
     }

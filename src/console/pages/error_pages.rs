@@ -56,7 +56,10 @@ pub fn no_partition(topic: &ObservedTopic, address: &PageAddress) -> Page {
 
 /// The address names a Kafka cluster that this process is not connected to.
 pub fn no_cluster(address: &PageAddress) -> Page {
-    let title = format!("KafkaCluster {} is not connected", address.get("cluster"));
+    let title = match address.get("cluster") {
+        "" => "No KafkaCluster is connected".to_owned(),
+        cluster => format!("KafkaCluster {cluster} is not connected"),
+    };
     let text = html! { p { code { "kubectl get kafkaclusters -A" } " lists the clusters and their state." } };
     instead(StatusCode::NOT_FOUND, &title, &text)
 }

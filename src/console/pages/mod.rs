@@ -2,6 +2,7 @@
 pub mod error_pages;
 pub mod events;
 mod figures;
+mod manifests;
 mod picture;
 pub mod readers;
 pub mod reason;

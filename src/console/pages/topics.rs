@@ -5,8 +5,9 @@ use tidemark_core::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOve
 use tidemark_core::units;
 
 use super::figures::{self, column, plural};
-use super::{Page, pager};
+use super::{Page, manifests, pager};
 use crate::address::PageAddress;
+use crate::manifests::FolderReading;
 
 const ORDERS: [(TopicOrder, &str); 4] = [
     (TopicOrder::Headroom, "headroom"),
@@ -24,7 +25,13 @@ pub fn order(address: &PageAddress) -> TopicOrder {
 }
 
 /// One page of the list.
-pub fn page(list: &TopicOverviews, address: &PageAddress, is_exact: bool, now_ms: i64) -> Page {
+pub fn page(
+    list: &TopicOverviews,
+    folder: Option<&FolderReading>,
+    address: &PageAddress,
+    is_exact: bool,
+    now_ms: i64,
+) -> Page {
     let content = html! {
         div.row.spread {
             div { h1 { "Topics" } (totals(list, now_ms)) }
@@ -36,6 +43,7 @@ pub fn page(list: &TopicOverviews, address: &PageAddress, is_exact: bool, now_ms
                 }
             }
         }
+        (manifests::invalid(folder))
         div.card {
             (figures::incomplete(&list.incomplete))
             @if list.total == 0 {

@@ -1,7 +1,7 @@
 //! The certificate of the webhook: made in memory, or read from files that another program renews.
 //!
-//! The private key of a certificate that is made here never leaves the process, so there is no Secret to
-//! protect or to expire. API servers trust its authority through `caBundle`, see
+//! The private key of a certificate that is made here leaves the process only where replicas share it.
+//! API servers trust its authority through `caBundle`, see
 //! [`registration`](super::registration).
 use std::path::Path;
 use std::sync::Arc;
@@ -14,6 +14,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair,
     KeyUsagePurpose,
 };
+use serde::{Deserialize, Serialize};
 use tidemark_core::telemetry::clock::Clock;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
@@ -54,6 +55,24 @@ impl Issued {
     /// # Errors
     /// `host` is no DNS name, or there are no random numbers.
     pub fn new(host: &str, lasts: Duration, clock: &dyn Clock) -> Result<Self, CertificateError> {
+        PemCertificate::new(host, lasts, clock)?.issued()
+    }
+}
+
+/// A certificate of our own as it is stored.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct PemCertificate {
+    pub host: String,
+    pub issued_ms: i64,
+    pub authority: String,
+    certificate: String,
+    key: String,
+}
+
+impl PemCertificate {
+    /// As [`Issued::new`].
+    pub fn new(host: &str, lasts: Duration, clock: &dyn Clock) -> Result<Self, CertificateError> {
         let limited = |mut params: CertificateParams| {
             let day = |ms: i64, days: i64| {
                 let at = Timestamp::from_millisecond(ms)
@@ -87,11 +106,23 @@ impl Issued {
         leaf.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         let key = KeyPair::generate()?;
         let certificate = leaf.signed_by(&key, &authority)?;
-        let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-        let chain = vec![certificate.der().clone()];
         Ok(Self {
+            host: host.to_owned(),
+            issued_ms: clock.wall_ms(),
             authority: authority.pem(),
-            certified: certified(chain, key)?,
+            certificate: certificate.pem(),
+            key: key.serialize_pem(),
+        })
+    }
+
+    /// The same, ready to be shown.
+    pub fn issued(&self) -> Result<Issued, CertificateError> {
+        let no_pem = |error| CertificateError::File(format!("a stored certificate is no PEM: {error}"));
+        let certificate = CertificateDer::from_pem_slice(self.certificate.as_bytes()).map_err(no_pem)?;
+        let key = PrivateKeyDer::from_pem_slice(self.key.as_bytes()).map_err(no_pem)?;
+        Ok(Issued {
+            authority: self.authority.clone(),
+            certified: certified(vec![certificate], key)?,
         })
     }
 }

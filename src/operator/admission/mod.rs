@@ -8,13 +8,14 @@
 pub mod answer;
 pub mod certificate;
 pub mod registration;
+mod shared_certificate;
 mod webhook;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{self, Either};
+use futures::{FutureExt as _, future};
 use kube::api::Api;
 use tidemark_core::telemetry::clock::Clock;
 use tokio::net::TcpListener;
@@ -23,6 +24,8 @@ use tokio_util::sync::CancellationToken;
 
 use self::certificate::{CertificateError, Issued, ShownCertificate};
 use self::registration::{Rotation, Scope, WebhookRegistration};
+pub use self::shared_certificate::CertificateSecret;
+use self::shared_certificate::SharedCertificate;
 use self::webhook::Webhook;
 use super::metrics::OperatorMetrics;
 use super::source::kafka_clusters::ClusterLookup;
@@ -75,21 +78,47 @@ pub fn start<S: Storage>(
     settings: AdmissionSettings,
     around: Surroundings<S>,
 ) -> Result<impl Future<Output = ()>, CertificateError> {
+    start_replica(client, listener, settings, None, around)
+}
+
+/// As [`start`]; a generated certificate is shared with the other replicas through `secret`.
+///
+/// # Errors
+/// There is no certificate.
+pub fn start_replica<S: Storage>(
+    client: kube::Client,
+    listener: TcpListener,
+    settings: AdmissionSettings,
+    secret: Option<CertificateSecret>,
+    around: Surroundings<S>,
+) -> Result<impl Future<Output = ()>, CertificateError> {
     let registration = WebhookRegistration {
-        api: Api::all(client),
+        api: Api::all(client.clone()),
         name: settings.configuration,
         scope: settings.scope,
         metrics: around.metrics.clone(),
     };
     let (leading, stop) = (around.leading, around.stop);
     let shown = ShownCertificate::default();
-    let keeping = match settings.certificate {
-        Some(directory) => {
+    let keeping = match (settings.certificate, secret) {
+        (Some(directory), _) => {
             let loading = load(shown.clone(), directory, stop.clone());
             let registering = registration.keep(leading, stop.clone());
-            Either::Left(future::join(loading, registering))
+            future::join(loading, registering).map(drop).boxed()
         }
-        None => {
+        (None, Some(secret)) => {
+            let shared = SharedCertificate {
+                api: Api::namespaced(client, &secret.namespace),
+                name: secret.name,
+                host: settings.host,
+                rotated_every: settings.rotated_every,
+                clock: around.clock,
+                shown: shown.clone(),
+                registration,
+            };
+            shared.keep(secret.unready, leading, stop.clone()).boxed()
+        }
+        (None, None) => {
             let (every, clock, host) = (settings.rotated_every, around.clock, settings.host);
             let lasts = every.saturating_add(every / 2);
             let issue = move || Issued::new(&host, lasts, &*clock);
@@ -101,8 +130,7 @@ pub fn start<S: Storage>(
                 issue,
                 every,
             };
-            let rotating = rotation.keep(registration, leading, stop.clone());
-            Either::Right(future::join(rotating, future::ready(())))
+            rotation.keep(registration, leading, stop.clone()).boxed()
         }
     };
     let webhook = Webhook::new(around.storage, around.clusters, settings.deny, around.metrics);

@@ -23,7 +23,7 @@ use crate::source::writes::MANAGER;
 /// Name of the webhook within its configuration.
 const WEBHOOK: &str = "topics.tidemark.dev";
 /// How often the fields are written again.
-const EVERY: Duration = Duration::from_secs(60);
+pub(super) const EVERY: Duration = Duration::from_secs(60);
 /// The label that Kubernetes gives every namespace.
 const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 
@@ -113,7 +113,7 @@ pub struct WebhookRegistration {
 
 impl WebhookRegistration {
     /// Writes the fields; without `authorities`, another program writes those.
-    async fn write(&self, authorities: Option<&str>) -> bool {
+    pub(super) async fn write(&self, authorities: Option<&str>) -> bool {
         let [namespaces, labels] = self.scope.selectors();
         let mut webhook = json!({"name": WEBHOOK, "namespaceSelector": namespaces, "objectSelector": labels});
         if let Some(authorities) = authorities {

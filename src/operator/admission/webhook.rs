@@ -1,4 +1,5 @@
 //! Serves API servers: one question a request, one answer in time.
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -103,12 +104,23 @@ impl<S: Storage> Webhook<S> {
         }) else {
             return Answer::default();
         };
-        let desired;
-        let change = if deleted || topic.metadata.deletion_timestamp.is_some() {
-            if !has_finalizer(topic) {
-                // No data is deleted: the operator never adopted this Topic, or the finalizer was removed.
-                return Answer::default();
+        let is_deletion = deleted || topic.metadata.deletion_timestamp.is_some();
+        if is_deletion && !has_finalizer(topic) {
+            // No data is deleted: the operator never adopted this Topic, or the finalizer was removed.
+            return Answer::default();
+        }
+        let place = self.clusters.place(topic);
+        let topic = &*match &place {
+            Place::Cluster(cluster) => {
+                if let Some(stored) = &request.old_object {
+                    cluster.catch_up(stored);
+                }
+                cluster.with_defaults(topic)
             }
+            _ => Cow::Borrowed(topic),
+        };
+        let desired;
+        let change = if is_deletion {
             ManifestChange::Deleted(topic)
         } else {
             desired = match desired::desired(topic, preview::owner(topic)) {
@@ -117,7 +129,7 @@ impl<S: Storage> Webhook<S> {
             };
             ManifestChange::Declared(topic, &desired)
         };
-        let answer = match self.clusters.place(topic) {
+        let answer = match place {
             Place::Engine => ask(&*self.storage, change).await,
             Place::Cluster(cluster) => ask(&**cluster.reconciler.storage(), change).await,
             Place::Nowhere(blocked) => Answer::unchecked(&blocked.message),

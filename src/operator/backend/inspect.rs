@@ -10,8 +10,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tidemark_core::contract::{
     DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, PlanQuery, PositionQuery, Problem,
-    ProblemCode, ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicOverviews,
-    TopicQuery, Verdict,
+    ProblemCode, ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOrder,
+    TopicOverviews, TopicQuery, Verdict,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -34,6 +34,52 @@ pub trait InspectStorage: Debug + Send + Sync + 'static {
 
     /// The readers of a topic, with their positions on one partition.
     fn readers<'a>(&'a self, topic: &'a str, partition: i32) -> Inspected<'a, ReaderList>;
+
+    /// The readers of a topic, with their positions on all partitions.
+    fn positions<'a>(&'a self, topic: &'a str) -> Inspected<'a, ReaderList> {
+        Box::pin(async move {
+            let mut all = self.readers(topic, 0).await?;
+            let count = self
+                .topic(topic)
+                .await?
+                .map_or(0, |topic| topic.partition_count());
+            for partition in 1..count {
+                for reader in self.readers(topic, partition).await?.readers {
+                    let mut known = all.readers.iter_mut();
+                    match known.find(|known| (known.kind, &known.name) == (reader.kind, &reader.name)) {
+                        Some(known) => known.positions.extend(reader.positions),
+                        None => all.readers.push(reader),
+                    }
+                }
+            }
+            Ok(all)
+        })
+    }
+
+    /// Every topic, by name. One that cannot be observed is an error, not a gap.
+    fn all_topics(&self) -> Inspected<'_, TopicList> {
+        Box::pin(async move {
+            let mut query = TopicQuery {
+                sort: TopicOrder::Name,
+                ..TopicQuery::default()
+            };
+            let mut topics = Vec::new();
+            loop {
+                let page = self.overview(&query).await?;
+                let names = page.topics.into_iter().map(|one| one.topic.name);
+                let names: Vec<String> = names
+                    .chain(page.unavailable.into_iter().map(|one| one.0))
+                    .collect();
+                for name in &names {
+                    topics.extend(self.topic(name).await?);
+                }
+                query.offset += names.len();
+                if names.is_empty() || query.offset >= page.matching {
+                    return Ok(TopicList { topics });
+                }
+            }
+        })
+    }
 
     /// A page of the readers of all topics.
     fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews>;
@@ -128,6 +174,14 @@ impl InspectStorage for ControlClient {
         let path = format!("/v1/topics/{}/readers", segment(topic));
         let partition = Some(partition);
         get(self, with_query(&path, PositionQuery { partition }))
+    }
+
+    fn positions<'a>(&'a self, topic: &'a str) -> Inspected<'a, ReaderList> {
+        get(self, Ok(format!("/v1/topics/{}/readers", segment(topic))))
+    }
+
+    fn all_topics(&self) -> Inspected<'_, TopicList> {
+        get(self, Ok("/v1/topics".to_owned()))
     }
 
     fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews> {

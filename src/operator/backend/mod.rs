@@ -4,5 +4,6 @@ pub mod engine;
 pub(crate) mod fake_storage;
 pub mod inspect;
 pub mod kafka;
+pub mod no_engine;
 pub mod storage;
 pub mod storage_view;

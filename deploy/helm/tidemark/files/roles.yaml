@@ -54,6 +54,22 @@ rules:
     resourceNames: [tidemark-0]
     verbs: [get, create]
 ---
+# The same for an operator without an engine, whose pods have no fixed names. It forwards to every pod of the namespace where it is bound.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: tidemark-plugin-any-pod
+rules:
+  - apiGroups: [tidemark.dev]
+    resources: [topics]
+    verbs: [list]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list]
+  - apiGroups: [""]
+    resources: [pods/portforward]
+    verbs: [get, create]
+---
 # For every operator: whether the definition is being removed. Topics that go with it keep their data, whatever their
 # deletionPolicy, and an operator that cannot check deletes nothing. The definition is no secret, so one binding serves all
 # installations, and none of them has a part outside of its namespace.

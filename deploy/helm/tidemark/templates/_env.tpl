@@ -54,8 +54,13 @@
 
 {{- define "tidemark.operatorEnv" -}}
 {{- $name := include "tidemark.name" . }}
+{{- if include "tidemark.hasEngine" . }}
 - {name: TIDEMARK_CONTROL, value: "http://127.0.0.1:9097"}
 - {name: TIDEMARK_CONTROL_TOKEN_FILE, value: /dev/shm/control-token}
+{{- else }}
+- {name: TIDEMARK_CONTROL, value: "off"}
+- {name: TIDEMARK_ADMISSION_SECRET, value: {{ $name }}-generated}
+{{- end }}
 - {name: TIDEMARK_PROBES, value: "0.0.0.0:9098"}
 - {name: TIDEMARK_READ_API, value: "127.0.0.1:9096"}
 - {name: TIDEMARK_LEASE, value: {{ quote $name }}}

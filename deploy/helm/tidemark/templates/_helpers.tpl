@@ -14,17 +14,24 @@ What every object is called, by Helm's convention: the release, with the chart's
 {{- .Values.fullnameOverride | default $name }}
 {{- end }}
 
-{{/* What selects the pod of this release. */}}
+{{/* Empty without an engine. */}}
+{{- define "tidemark.hasEngine" -}}
+{{ dig "enabled" true .Values.engine | ternary "true" "" }}
+{{- end }}
+
+{{/* What selects the pods of this release. */}}
 {{- define "tidemark.selector" -}}
 app.kubernetes.io/name: tidemark
 app.kubernetes.io/instance: {{ include "tidemark.name" . | quote }}
-app.kubernetes.io/component: engine
+app.kubernetes.io/component: {{ empty (include "tidemark.hasEngine" .) | ternary "operator" "engine" }}
 {{- end }}
 
 {{/* What a Service selects; deploy/services.yaml explains why. */}}
-{{- define "tidemark.firstPod" -}}
+{{- define "tidemark.servedPods" -}}
 {{ include "tidemark.selector" . }}
+{{- if include "tidemark.hasEngine" . }}
 apps.kubernetes.io/pod-index: "0"
+{{- end }}
 {{- end }}
 
 {{- define "tidemark.labels" -}}

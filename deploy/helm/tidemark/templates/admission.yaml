@@ -48,8 +48,10 @@ metadata:
   namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "tidemark.labels" $ | nindent 4 }}
 spec:
+  {{- if include "tidemark.hasEngine" $ }}
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.firstPod" $ | nindent 4 }}
+  {{- end }}
+  selector: {{- include "tidemark.servedPods" $ | nindent 4 }}
   ports:
     - {name: admission, port: 443, targetPort: admission}
 {{- end }}

@@ -24,6 +24,20 @@ here leaves nothing half installed. This file makes no object.
 {{- fail (printf "at '/podLabels/app.kubernetes.io~1instance': %q is not %q, by which the pod is selected; remove it" $instance $name) }}
 {{- end }}
 
+{{- $component := (include "tidemark.selector" . | fromYaml) | dig "app.kubernetes.io/component" "" }}
+{{- $labelled := get (.Values.podLabels | default dict) "app.kubernetes.io/component" | default $component }}
+{{- if ne $labelled $component }}
+{{- fail (printf "at '/podLabels/app.kubernetes.io~1component': %q is not %q, by which the pod is selected; remove it" $labelled $component) }}
+{{- end }}
+
+{{- if not (include "tidemark.hasEngine" .) }}
+{{- range $path, $value := dict "/secure/enabled" .Values.secure.enabled "/external/advertise" .Values.external.advertise }}
+{{- if $value }}
+{{- fail (printf "at '%s': %v is for the Kafka port of an engine, and engine.enabled is false; remove one of them" $path $value) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- if and .Values.external.advertise .Values.external.nodePort }}
 {{- if eq (toString .Values.external.nodePort) (toString .Values.service.nodePort) }}
 {{- fail (printf "at '/external/nodePort': %v is service.nodePort too; choose another port" .Values.external.nodePort) }}

@@ -1,5 +1,4 @@
 {{- if .Values.console.enabled }}
-# Also while the pod is not ready: the console then shows why.
 apiVersion: v1
 kind: Service
 metadata:
@@ -7,8 +6,14 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
   labels: {{- include "tidemark.labels" . | nindent 4 }}
 spec:
+  {{- if include "tidemark.hasEngine" . }}
+  # Also while the pod is not ready: the console then shows why.
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.firstPod" . | nindent 4 }}
+  {{- else }}
+  # Each pod has its own sessions.
+  sessionAffinity: ClientIP
+  {{- end }}
+  selector: {{- include "tidemark.servedPods" . | nindent 4 }}
   ports:
     - {name: console, port: 9099, targetPort: console}
 {{- end }}

@@ -5,6 +5,7 @@
 {{- $object := $.Files.Get (print "files/" $file) | fromYaml }}
 {{- if $object.spec.selector }}
 {{- $_ := set $object.spec.selector.matchLabels "app.kubernetes.io/instance" $name }}
+{{- if not (include "tidemark.hasEngine" $) }}{{ $_ := set $object.spec "endpoints" (slice $object.spec.endpoints 0 1) }}{{ end }}
 {{- end }}
 {{- with $base := $.Values.monitoring.runbookBase }}
 {{- range $object.spec.groups }}

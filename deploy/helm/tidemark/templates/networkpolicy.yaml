@@ -14,7 +14,9 @@ spec:
     - from:
         - namespaceSelector: {}
       ports:
+        {{- if include "tidemark.hasEngine" . }}
         - {protocol: TCP, port: {{ include "tidemark.port" . }}}
+        {{- end }}
         - {protocol: TCP, port: 9098}
     {{- if .Values.external.advertise }}
     - ports:

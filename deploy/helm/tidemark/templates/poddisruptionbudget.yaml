@@ -1,4 +1,4 @@
-# One pod owns the volume, so there is never a second one to keep available: a drain may take it.
+# A drain may take one pod: the only one of an engine, which owns the volume, or one of the operators without an engine.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -25,6 +25,21 @@ rules:
     resources: [leases]
     resourceNames: [{{ quote $name }}]
     verbs: [get, update]
+{{- if not (include "tidemark.hasEngine" .) }}
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [{{ $name }}-generated]
+    verbs: [update]
+---
+# deploy/without-engine/secret.yaml explains why it is empty.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-generated
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- include "tidemark.labels" . | nindent 4 }}
+type: Opaque
+{{- end }}
 {{- range without .Values.operator.namespaces .Release.Namespace }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

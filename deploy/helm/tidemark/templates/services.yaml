@@ -1,5 +1,6 @@
 {{- $name := include "tidemark.name" . }}
 # All of these lead to the pod whether or not it is ready; deploy/services.yaml explains why.
+{{- if include "tidemark.hasEngine" . }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -14,7 +15,7 @@ spec:
   type: {{ .Values.service.type }}
   {{- end }}
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.firstPod" . | nindent 4 }}
+  selector: {{- include "tidemark.servedPods" . | nindent 4 }}
   ports:
     - name: kafka
       port: {{ include "tidemark.port" . }}
@@ -32,10 +33,11 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.firstPod" . | nindent 4 }}
+  selector: {{- include "tidemark.servedPods" . | nindent 4 }}
   ports:
     - {name: kafka, port: {{ include "tidemark.port" . }}, targetPort: kafka}
 ---
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -46,7 +48,7 @@ metadata:
     app.kubernetes.io/component: metrics
 spec:
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.firstPod" . | nindent 4 }}
+  selector: {{- include "tidemark.servedPods" . | nindent 4 }}
   ports:
     - {name: metrics, port: 9098, targetPort: metrics}
 {{- with .Values.external }}
@@ -62,7 +64,7 @@ metadata:
 spec:
   type: {{ .type }}
   publishNotReadyAddresses: true
-  selector: {{- include "tidemark.firstPod" $ | nindent 4 }}
+  selector: {{- include "tidemark.servedPods" $ | nindent 4 }}
   ports:
     - name: kafka
       port: 9094

@@ -2,7 +2,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use futures::stream::BoxStream;
 use tidemark_core::contract::{
     DesiredTopic, EngineEvent, EventKind, EventList, EventQuery, ObservedReader, ObservedTopic, Outcome,
@@ -11,7 +11,8 @@ use tidemark_core::contract::{
 };
 use tidemark_core::event_history::EventHistory;
 use tidemark_core::retention::Role;
-use tidemark_kafka::apply::managed::ManagedTopic;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_kafka::apply::managed::{DurableTopics, ManagedTopic, ManagedTopics, NotDurable};
 use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::{ClusterState, LagPoller, ReaderLag, least_retention_ms, plan};
 
@@ -198,6 +199,42 @@ async fn polled<C: ClusterClient>(storage: &ClusterStorage<C>) -> Result<Arc<Pol
         topics,
         problems: lags.problems,
     }))))
+}
+
+/// Stores nothing. A change stores its intent before it alters a topic, so none gets that far.
+#[derive(Debug)]
+struct NoRecords;
+
+impl DurableTopics for NoRecords {
+    fn pin<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn store<'a>(
+        &'a self,
+        _: &'a str,
+        _: Option<&'a ManagedTopic>,
+        _: Option<&'a ManagedTopic>,
+    ) -> BoxFuture<'a, Result<(), NotDurable>> {
+        Box::pin(async { Err(NotDurable("this process only reads".to_owned())) })
+    }
+}
+
+impl<C: ClusterClient> ClusterStorage<C> {
+    /// A storage for questions alone, of the cluster with this id if that is known. It must not be polled, nor
+    /// asked to apply.
+    pub fn read_only(client: C, cluster_id: Option<String>, clock: Arc<dyn Clock>) -> Self {
+        Self::new(client, ManagedTopics::new(Box::new(NoRecords), cluster_id), clock)
+    }
+
+    /// Reads groups and offsets anew, and acts on nothing.
+    ///
+    /// # Errors
+    /// When the cluster does not answer, or is another one than before.
+    pub async fn refresh(&self) -> Result<(), StorageError> {
+        *self.polled.lock().await = None;
+        self.state(None).await.map(drop)
+    }
 }
 
 impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {

@@ -2,13 +2,14 @@
 //! delays no other.
 mod connection;
 mod kafka_topics;
+mod lookup;
 mod records;
 mod served_cluster;
 mod status;
 mod worker;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::channel::mpsc::UnboundedSender;
@@ -23,6 +24,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+pub use self::lookup::ClusterLookup;
 use self::served_cluster::ServedCluster;
 use self::worker::{Worker, every_topic};
 use super::directory::scan::Key;
@@ -54,6 +56,17 @@ pub struct Shared {
     pub events: UnboundedSender<ClusterEvent>,
     /// Where each cluster is registered for the console.
     pub storages: Storages,
+    /// Whether the workers may write.
+    pub role: WorkerRole,
+}
+
+/// What a worker does with its cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WorkerRole {
+    /// It applies Topics and writes statuses.
+    Leader,
+    /// It only reads, to answer questions.
+    Standby,
 }
 
 /// The clusters that there are.
@@ -61,36 +74,6 @@ pub struct KafkaClusters {
     shared: Shared,
     /// `None` until the KafkaClusters have been listed.
     clusters: Mutex<Option<BTreeMap<Key, ClusterWorker>>>,
-}
-
-/// Finds the cluster of a Topic while this process leads.
-#[derive(Debug, Clone, Default)]
-pub struct ClusterLookup {
-    served: Arc<Mutex<Weak<KafkaClusters>>>,
-    /// The metrics of all of them.
-    pub collector: ClustersCollector,
-}
-
-impl ClusterLookup {
-    /// The clusters of a new term as leader, none yet. They are found here for as long as they exist.
-    pub(crate) fn begin(&self, shared: Shared) -> Arc<KafkaClusters> {
-        let clusters = Arc::new(KafkaClusters {
-            shared,
-            clusters: Mutex::default(),
-        });
-        *self.served.lock() = Arc::downgrade(&clusters);
-        clusters
-    }
-
-    /// Where the topic of `topic` is.
-    pub(crate) fn place(&self, topic: &Topic) -> Place {
-        let clusters = self.served.lock().upgrade();
-        match clusters {
-            Some(clusters) => clusters.place(topic),
-            None if topic.cluster().is_none() => Place::Engine,
-            None => Place::Unknown,
-        }
-    }
 }
 
 /// One KafkaCluster and its worker.
@@ -129,22 +112,26 @@ pub enum Place {
 impl KafkaClusters {
     /// Where the topic of `topic` is.
     pub fn place(&self, topic: &Topic) -> Place {
-        let Some(key) = topic.cluster() else {
-            return Place::Engine;
-        };
-        let (namespace, name) = &key;
+        match topic.cluster() {
+            Some(key) => self.find(&key, Some(&topic.namespace().unwrap_or_default())),
+            None => Place::Engine,
+        }
+    }
+
+    /// The cluster of this name, if it accepts Topics `from` that namespace.
+    fn find(&self, key: &Key, from: Option<&str>) -> Place {
+        let (namespace, name) = key;
         let clusters = self.clusters.lock();
         let Some(clusters) = &*clusters else {
             return Place::Unknown;
         };
-        let Some(run) = clusters.get(&key).filter(|run| !run.stop.is_cancelled()) else {
+        let Some(run) = clusters.get(key).filter(|run| !run.stop.is_cancelled()) else {
             let message = format!("there is no KafkaCluster {name} in namespace {namespace}");
             return Place::Nowhere(NotApplied::new(Reason::ClusterUnreachable, message));
         };
-        let own = topic.namespace().unwrap_or_default();
-        if !run.resource.borrow().admits(&own) {
+        if let Some(from) = from.filter(|from| !run.resource.borrow().admits(from)) {
             let message = format!(
-                "KafkaCluster {namespace}/{name} does not accept Topics from namespace {own}; add it to its spec.topicsFrom"
+                "KafkaCluster {namespace}/{name} does not accept Topics from namespace {from}; add it to its spec.topicsFrom"
             );
             return Place::Nowhere(NotApplied::new(Reason::NotAuthorized, message));
         }
@@ -153,6 +140,24 @@ impl KafkaClusters {
             ConnectionState::Blocked(blocked) => Place::Nowhere(blocked.clone()),
             ConnectionState::Serving(served) => Place::Cluster(Arc::clone(served)),
         }
+    }
+
+    /// The KafkaClusters; `None` until they have been listed.
+    fn resources(&self) -> Option<Vec<Arc<KafkaCluster>>> {
+        let clusters = self.clusters.lock();
+        let present = clusters.as_ref()?.values().filter(|run| !run.stop.is_cancelled());
+        Some(present.map(|run| Arc::clone(&run.resource.borrow())).collect())
+    }
+
+    /// Whether every worker has connected, or knows why it cannot.
+    fn has_started(&self) -> bool {
+        let is_starting = |run: &ClusterWorker| {
+            !run.stop.is_cancelled() && matches!(*run.connection.lock(), ConnectionState::Starting)
+        };
+        let clusters = self.clusters.lock();
+        clusters
+            .as_ref()
+            .is_some_and(|clusters| !clusters.values().any(is_starting))
     }
 
     /// Has a worker for each of these and for no other. `topics` has the Topics of all clusters.

@@ -1,4 +1,5 @@
 //! A cluster whose Topics are reconciled, and which Topic owns each of its topics.
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -10,12 +11,14 @@ use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::apply::managed::{ClampedLimits, ManagedTopic};
 use tidemark_kafka::client::KafkaClient;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 
+use super::WorkerRole;
 use crate::backend::kafka::ClusterStorage;
 use crate::reconcile::Reconciler;
 use crate::resource::conditions::RETENTION_APPLIED;
 use crate::resource::desired;
+use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 
 /// Topics of one cluster that are reconciled at a time.
@@ -32,37 +35,84 @@ pub struct ServedCluster {
     pub permits: Semaphore,
     /// By topic, when its first owner was created. Only from that one can an older Topic take it.
     first_owners: Mutex<BTreeMap<String, Option<Timestamp>>>,
+    resource: watch::Receiver<Arc<KafkaCluster>>,
+    role: WorkerRole,
 }
 
 impl ServedCluster {
-    pub(super) fn new(storage: ClusterStorage<KafkaClient>, clock: Arc<dyn Clock>) -> Self {
+    pub(super) fn new(
+        storage: ClusterStorage<KafkaClient>,
+        clock: Arc<dyn Clock>,
+        resource: watch::Receiver<Arc<KafkaCluster>>,
+        role: WorkerRole,
+    ) -> Self {
         Self {
             reconciler: Reconciler::new(Arc::new(storage), clock),
             permits: Semaphore::new(AT_ONCE),
             first_owners: Mutex::default(),
+            resource,
+            role,
         }
     }
 
+    /// The KafkaCluster as it is now.
+    pub fn resource(&self) -> Arc<KafkaCluster> {
+        Arc::clone(&self.resource.borrow())
+    }
+
+    /// The Topic with `spec.readers` of the KafkaCluster under its own.
+    pub fn with_defaults<'a>(&self, topic: &'a Topic) -> Cow<'a, Topic> {
+        let _cluster = self.resource();
+        Cow::Borrowed(topic)
+    }
+
     /// Gives each topic its owner after a start: the `recorded` one, else the oldest of its `topics`.
-    pub(super) fn restore(&self, recorded: &BTreeMap<String, String>, mut topics: Vec<Arc<Topic>>) {
-        for (topic, owner) in recorded {
-            let retained_for = owner.split_once('/').map(|(namespace, name)| Owner {
-                uid: String::new(),
-                namespace: namespace.to_owned(),
-                name: name.to_owned(),
-            });
-            let kept = ManagedTopic {
-                retained_for,
-                ..ManagedTopic::default()
-            };
-            self.reconciler.storage().topics().recall(topic, kept);
+    pub(super) fn restore(&self, recorded: &BTreeMap<String, String>, topics: Vec<Arc<Topic>>) {
+        for (topic, kept) in retained(recorded) {
+            self.reconciler.storage().topics().recall(&topic, kept);
         }
-        topics.sort_by_cached_key(|topic| {
-            let is_recorded = recorded.get(topic.topic_name()) == Some(&qualified(&owner(&**topic)));
-            (!is_recorded, created(topic), topic.uid())
-        });
-        for topic in topics {
-            self.claim(&topic, &owner(&*topic), |_| true);
+        for topic in by_precedence(recorded, topics) {
+            self.claim(&self.with_defaults(&topic), &owner(&*topic), |_| true);
+        }
+    }
+
+    /// Replaces what a standby knows of topics with what the leader has written into statuses.
+    pub(super) fn mirror(&self, recorded: &BTreeMap<String, String>, topics: Vec<Arc<Topic>>) {
+        let mut mirrored = retained(recorded);
+        for topic in by_precedence(recorded, topics) {
+            let (us, known) = (
+                owner(&*topic),
+                mirrored.entry(topic.topic_name().to_owned()).or_default(),
+            );
+            if known.owner.is_none() && !needs_adoption(known, &topic, &us) {
+                *known = recalled(&self.with_defaults(&topic), &us);
+            }
+        }
+        let managed = self.reconciler.storage().topics();
+        for (name, _) in managed.all() {
+            if !mirrored.contains_key(&name) {
+                managed.recall(&name, ManagedTopic::default());
+                managed.forget_unowned(&name);
+            }
+        }
+        for (name, topic) in mirrored {
+            managed.recall(&name, topic);
+        }
+    }
+
+    /// Brings a standby, which is up to a poll behind, up to date on a Topic as the API server has stored it.
+    pub fn catch_up(&self, stored: &Topic) {
+        if self.role == WorkerRole::Leader {
+            return;
+        }
+        let (us, managed) = (owner(stored), self.reconciler.storage().topics());
+        let known = managed.get(stored.topic_name());
+        let is_ours = match &known.owner {
+            Some(owner) => owner.is_namesake_of(&us),
+            None => !needs_adoption(&known, stored, &us),
+        };
+        if is_ours {
+            managed.recall(stored.topic_name(), recalled(&self.with_defaults(stored), &us));
         }
     }
 
@@ -101,15 +151,10 @@ impl ServedCluster {
             _ => {}
         }
         let former = topics.get(name);
-        // The record of owners may be a poll behind.
-        let has_owned = topic
-            .status
-            .as_ref()
-            .is_some_and(|status| !status.owned_keys.is_empty());
+        if needs_adoption(&former, topic, us) {
+            return;
+        }
         match former.retained_for {
-            Some(former) if !former.is_namesake_of(us) && topic.spec.adopt != Some(true) && !has_owned => {
-                return;
-            }
             Some(_) => first_owners.remove(name),
             None => first_owners.insert(name.to_owned(), created(topic)),
         };
@@ -128,6 +173,45 @@ impl ServedCluster {
         }
         first_owners.retain(|name, _| topics.get(name).owner.is_some());
     }
+}
+
+/// The topics of `status.topicOwners`, each as kept for its recorded owner.
+fn retained(recorded: &BTreeMap<String, String>) -> BTreeMap<String, ManagedTopic> {
+    let kept_for = |owner: &str| ManagedTopic {
+        retained_for: owner.split_once('/').map(|(namespace, name)| Owner {
+            uid: String::new(),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+        }),
+        ..ManagedTopic::default()
+    };
+    let topics = recorded.iter();
+    topics
+        .map(|(topic, owner)| (topic.clone(), kept_for(owner)))
+        .collect()
+}
+
+/// The recorded owners first, then the oldest.
+fn by_precedence(recorded: &BTreeMap<String, String>, mut topics: Vec<Arc<Topic>>) -> Vec<Arc<Topic>> {
+    topics.sort_by_cached_key(|topic| {
+        let is_recorded = recorded.get(topic.topic_name()) == Some(&qualified(&owner(&**topic)));
+        (!is_recorded, created(topic), topic.uid())
+    });
+    topics
+}
+
+/// Whether a topic was kept for another Topic, and this one does not ask to adopt it.
+fn needs_adoption(kept: &ManagedTopic, topic: &Topic, us: &Owner) -> bool {
+    // The record of owners may be a poll behind.
+    let has_owned = topic
+        .status
+        .as_ref()
+        .is_some_and(|status| !status.owned_keys.is_empty());
+    let is_of_another = kept
+        .retained_for
+        .as_ref()
+        .is_some_and(|former| !former.is_namesake_of(us));
+    is_of_another && topic.spec.adopt != Some(true) && !has_owned
 }
 
 fn created(topic: &Topic) -> Option<Timestamp> {

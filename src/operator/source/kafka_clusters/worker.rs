@@ -23,7 +23,7 @@ use super::kafka_topics::{self, KafkaTopic};
 use super::records::StatusRecords;
 use super::served_cluster::{ServedCluster, owner};
 use super::status::{CheckInterval, status};
-use super::{ConnectionState, Shared};
+use super::{ConnectionState, Shared, WorkerRole};
 use crate::backend::kafka::ClusterStorage;
 use crate::backend::storage::Storage as _;
 use crate::plan::blocked_by_error;
@@ -47,6 +47,8 @@ pub struct Worker {
     secrets: SecretData,
     /// The connection settings that are in use, without what Secrets hold.
     connected_as: Option<Arc<KafkaCluster>>,
+    /// The spec that Topics were last reconciled under.
+    configured_as: Option<Arc<KafkaCluster>>,
     served: Option<Arc<ServedCluster>>,
     /// The check interval, and of which brokers.
     interval: (Vec<BrokerEndpoint>, CheckInterval),
@@ -74,6 +76,7 @@ impl Worker {
             topics,
             secrets: SecretData::default(),
             connected_as: None,
+            configured_as: None,
             served: None,
             interval: (Vec::new(), Ok(0)),
             kafka_topics: Vec::new(),
@@ -84,10 +87,20 @@ impl Worker {
 
     /// Runs until `stop`; a poll that has begun is finished.
     pub async fn run(mut self, stop: CancellationToken) {
+        // Until it is replaced: a cluster whose Secret is missing counts as down, not as absent.
+        let unconnected = ClusterMetrics::new(&self.name(), Arc::default());
+        if self.shared.role == WorkerRole::Leader {
+            self.shared.collector.add(&unconnected);
+        }
         while !stop.is_cancelled() {
             let cluster = self.resource.borrow_and_update().clone();
-            let polled = self.poll(&cluster, &stop).await;
-            self.report(&cluster, polled).await;
+            match self.shared.role {
+                WorkerRole::Leader => {
+                    let polled = self.poll(&cluster, &stop).await;
+                    self.report(&cluster, polled).await;
+                }
+                WorkerRole::Standby => self.follow(&cluster, &stop).await,
+            }
             let every = poll_every(&cluster);
             tokio::select! {
                 () = stop.cancelled() => {}
@@ -104,26 +117,71 @@ impl Worker {
         stop: &CancellationToken,
     ) -> Result<Arc<ClusterState>, NotApplied> {
         let connected = self.connect(cluster, stop).await;
-        // One that serves goes on with the credentials that it has.
-        let Some(served) = self.served.clone() else {
-            let blocked = connected
-                .err()
-                .unwrap_or_else(|| NotApplied::new(Reason::Progressing, ""));
-            self.set_connection(ConnectionState::Blocked(blocked.clone()));
-            return Err(blocked);
-        };
+        let served = self.served_or_blocked(&connected)?;
         let storage = served.reconciler.storage();
+        self.configure(cluster, storage).await;
+        let polled = storage.poll().await.map_err(|error| blocked_by_error(&error));
+        self.set_connection(ConnectionState::Serving(served));
+        connected.and(polled)
+    }
+
+    /// The poll of a standby: it reads what an answer needs, and resumes, repairs and reports nothing.
+    async fn follow(&mut self, cluster: &Arc<KafkaCluster>, stop: &CancellationToken) {
+        let connected = self.connect(cluster, stop).await;
+        let Ok(served) = self.served_or_blocked(&connected) else {
+            return;
+        };
+        let recorded = cluster.status.as_ref().map(|status| status.topic_owners.clone());
+        served.mirror(&recorded.unwrap_or_default(), self.own_topics(cluster));
+        let storage = served.reconciler.storage();
+        // Never in the place of the leader's, which begins before this worker ends.
+        if self.shared.storages.get(&self.name()).is_none() {
+            self.shared.storages.insert(&self.name(), storage, stop);
+        }
+        // A cluster that does not answer must not keep the process from being ready.
+        storage.set_manages(cluster.spec.mode == Some(ClusterMode::Manage));
+        self.set_connection(ConnectionState::Serving(Arc::clone(&served)));
+        self.configure(cluster, storage).await;
+        if let Err(error) = storage.refresh().await {
+            tracing::debug!(cluster = self.name(), %error, "a standby cannot poll the cluster");
+        }
+    }
+
+    /// One that serves goes on with the credentials that it has.
+    fn served_or_blocked(
+        &self,
+        connected: &Result<(), NotApplied>,
+    ) -> Result<Arc<ServedCluster>, NotApplied> {
+        self.served.clone().ok_or_else(|| {
+            let blocked = connected.clone().err();
+            let blocked = blocked.unwrap_or_else(|| NotApplied::new(Reason::Progressing, ""));
+            self.set_connection(ConnectionState::Blocked(blocked.clone()));
+            blocked
+        })
+    }
+
+    /// Passes on what the spec says about the cluster's topics, and has them reconciled if that is new.
+    async fn configure(&mut self, cluster: &Arc<KafkaCluster>, storage: &ClusterStorage<KafkaClient>) {
         let manages = cluster.spec.mode == Some(ClusterMode::Manage);
         self.kafka_topics_denied = None;
         if manages {
             self.read_kafka_topics(storage).await;
         }
-        if storage.set_manages(manages) {
+        storage.set_manages(manages);
+        let before = self.configured_as.replace(Arc::clone(cluster));
+        if before.is_none_or(|before| before.spec != cluster.spec) {
             self.wake_topics();
         }
-        let polled = storage.poll().await.map_err(|error| blocked_by_error(&error));
-        self.set_connection(ConnectionState::Serving(served));
-        connected.and(polled)
+    }
+
+    /// The Topics that name this cluster, and may.
+    fn own_topics(&self, cluster: &KafkaCluster) -> Vec<Arc<Topic>> {
+        let mut topics: Vec<Arc<Topic>> = self.topics.iter().flat_map(Store::state).collect();
+        topics.retain(|topic| {
+            topic.cluster().as_ref() == Some(&self.key)
+                && cluster.admits(&topic.namespace().unwrap_or_default())
+        });
+        topics
     }
 
     /// Finds out which topics Strimzi manages. Where that fails, what is known stays.
@@ -203,27 +261,30 @@ impl Worker {
         client: KafkaClient,
         stop: &CancellationToken,
     ) -> Arc<ServedCluster> {
+        let known = cluster
+            .status
+            .as_ref()
+            .and_then(|status| status.cluster_id.clone());
+        let (clock, resource, role) = (
+            Arc::clone(&self.shared.clock),
+            self.resource.clone(),
+            self.shared.role,
+        );
+        if role == WorkerRole::Standby {
+            let storage = ClusterStorage::read_only(client, known, Arc::clone(&clock));
+            return Arc::new(ServedCluster::new(storage, clock, resource, role));
+        }
         let records = StatusRecords {
             client: self.shared.client.clone(),
             cluster: owner(cluster),
             metrics: self.shared.metrics.clone(),
         };
-        let known = cluster
-            .status
-            .as_ref()
-            .and_then(|status| status.cluster_id.clone());
         let topics = ManagedTopics::new(Box::new(records), known);
-        let clock = Arc::clone(&self.shared.clock);
         let metrics = ClusterMetrics::new(&self.name(), client.traffic());
         self.shared.collector.add(&metrics);
         let storage = ClusterStorage::new(client, topics, Arc::clone(&clock)).with_metrics(metrics);
-        let served = Arc::new(ServedCluster::new(storage, clock));
-        let mut topics: Vec<Arc<Topic>> = self.topics.iter().flat_map(Store::state).collect();
-        topics.retain(|topic| {
-            topic.cluster().as_ref() == Some(&self.key)
-                && cluster.admits(&topic.namespace().unwrap_or_default())
-        });
-        served.restore(&self.written.topic_owners, topics);
+        let served = Arc::new(ServedCluster::new(storage, clock, resource, role));
+        served.restore(&self.written.topic_owners, self.own_topics(cluster));
         self.shared
             .storages
             .insert(&self.name(), served.reconciler.storage(), stop);

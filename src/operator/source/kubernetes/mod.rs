@@ -4,11 +4,14 @@
 //! deletion policy needs one, and events; never the spec. A reconciliation that fails is repeated with
 //! backoff for each Topic. Topics of the engine and of each Kafka cluster are reconciled side by side:
 //! whatever waits for one of them waits alone.
+mod election;
 mod listen;
 mod orphans;
 mod owners;
 mod settings;
+mod standby;
 mod topic_index;
+mod watches;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, OnceLock};
@@ -16,7 +19,6 @@ use std::time::{Duration, Instant};
 
 use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
 use futures::{StreamExt as _, TryStreamExt as _, future};
-use k8s_openapi::api::coordination::v1::Lease;
 use kube::api::Api;
 use kube::runtime::controller::{Action, Config as ControllerConfig};
 use kube::runtime::events::Reporter;
@@ -27,25 +29,22 @@ use parking_lot::Mutex;
 use tidemark_core::contract::Owner;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::failpoints::fail_point;
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::{Notify, Semaphore};
 use tokio_util::sync::CancellationToken;
 
+pub use self::election::{run, run_without_engine};
 use self::listen::{listen, listen_to_clusters, wake_blocked};
 pub use self::settings::ClusterSettings;
 use self::topic_index::TopicIndex;
-use super::kafka_clusters::{KafkaClusters, Place, Shared};
+use super::kafka_clusters::{KafkaClusters, Place, Shared, WorkerRole};
 use super::publisher::EventPublisher;
-use super::watch_backoff::WatchBackoff;
 use super::writes;
 use crate::backend::storage::{NoStorage, Storage};
 use crate::backoff::{Backoff, spread};
 use crate::events::TopicEvent;
-use crate::lease::{Elector, LeaseRole};
 use crate::metrics::OperatorMetrics;
-use crate::probes::Readiness;
 use crate::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler};
 use crate::resource::conditions;
-use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::Topic;
 
@@ -130,76 +129,6 @@ struct LastWrite {
     at: Option<Instant>,
 }
 
-/// Runs the operator until `stop`. It reconciles only while it holds the lease.
-pub async fn run<S: Storage>(
-    client: Client,
-    storage: Arc<S>,
-    clock: Arc<dyn Clock>,
-    settings: ClusterSettings,
-    stop: CancellationToken,
-) {
-    let ClusterSettings {
-        metrics, readiness, ..
-    } = &settings;
-    let leases: Api<Lease> = Api::namespaced(client.clone(), &settings.lease_namespace);
-    let (lease, mut role) = watch::channel(LeaseRole::Unknown);
-    let stopped = CancellationToken::new();
-    let elector = Elector {
-        api: leases,
-        name: settings.lease_name.clone(),
-        identity: settings.identity.clone(),
-        times: settings.lease_times,
-        metrics: metrics.clone(),
-        clock: Arc::clone(&clock),
-        observed: None,
-    };
-    let election = tokio::spawn(elector.run(lease, stop.clone(), stopped.clone()));
-    while !stop.is_cancelled() {
-        tokio::select! {
-            () = stop.cancelled() => break,
-            leads = wait_for_lease(&mut role, readiness) => if !leads { break },
-        }
-        readiness.set_ready(false);
-        settings.leading.send_replace(true);
-        let lost = stop.child_token();
-        let work = lead(
-            client.clone(),
-            Arc::clone(&storage),
-            Arc::clone(&clock),
-            settings.clone(),
-            lost.clone(),
-        );
-        // Without the lease the work ends where it stands, as by a kill: the next leader goes on with it.
-        tokio::select! {
-            biased;
-            _ = role.wait_for(|now| *now != LeaseRole::Leader) => {}
-            () = work => {}
-        }
-        lost.cancel();
-        settings.leading.send_replace(false);
-    }
-    stopped.cancel();
-    if let Err(error) = election.await {
-        tracing::warn!(%error, "leader election ended with an error");
-    }
-}
-
-/// Waits until this process leads; `false` if the election has ended. Until then it is ready if it is a
-/// standby, which can take over; not before it has read the lease, because most often it leads a moment later
-/// and has listed no Topic yet.
-async fn wait_for_lease(role: &mut watch::Receiver<LeaseRole>, readiness: &Readiness) -> bool {
-    loop {
-        let now = *role.borrow_and_update();
-        readiness.set_ready(now == LeaseRole::Standby);
-        if now == LeaseRole::Leader {
-            return true;
-        }
-        if role.changed().await.is_err() {
-            return false;
-        }
-    }
-}
-
 /// Reconciles Topics until `stop`.
 async fn lead<S: Storage>(
     client: Client,
@@ -218,6 +147,7 @@ async fn lead<S: Storage>(
         metrics: settings.metrics.clone(),
         events,
         storages: settings.storages.clone(),
+        role: WorkerRole::Leader,
     };
     let context = Arc::new(Context::new(storage, shared, &settings, wake, stop.clone()));
     let mut stores = Vec::new();
@@ -241,7 +171,7 @@ async fn lead<S: Storage>(
         future::join3(
             orphans::release_after_deletions(&context),
             count(&stores, &context, stop.clone()),
-            watch_clusters(&stores, &context),
+            watches::keep_clusters(&client, &settings, &context.clusters, &stores),
         )
         .await;
     };
@@ -271,52 +201,6 @@ async fn dispatch(
     }
 }
 
-/// Serves the KafkaClusters of the same namespaces and labels as the Topics, once those are known.
-async fn watch_clusters<S: Storage>(stores: &[Store<Topic>], context: &Context<S>) {
-    let mut clusters: Vec<Store<KafkaCluster>> = Vec::new();
-    let mut changes = Vec::new();
-    for api in context.settings.apis::<KafkaCluster>(&context.client) {
-        let (store, writer) = reflector::store();
-        clusters.push(store);
-        let watched = watcher(api, context.settings.watched())
-            .backoff(WatchBackoff::default())
-            .reflect(writer);
-        changes.push(watched.boxed());
-    }
-    let mut changes = futures::stream::select_all(changes);
-    while let Some(change) = changes.next().await {
-        match change {
-            Ok(watcher::Event::Apply(_) | watcher::Event::Delete(_) | watcher::Event::InitDone) => {}
-            Ok(_) => continue,
-            // Without the definition, or the right to list them, there are none.
-            Err(watcher::Error::InitialListFailed(kube::Error::Api(answer)))
-                if [403, 404].contains(&answer.code) =>
-            {
-                tracing::debug!(error = answer.message, "KafkaClusters cannot be listed");
-            }
-            Err(error) => {
-                tracing::warn!(%error, "watch on KafkaClusters failed");
-                continue;
-            }
-        }
-        context
-            .clusters
-            .keep(clusters.iter().flat_map(Store::state).collect(), stores);
-    }
-}
-
-fn log_failed_watch(error: &watcher::Error) {
-    match error {
-        watcher::Error::InitialListFailed(kube::Error::Api(response)) if response.code == 404 => {
-            tracing::error!(
-                "the CRD topics.tidemark.dev is not installed, so no Topic is reconciled; install it with \
-                 `kubectl apply -k deploy/cluster` or `tidemark crd | kubectl apply --server-side -f -`"
-            );
-        }
-        _ => tracing::warn!(%error, "watch on Topics failed"),
-    }
-}
-
 /// A controller for one namespace, or all.
 fn controller<S: Storage>(
     api: Api<Topic>,
@@ -327,19 +211,7 @@ fn controller<S: Storage>(
     let (store, writer) = reflector::store();
     let shared = Arc::clone(&context);
     let known = store.clone();
-    let changes = watcher(api, context.settings.watched())
-        .backoff(WatchBackoff::default())
-        .inspect_err(log_failed_watch)
-        .modify(|topic| {
-            if let Some(status) = &mut topic.status {
-                conditions::restore_repeats(status);
-            }
-            topic.metadata.managed_fields = None;
-            topic
-                .annotations_mut()
-                .remove("kubectl.kubernetes.io/last-applied-configuration");
-        })
-        .reflect(writer)
+    let changes = watches::topics(api, &context.settings, writer)
         .inspect_ok(move |event| match event {
             watcher::Event::Init => {
                 shared.metrics.relists.inc();
@@ -384,6 +256,7 @@ async fn reconcile<S: Storage>(topic: Arc<Topic>, context: Arc<Context<S>>) -> R
     match context.clusters.place(&topic) {
         Place::Engine => in_turn(&topic, &context, &context.reconciler, &context.permits).await,
         Place::Cluster(cluster) => {
+            let topic = cluster.with_defaults(&topic);
             cluster.claim(&topic, &owner(&topic), |other| context.is_cached(other));
             in_turn(&topic, &context, &cluster.reconciler, &cluster.permits).await
         }

@@ -1,22 +1,27 @@
 {{- $name := include "tidemark.name" . }}
-# One engine and the operator that drives it; deploy/statefulset.yaml explains why each part is as it is.
+{{- $engine := include "tidemark.hasEngine" . }}
+# One engine and the operator that drives it, or operators alone; deploy/statefulset.yaml and deploy/without-engine explain each part.
 apiVersion: apps/v1
-kind: StatefulSet
+kind: {{ if $engine }}StatefulSet{{ else }}Deployment{{ end }}
 metadata:
   name: {{ quote $name }}
   namespace: {{ quote .Release.Namespace }}
   labels:
     {{- include "tidemark.labels" . | nindent 4 }}
-    app.kubernetes.io/component: engine
+    app.kubernetes.io/component: {{ if $engine }}engine{{ else }}operator{{ end }}
 spec:
+  {{- if $engine }}
   serviceName: {{ $name }}-pods
   replicas: 1
   podManagementPolicy: Parallel
-  selector:
-    matchLabels: {{- include "tidemark.selector" . | nindent 6 }}
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain
+  {{- else }}
+  replicas: {{ dig "replicas" 2 .Values.operator }}
+  {{- end }}
+  selector:
+    matchLabels: {{- include "tidemark.selector" . | nindent 6 }}
   template:
     metadata:
       labels:
@@ -38,6 +43,16 @@ spec:
       imagePullSecrets: {{ toJson . }}
       {{- end }}
       securityContext: {{- include "tidemark.podSecurityContext" . | nindent 8 }}
+      {{- if not $engine }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: tidemark
+              app.kubernetes.io/component: operator
+      {{- else }}
       initContainers:
         - name: engine
           image: {{ include "tidemark.image" . | quote }}
@@ -75,6 +90,7 @@ spec:
             {{- end }}
             - {name: data, mountPath: /data}
             {{- with .Values.engine.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+      {{- end }}
       containers:
         - name: operator
           image: {{ include "tidemark.image" . | quote }}
@@ -141,12 +157,12 @@ spec:
                   items: [{key: ca.crt, path: ca.crt}]
               - downwardAPI:
                   items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
-        {{- with .Values.storage.existingClaim }}
+        {{- with and $engine .Values.storage.existingClaim }}
         - name: data
           persistentVolumeClaim: {claimName: {{ quote . }}}
         {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
-  {{- if not .Values.storage.existingClaim }}
+  {{- if and $engine (not .Values.storage.existingClaim) }}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,0 +1,83 @@
+//! Finds the connection of this process to a Kafka cluster, whether it leads or stands by.
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidemark_kafka::exporter::metrics::ClustersCollector;
+
+use super::{KafkaClusters, Place, Shared, WorkerRole};
+use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::topic::Topic;
+use crate::source::directory::scan::Key;
+
+const STARTED_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Finds the cluster of a Topic.
+#[derive(Debug, Clone, Default)]
+pub struct ClusterLookup {
+    as_leader: Arc<Mutex<Weak<KafkaClusters>>>,
+    as_standby: Arc<Mutex<Weak<KafkaClusters>>>,
+    /// The metrics of all of them.
+    pub collector: ClustersCollector,
+}
+
+impl ClusterLookup {
+    /// The clusters of a new term in a role, none yet. They are found here for as long as they exist.
+    pub(crate) fn begin(&self, shared: Shared) -> Arc<KafkaClusters> {
+        let slot = self.slot(shared.role);
+        let clusters = Arc::new(KafkaClusters {
+            shared,
+            clusters: Mutex::default(),
+        });
+        *slot.lock() = Arc::downgrade(&clusters);
+        clusters
+    }
+
+    fn slot(&self, role: WorkerRole) -> &Mutex<Weak<KafkaClusters>> {
+        match role {
+            WorkerRole::Leader => &self.as_leader,
+            WorkerRole::Standby => &self.as_standby,
+        }
+    }
+
+    fn in_role(&self, role: WorkerRole) -> Option<Arc<KafkaClusters>> {
+        self.slot(role).lock().upgrade()
+    }
+
+    /// The leader's first. Both exist only while a standby takes over.
+    fn terms(&self) -> impl Iterator<Item = Arc<KafkaClusters>> {
+        let roles = [WorkerRole::Leader, WorkerRole::Standby].into_iter();
+        roles.filter_map(|role| self.in_role(role))
+    }
+
+    fn first_known(&self, place: impl Fn(&KafkaClusters) -> Place) -> Place {
+        let mut places = self.terms().map(|clusters| place(&clusters));
+        let known = places.find(|place| !matches!(place, Place::Unknown));
+        known.unwrap_or(Place::Unknown)
+    }
+
+    /// Where the topic of `topic` is.
+    pub(crate) fn place(&self, topic: &Topic) -> Place {
+        match topic.cluster() {
+            Some(_) => self.first_known(|clusters| clusters.place(topic)),
+            None => Place::Engine,
+        }
+    }
+
+    /// The cluster of this namespace and name; never [`Place::Engine`].
+    pub(crate) fn cluster(&self, key: &Key) -> Place {
+        self.first_known(|clusters| clusters.find(key, None))
+    }
+
+    /// The KafkaClusters; `None` until they have been listed.
+    pub(crate) fn resources(&self) -> Option<Vec<Arc<KafkaCluster>>> {
+        self.terms().find_map(|clusters| clusters.resources())
+    }
+
+    /// Returns once the clusters of a role are listed, and each is connected or known not to be.
+    pub(crate) async fn until_started(&self, role: WorkerRole) {
+        while !self.in_role(role).is_some_and(|clusters| clusters.has_started()) {
+            tokio::time::sleep(STARTED_CHECK_INTERVAL).await;
+        }
+    }
+}

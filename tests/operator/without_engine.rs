@@ -1,0 +1,251 @@
+//! Two operators without an engine, on a real API server and a real Kafka broker. The API server asks the one
+//! that starts as the standby.
+use serde_json::{Value, json};
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_kafka::apply::change::overrides;
+use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_protocol::admin::ConfigResource;
+use tidemark_protocol::client::{Client, ClientRecord};
+use tokio::runtime::Runtime;
+
+use crate::admission::Scene;
+use crate::overlays::{apply_overlay, build_overlay};
+use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, event, gone, kubectl, ready};
+use crate::support::documentation::overlay;
+use crate::support::kafka::{Kafka, NODE_ID};
+use crate::support::kube::KubeApi;
+use crate::support::ports::free_port;
+use crate::support::shell::ends_with;
+use crate::support::tidemark::{request, tidemark};
+use crate::support::wait::{eventually, until};
+
+const WEEK: &str = "604800000";
+const DAY: &str = "86400000";
+
+/// A broker with the topic `orders`.
+struct Broker {
+    kafka: Kafka,
+    client: KafkaClient,
+    runtime: Runtime,
+}
+
+impl Broker {
+    fn start() -> Self {
+        // No pass comes between a change and what a test does about it.
+        let kafka = Kafka::start(&[
+            ("log.retention.check.interval.ms", "600000"),
+            ("log.initial.task.delay.ms", "3600000"),
+        ]);
+        Self {
+            client: KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])),
+            runtime: Runtime::new().unwrap(),
+            kafka,
+        }
+    }
+
+    fn retention(&self) -> Option<String> {
+        let resource = [ConfigResource::Topic("orders".to_owned())];
+        let settings = self
+            .runtime
+            .block_on(self.client.settings(NODE_ID, &resource, &[]));
+        overrides(&settings.ok()?.pop()?.ok()?).remove("retention.ms")
+    }
+
+    fn wire(&self) -> Client {
+        let connected = Client::connect(self.kafka.bootstrap(), "test");
+        self.runtime.block_on(connected).unwrap()
+    }
+
+    /// Ten records that are two days old.
+    fn fill(&self) {
+        let then = SystemClock::new().wall_ms() - 48 * 3_600_000;
+        let (mut wire, records) = (self.wire(), vec![ClientRecord::new(then, "unread"); 10]);
+        until("a leader", TIMEOUT, || {
+            self.runtime.block_on(wire.produce("orders", 0, &records)).is_ok()
+        });
+    }
+
+    fn commit(&self, group: &str, position: i64) {
+        until("a coordinator", TIMEOUT, || {
+            // The first question for a coordinator creates it.
+            let _offsets = self
+                .runtime
+                .block_on(self.client.committed_offsets(&[group.into()].into()));
+            let mut wire = self.wire();
+            self.runtime
+                .block_on(wire.commit(group, "orders", 0, position))
+                .is_ok()
+        });
+    }
+
+    fn declare(&self, kube: &KubeApi, readers: Value) {
+        let spec = json!({"bootstrapServers": [self.kafka.bootstrap()], "mode": "Manage", "poll": "1s", "readers": readers});
+        let cluster = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "KafkaCluster",
+            "metadata": {"name": "prod", "namespace": NAMESPACE}, "spec": spec});
+        kube.apply(&cluster.to_string());
+    }
+}
+
+/// An operator, and the address of its read-only API.
+fn replica(kube: &KubeApi, name: &str, admission: u16) -> (Operator, String) {
+    let (admission, api) = (
+        format!("0.0.0.0:{admission}"),
+        format!("127.0.0.1:{}", free_port()),
+    );
+    let flags = [
+        "--admission-secret=tidemark-generated",
+        "--admission-rotation=20s",
+        "--admission",
+        &admission,
+        "--read-api",
+        &api,
+    ];
+    let rights = kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
+    (Operator::start_with(kube, "off", rights, name, &flags), api)
+}
+
+fn orders(retention: &str) -> String {
+    format!("{{clusterRef: {{name: prod}}, config: {{retention.ms: {retention}}}}}")
+}
+
+#[track_caller]
+fn until_warned(scene: &Scene, name: &str, spec: &str, start: &str) -> String {
+    eventually(start, TIMEOUT, || {
+        let warnings = scene.warned(name, spec).join("\n");
+        warnings
+            .starts_with(start)
+            .then(|| warnings.clone())
+            .ok_or(warnings)
+    })
+}
+
+fn stored_certificate(kube: &KubeApi) -> String {
+    let text = r#"go-template={{index .data "certificates.json" | base64decode}}"#;
+    let stored = kubectl(kube, ["get", "secret", "tidemark-generated", "-o", text]).run();
+    serde_json::from_str::<Value>(&stored).unwrap()["current"]["certificate"].to_string()
+}
+
+#[test]
+fn one_leads_all_answer_and_a_change_outlives_its_leader() {
+    let (scene, broker) = (Scene::start(), Broker::start());
+    let kube = &scene.kube;
+    apply_overlay(kube, &overlay("alone/kustomization.yaml"));
+    let (mut leader, _) = replica(kube, "first", free_port());
+    let first_certificate = stored_certificate(kube);
+    let (mut standby, api) = replica(kube, "second", scene.port);
+    assert_eq!(standby.get("/engine/metrics").status, 404);
+    a_topic_without_a_cluster_gets_cause_and_cure(&scene);
+
+    broker.declare(
+        kube,
+        json!({"ignored": [{"group": "console-consumer-*", "reason": "by hand"}]}),
+    );
+    apply(kube, "orders", &orders("7d"));
+    ready(kube, "orders", "True/Applied");
+    broker.fill();
+    broker.commit("console-consumer-4711", 0);
+    broker.commit("billing", 3);
+    let warned = until_warned(&scene, "orders", &orders("1d"), "blocked: billing ");
+    assert!(!warned.contains("console-consumer"), "{warned}");
+    the_read_api_has_the_cluster(&api);
+    assert_eq!(standby.writes(), 0.0);
+    assert!(!standby.get("/metrics").body.contains("tidemark_cluster_up"));
+
+    // The defaults of the cluster count in admission and in a reconciliation, and an edit of them is enough.
+    broker.commit("billing", 10);
+    broker.declare(kube, json!({}));
+    until_warned(&scene, "orders", &orders("1d"), "blocked: console-consumer-4711 ");
+    apply(kube, "orders", &orders("1d"));
+    ready(kube, "orders", "False/SlowReader");
+    until("another certificate", TIMEOUT, || {
+        stored_certificate(kube) != first_certificate
+    });
+    until_warned(&scene, "orders", &orders("2h"), "blocked: console-consumer-4711 ");
+
+    // The leader dies with the lowering in force and not verified, and a reader is reset meanwhile.
+    standby.signal(rustix::process::Signal::STOP);
+    leader.arm("cluster::altered");
+    broker.declare(
+        kube,
+        json!({"ignored": [{"group": "console-consumer-*", "reason": "by hand"}]}),
+    );
+    leader.wait_for_death("cluster::altered");
+    assert_eq!(broker.retention().as_deref(), Some(DAY));
+    broker.commit("billing", 3);
+    standby.signal(rustix::process::Signal::CONT);
+    until("the former limit", TIMEOUT, || {
+        broker.retention().as_deref() == Some(WEEK)
+    });
+    assert_eq!(standby.metric("tidemark_operator_leader"), 1.0);
+    event(kube, "orders", "RolledBack");
+    ready(kube, "orders", "False/SlowReader");
+    until_warned(&scene, "orders", &orders("2h"), "blocked: billing ");
+    broker.commit("billing", 10);
+    ready(kube, "orders", "True/Applied");
+    assert_eq!(broker.retention().as_deref(), Some(DAY));
+    standby.stop();
+}
+
+fn a_topic_without_a_cluster_gets_cause_and_cure(scene: &Scene) {
+    let (kube, spec) = (&scene.kube, "{deletionPolicy: Delete}");
+    until_warned(scene, "stray", spec, "blocked: spec.clusterRef is missing");
+    apply(kube, "stray", spec);
+    let status = ready(kube, "stray", "False/Unsupported")["status"].to_string();
+    for words in [
+        "without an engine",
+        "create the Topic anew with spec.clusterRef.name",
+    ] {
+        assert!(status.contains(words), "{status}");
+    }
+    kubectl(kube, ["delete", "topic", "stray"]).run();
+    gone(kube, "stray");
+}
+
+/// `billing` is at 3 of 10 records that have five days left.
+fn the_read_api_has_the_cluster(api: &str) {
+    let index = eventually("the topic in the index", TIMEOUT, || {
+        let index = request(api, "GET", "/api/v1/storages", None, None).unwrap().body;
+        index
+            .contains(r#""topics":["orders"]"#)
+            .then(|| index.clone())
+            .ok_or(index)
+    });
+    assert!(index.starts_with(r#"{"engine":false,"leader":false,"#), "{index}");
+    let control = format!("--control=http://{api}/api/clusters/tidemark/prod");
+    for (below, code) in [("--below=6d", 2), ("--below=4d", 0)] {
+        let readers = tidemark(["readers", &control, below]);
+        eventually(below, TIMEOUT, || ends_with(&readers, code, "billing"));
+    }
+    for (method, path, status) in [
+        (
+            "GET",
+            "/api/clusters/tidemark/prod/v1/topics/nothing/readers",
+            404,
+        ),
+        ("GET", "/api/clusters/tidemark/nothing/v1/topics", 503),
+        ("PUT", "/api/clusters/tidemark/prod/v1/topics/orders", 405),
+        (
+            "DELETE",
+            "/api/clusters/tidemark/prod/v1/topics/orders?dryRun=false",
+            200,
+        ),
+        ("GET", "/api/clusters/tidemark/prod/v1/topics/orders", 200),
+    ] {
+        let reply = request(api, method, path, None, None).unwrap();
+        assert_eq!(reply.status, status, "{method} {path}: {}", reply.body);
+    }
+}
+
+#[test]
+fn a_second_installation_has_its_own_lease_and_secret() {
+    let built = build_overlay(&(overlay("alone/kustomization.yaml") + "nameSuffix: -blue\n"));
+    for name in ["tidemark-blue", "tidemark-generated-blue"] {
+        // In the operator's environment, and in its Role.
+        for place in [format!("value: {name}\n"), format!("- {name}\n")] {
+            assert!(built.contains(&place), "{place}: {built}");
+        }
+    }
+    for of_the_engine in ["StatefulSet", "volumeClaimTemplates", "9092"] {
+        assert!(!built.contains(of_the_engine), "{of_the_engine}: {built}");
+    }
+}
