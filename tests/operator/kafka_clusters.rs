@@ -70,7 +70,8 @@ impl Cluster {
     fn setting(&self, key: &str) -> Option<String> {
         let resource = [ConfigResource::Topic("orders".to_owned())];
         let mut settings = eventually("the broker to answer", TIMEOUT, || {
-            self.runtime.block_on(self.client.settings(NODE_ID, &resource, &[]))
+            self.runtime
+                .block_on(self.client.settings(NODE_ID, &resource, &[]))
         });
         overrides(&settings.pop()?.ok()?).remove(key)
     }
@@ -339,7 +340,9 @@ fn killed_before_a_change_is_verified(kube: &KubeApi, operator: &mut Operator, c
     );
     assert!(reported.contains("no unread record was deleted"), "{reported}");
     let rolled_back = r#"tidemark_apply_rolled_back_total{cluster="tidemark/prod",lost="false"}"#;
-    until("the rollback to be counted", TIMEOUT, || operator.metric(rolled_back) > 0.0);
+    until("the rollback to be counted", TIMEOUT, || {
+        operator.metric(rolled_back) > 0.0
+    });
     assert_eq!(operator.metric(rolled_back), 1.0);
     ready(kube, "orders", "False/SlowReader");
     until("the note to be gone", TIMEOUT, || {
@@ -355,7 +358,9 @@ fn a_slow_reader_is_in_warnings_and_metrics(scene: &Scene, operator: &Operator) 
     });
     for (cluster, up) in [("prod", 1), ("away", 0)] {
         let series = format!("tidemark_cluster_up{{cluster=\"tidemark/{cluster}\"}} {up}");
-        until(&series, TIMEOUT, || operator.get("/metrics").body.contains(&series));
+        until(&series, TIMEOUT, || {
+            operator.get("/metrics").body.contains(&series)
+        });
     }
     eventually("the verdict at kubectl apply", TIMEOUT, || {
         let warning = scene.warned("orders", &orders("1d")).remove(0);
@@ -426,7 +431,9 @@ fn a_pause_lets_others_lower(kube: &KubeApi, cluster: &Cluster) {
     };
     cluster.set("retention.bytes", "1");
     reported("the retention limits were restored");
-    until("the limit to be gone", TIMEOUT, || cluster.setting("retention.bytes").is_none());
+    until("the limit to be gone", TIMEOUT, || {
+        cluster.setting("retention.bytes").is_none()
+    });
     pause(kube, "orders", true);
     ready(kube, "orders", "False/Paused");
     cluster.set("retention.bytes", "2");
