@@ -76,8 +76,24 @@ pub const SIZE_UNITS: &[(&str, i64)] = &[
 /// [`InvalidUnit`], whose text follows the field and the value as written.
 pub fn parse_duration_ms(text: &str) -> Result<i64, InvalidUnit> {
     parse(text, DURATION_UNITS, "ms", |text| {
-        Some(show_duration_ms(meant(text, long_duration)?))
+        months(text).or_else(|| Some(show_duration_ms(meant(text, long_duration)?)))
     })
+}
+
+/// The hint for `1M` or `3 months`. `M` is a month to some and a minute to others, and the wrong guess deletes
+/// a month of records.
+fn months(text: &str) -> Option<String> {
+    let (count, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
+    let count: i64 = count.parse().ok()?;
+    let days = count.checked_mul(30)?;
+    match (unit.trim(), count) {
+        ("M", 1) => Some("30d for a month, 1m for a minute".to_owned()),
+        ("M", _) => Some(format!(
+            "{days}d for {count} months, {count}m for {count} minutes"
+        )),
+        ("mo" | "month" | "months", _) => Some(format!("{days}d")),
+        _ => None,
+    }
 }
 
 /// Reads a size: `2Gi`, `256Mi`, `1G`, `10k`, or a whole number of bytes, which may be negative.

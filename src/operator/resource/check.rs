@@ -29,6 +29,26 @@ pub fn spec(node: &Node, violations: &mut Violations) -> Json {
     value(node, &SPEC, &Path::of(&["spec"]), violations).unwrap_or_else(|| Json::Object(Map::new()))
 }
 
+/// The valid part of a policy for readers that stands alone.
+pub fn readers(node: &Node, violations: &mut Violations) -> Option<Json> {
+    value(
+        node,
+        SPEC.properties.as_ref()?.get("readers")?,
+        &Path::default(),
+        violations,
+    )
+}
+
+/// The valid part of a spec that has only these fields of a Topic's.
+pub fn part_of_spec(node: &Node, fields: &[&str], violations: &mut Violations) -> Json {
+    let path = Path::of(&["spec"]);
+    if !matches!(node.value, Value::Map(_)) {
+        violations.add(|| Violation::of(path, "must be a map of fields"));
+        return Json::Object(Map::new());
+    }
+    object(node.fields(), node.line, (&SPEC, Some(fields)), &path, violations)
+}
+
 /// A map of text, as labels and annotations are.
 pub fn string_map(node: &Node, path: &Path, violations: &mut Violations) -> Json {
     let text = JSONSchemaProps {
@@ -67,12 +87,15 @@ fn value(node: &Node, schema: &JSONSchemaProps, path: &Path, violations: &mut Vi
     if node.is_null() {
         return None;
     }
+    if schema.type_.as_deref() != Some("string") && is_octal(node, path, violations) {
+        return None;
+    }
     match (schema.type_.as_deref(), &node.value) {
-        (Some("object"), Value::Map(fields)) => Some(object(fields, node.line, schema, path, violations)),
+        (Some("object"), Value::Map(fields)) => {
+            Some(object(fields, node.line, (schema, None), path, violations))
+        }
         (Some("array"), Value::List(items)) => list(items, schema, path, violations),
-        (Some("string"), Value::Scalar { text, quoted })
-            if *quoted || matches!(node.json(), Json::String(_)) =>
-        {
+        (Some("string"), Value::Scalar { text, .. }) if node.as_text().is_some() => {
             match wrong_text(text, schema) {
                 None => Some(text.clone().into()),
                 Some(message) => {
@@ -109,6 +132,20 @@ fn value(node: &Node, schema: &JSONSchemaProps, path: &Path, violations: &mut Vi
     }
 }
 
+/// Nobody who pads a number with a zero means the smaller one that `kubectl` sends.
+fn is_octal(node: &Node, path: &Path, violations: &mut Violations) -> bool {
+    let Some(text) = node.octal() else { return false };
+    violations.add(|| Violation {
+        path: path.clone(),
+        value: tidemark_core::keys::shortened(text),
+        message: format!(
+            "begins with a zero, so kubectl reads it as the octal number {}; remove the zero",
+            node.json()
+        ),
+    });
+    true
+}
+
 fn kind_in_words(kind: &str) -> &'static str {
     match kind {
         "object" => "a map of fields",
@@ -134,31 +171,42 @@ fn wrong_text(text: &str, schema: &JSONSchemaProps) -> Option<String> {
     (length > most).then(|| format!("is {length} characters long; at most {most} are allowed"))
 }
 
+/// A map by its schema, of whose properties `only` some may be allowed.
 fn object(
     fields: &[MapEntry],
     line: usize,
-    schema: &JSONSchemaProps,
+    (schema, only): (&JSONSchemaProps, Option<&[&str]>),
     path: &Path,
     violations: &mut Violations,
 ) -> Json {
     let settings = schema.x_kubernetes_preserve_unknown_fields == Some(true);
+    let is_allowed = |name: &str| only.is_none_or(|only| only.contains(&name));
     let known = schema.properties.as_ref();
+    let is_required = |name: &String| schema.required.iter().flatten().any(|required| required == name);
     let mut object = Map::new();
     for field in without_duplicates(fields, path, violations) {
         let path = path.key(&field.name);
         if settings {
-            object.insert(field.name.clone(), field.node.json());
-        } else if let Some(schema) = known.and_then(|known| known.get(&field.name)) {
+            if !is_octal(&field.node, &path, violations) {
+                object.insert(field.name.clone(), field.node.json());
+            }
+        } else if let Some(schema) = known
+            .and_then(|known| known.get(&field.name))
+            .filter(|_| is_allowed(&field.name))
+        {
+            // The API server drops a field without a value. A duration without one is a mistake all the same.
+            if field.node.is_null() && schema.type_.is_some() && !is_required(&field.name) {
+                continue;
+            }
             if let Some(read) = value(&field.node, schema, &path, violations) {
                 object.insert(field.name.clone(), read);
             }
         } else {
-            let known = || {
-                known
-                    .into_iter()
-                    .flat_map(|known| known.keys().map(String::as_str))
-            };
-            violations.add(|| not_a_field(path, &field.name, known().collect()));
+            let known = known
+                .into_iter()
+                .flat_map(|known| known.keys().map(String::as_str));
+            violations
+                .add(|| not_a_field(path, &field.name, known.filter(|name| is_allowed(name)).collect()));
         }
     }
     for required in schema.required.iter().flatten() {
@@ -195,15 +243,22 @@ fn without_duplicates<'a>(
         if names.insert(field.name.as_str()) {
             once.push(field);
         } else {
-            violations.add(|| {
-                Violation::of(
-                    path.key(&field.name),
-                    format!("is given twice, again in line {}; remove one", field.line),
-                )
-            });
+            violations.add(|| Violation::of(path.key(&field.name), given_twice(field)));
         }
     }
     once
+}
+
+/// The message for a field at its second place.
+pub fn given_twice(second: &MapEntry) -> String {
+    let line = second.line;
+    if second.is_merged {
+        return format!(
+            "is given again by the merge key (<<) in line {line}, which wins in kubectl and loses in kustomize; \
+             put the merge key first"
+        );
+    }
+    format!("is given twice, again in line {line}; remove one")
 }
 
 fn list(items: &[Node], schema: &JSONSchemaProps, path: &Path, violations: &mut Violations) -> Option<Json> {

@@ -4,12 +4,20 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 };
 use kube::CustomResourceExt as _;
 
+use super::engine_rules;
 use super::kafka_cluster::KafkaCluster;
 use super::topic::Topic;
 
 /// The definition of Topic.
 pub fn definition() -> CustomResourceDefinition {
-    shipped(Topic::crd())
+    let mut definition = shipped(Topic::crd());
+    let schemas = definition.spec.versions.iter_mut();
+    let specs = schemas.filter_map(|version| {
+        let schema = version.schema.as_mut()?.open_api_v3_schema.as_mut()?;
+        schema.properties.as_mut()?.get_mut("spec")
+    });
+    specs.for_each(engine_rules::add);
+    definition
 }
 
 /// Every definition.

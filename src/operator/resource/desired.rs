@@ -8,11 +8,12 @@ use std::fmt;
 use tidemark_core::contract::{
     DeclaredReader, DesiredTopic, IgnoredReader, Owner, PartitionConfig, ReadersPolicy, WhenNone,
 };
-use tidemark_core::keys::{InvalidValue, Unit};
+use tidemark_core::keys::Unit;
 use tidemark_core::settings::Overrides;
 use tidemark_core::{keys, names, settings};
 
 use super::schema;
+use super::target::Target;
 use super::topic::{ConfigValue, Readers, Topic};
 
 /// One step of the way to a field.
@@ -161,7 +162,12 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
             message: format!("must be from 1 to {}", schema::MOST_PARTITIONS),
         });
     }
-    let config = overrides(topic.spec.config.as_ref(), &spec.key("config"), &mut errors);
+    let config = overrides(
+        topic.spec.config.as_ref(),
+        Target::of(topic),
+        &spec.key("config"),
+        &mut errors,
+    );
     let partition_config = partition_overrides(topic, &spec.key("partitionConfig"), &mut errors);
     let mut readers = readers(topic.spec.readers.as_ref(), &spec.key("readers"), &mut errors);
     let access = topic.spec.access.clone().unwrap_or_default();
@@ -198,6 +204,7 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
 
 fn overrides(
     config: Option<&std::collections::BTreeMap<String, ConfigValue>>,
+    target: Target,
     path: &Path,
     errors: &mut Violations,
 ) -> Overrides {
@@ -209,35 +216,22 @@ fn overrides(
             value,
             message,
         };
-        let Some(key) = keys::topic_key(name) else {
-            errors.add(|| refuse(String::new(), unknown_setting(name)));
+        if !target.takes_key(name) {
+            errors.add(|| refuse(String::new(), super::target::unknown_setting(name)));
             continue;
-        };
-        let read = value.scalar().and_then(|text| {
-            key.parse_with_units(&text).map_err(|error| match error {
-                InvalidValue::Value { bound, .. } => {
-                    bound.strip_prefix("Value ").unwrap_or(&bound).to_owned()
-                }
-                other => other.to_string(),
-            })
-        });
-        match read {
+        }
+        match value.scalar().and_then(|text| target.value(name, &text)) {
             Ok(text) => _ = overrides.insert(name.clone(), text),
             Err(message) => errors.add(|| refuse(value.to_string(), message)),
         }
     }
     if errors.count() == before
+        && target == Target::Engine
         && let Err(error) = settings::canonical(&overrides)
     {
         errors.add(|| Violation::of(path.clone(), error.to_string()));
     }
     overrides
-}
-
-fn unknown_setting(name: &str) -> String {
-    let hint = keys::hint(name).map_or_else(String::new, |hint| format!(": {hint}"));
-    let odd = names::odd_letter(name).map_or_else(String::new, |odd| format!(" ({odd})"));
-    format!("is not a topic setting{odd}{hint}")
 }
 
 fn partition_overrides(topic: &Topic, path: &Path, errors: &mut Violations) -> Vec<PartitionConfig> {
@@ -266,7 +260,7 @@ fn partition_overrides(topic: &Topic, path: &Path, errors: &mut Violations) -> V
         } else if all.iter().any(|other| other.partition == entry.partition) {
             errors.add(|| refuse("is listed twice".to_owned()));
         }
-        let config = overrides(entry.config.as_ref(), &path.key("config"), errors);
+        let config = overrides(entry.config.as_ref(), Target::Engine, &path.key("config"), errors);
         all.push(PartitionConfig {
             partition: entry.partition,
             config,
@@ -277,7 +271,7 @@ fn partition_overrides(topic: &Topic, path: &Path, errors: &mut Violations) -> V
     all
 }
 
-fn readers(readers: Option<&Readers>, path: &Path, errors: &mut Violations) -> ReadersPolicy {
+pub(super) fn readers(readers: Option<&Readers>, path: &Path, errors: &mut Violations) -> ReadersPolicy {
     let Some(readers) = readers else {
         return ReadersPolicy::default();
     };

@@ -1,22 +1,30 @@
-//! YAML (and so JSON) documents as trees that know their lines.
+//! YAML and JSON documents as trees that know their lines, read as `kubectl` reads them.
+//!
+//! `kubectl` cuts a file at each line that begins with `---`, and reads the pieces as YAML 1.1. Where it drops
+//! something in silence, or where other tools would read something else, the document is invalid here.
 //!
 //! A manifest comes from Git, from a template or from a mistake: what it may cost is bounded before it costs
-//! anything. Aliases are expanded, as `kubectl` does, and each expansion counts like the text that it
-//! replaces.
-use std::collections::HashMap;
+//! anything. Aliases are expanded, and each expansion counts like the text that it replaces.
+use std::collections::{HashMap, HashSet};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use serde_json::{Map, Number};
-use serde_yaml::granit_parser::{self, Event, Parser, ScalarStyle, ScanError, Span, StrInput};
+use serde_json::{Map, Value as Json};
+use serde_yaml::granit_parser::{self, Event, Parser, ScalarStyle, Span, StrInput, Tag};
 use tidemark_core::telemetry::text;
 
-/// The most values that one file may hold, aliases expanded. An ordinary Topic has about ten.
+use self::pieces::Piece;
+
+mod pieces;
+mod scalar;
+
+/// The most values that one file may hold, aliases expanded. An ordinary Topic has about twenty.
 pub const MOST_NODES: usize = 250_000;
 /// The deepest nesting.
 const DEEPEST: usize = 64;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Node {
-    /// Line in the file, counted from 1.
+    /// Line in the file, counted from 1; 0 where there is no file.
     pub line: usize,
     pub value: Value,
 }
@@ -40,6 +48,8 @@ pub struct MapEntry {
     pub name: String,
     pub line: usize,
     pub node: Node,
+    /// Whether a merge key (`<<`) brought it.
+    pub is_merged: bool,
 }
 
 /// A document that cannot be read.
@@ -48,43 +58,140 @@ pub struct InvalidDocument {
     /// Line in the file, counted from 1.
     pub line: usize,
     pub message: String,
+    /// The same for the same text, wherever it is.
+    pub fingerprint: u64,
+}
+
+impl InvalidDocument {
+    fn new(line: usize, message: impl Into<String>) -> Self {
+        Self {
+            line,
+            message: message.into(),
+            fingerprint: 0,
+        }
+    }
+}
+
+impl MapEntry {
+    pub fn new(name: &str, node: Node) -> Self {
+        Self {
+            name: name.to_owned(),
+            line: node.line,
+            node,
+            is_merged: false,
+        }
+    }
 }
 
 impl Node {
+    /// An object that the API server has sent.
+    pub fn from_json(json: &Json) -> Self {
+        let scalar = |text, quoted| Value::Scalar { text, quoted };
+        let value = match json {
+            Json::String(text) => scalar(text.clone(), true),
+            Json::Array(items) => Value::List(items.iter().map(Self::from_json).collect()),
+            Json::Object(fields) => {
+                let fields = fields.iter();
+                Value::Map(
+                    fields
+                        .map(|(name, json)| MapEntry::new(name, Self::from_json(json)))
+                        .collect(),
+                )
+            }
+            other => scalar(other.to_string(), false),
+        };
+        Self { line: 0, value }
+    }
+
+    /// The fields of a map; none of anything else.
+    pub fn fields(&self) -> &[MapEntry] {
+        match &self.value {
+            Value::Map(fields) => fields,
+            _ => &[],
+        }
+    }
+
+    /// The entries of a list; none of anything else.
+    pub fn items(&self) -> &[Self] {
+        match &self.value {
+            Value::List(items) => items,
+            _ => &[],
+        }
+    }
+
     /// The field of this name, the first where there are several.
     pub fn field(&self, name: &str) -> Option<&MapEntry> {
-        match &self.value {
-            Value::Map(fields) => fields.iter().find(|field| field.name == name),
-            _ => None,
-        }
+        self.fields().iter().find(|field| field.name == name)
+    }
+
+    /// The value at the end of these fields, unless it is null.
+    pub fn at(&self, path: &[&str]) -> Option<&Self> {
+        let found = path
+            .iter()
+            .try_fold(self, |node, name| Some(&node.field(name)?.node));
+        found.filter(|node| !node.is_null())
     }
 
     /// The text of a field that holds text.
     pub fn text(&self, name: &str) -> Option<&str> {
-        match &self.field(name)?.node.value {
-            Value::Scalar { text, .. } => Some(text),
+        self.field(name)?.node.as_text()
+    }
+
+    /// The value if it is text: `no`, `12` and `null` are only in quotes.
+    pub fn as_text(&self) -> Option<&str> {
+        match &self.value {
+            Value::Scalar { text, quoted } if *quoted || scalar::resolve(text).is_none() => Some(text),
             _ => None,
         }
     }
 
     /// Whether nothing is written, or `null`.
     pub fn is_null(&self) -> bool {
-        matches!(&self.value, Value::Scalar { text, quoted: false } if matches!(text.as_str(), "" | "~" | "null" | "Null" | "NULL"))
+        matches!(&self.value, Value::Scalar { text, quoted: false } if scalar::is_null(text))
     }
 
-    /// The value as JSON. Only a number that is written as JSON writes it is one: `010`, `0x10` and `6e8`
-    /// stay text, because what they mean depends on who reads them.
-    pub fn json(&self) -> serde_json::Value {
+    /// The text of a number whose leading zero changes its value: `010` is 8.
+    pub fn octal(&self) -> Option<&str> {
         match &self.value {
-            _ if self.is_null() => serde_json::Value::Null,
+            Value::Scalar { text, quoted: false } if scalar::is_octal(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// The first field that is given a second time, at that second place.
+    pub fn repeated(&self) -> Option<&MapEntry> {
+        let mut names = HashSet::new();
+        self.fields().iter().find(|field| !names.insert(&field.name))
+    }
+
+    /// The value as `kubectl` sends it.
+    pub fn json(&self) -> Json {
+        match &self.value {
             Value::Scalar { text, quoted: true } => text.clone().into(),
-            Value::Scalar { text, .. } => plain(text),
+            Value::Scalar { text, .. } => scalar::resolve(text).unwrap_or_else(|| text.clone().into()),
             Value::List(items) => items.iter().map(Self::json).collect(),
             Value::Map(fields) => {
                 let fields = fields.iter().map(|field| (field.name.clone(), field.node.json()));
-                serde_json::Value::Object(fields.collect::<Map<_, _>>())
+                Json::Object(fields.collect::<Map<_, _>>())
             }
         }
+    }
+
+    /// The same for the same fields and values, whatever the lines and comments.
+    pub fn fingerprint(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        match &self.value {
+            Value::Scalar { text, quoted } => (0, text, quoted).hash(&mut hasher),
+            Value::List(items) => items
+                .iter()
+                .for_each(|item| (1, item.fingerprint()).hash(&mut hasher)),
+            Value::Map(fields) => {
+                for field in fields {
+                    (2, &field.name, field.node.fingerprint()).hash(&mut hasher);
+                }
+            }
+        }
+        hasher.finish()
     }
 
     fn count(&self) -> usize {
@@ -101,53 +208,45 @@ impl Node {
     }
 }
 
-fn plain(text: &str) -> serde_json::Value {
-    match text {
-        "true" | "True" | "TRUE" => return true.into(),
-        "false" | "False" | "FALSE" => return false.into(),
-        _ => {}
-    }
-    let number = text
-        .parse::<i64>()
-        .map(Number::from)
-        .or_else(|_| text.parse::<u64>().map(Number::from))
-        .ok()
-        .or_else(|| Number::from_f64(text.parse().ok()?))
-        .filter(|number| number.to_string() == text);
-    number.map_or_else(|| text.into(), serde_json::Value::Number)
+/// The fingerprint of anything else than a document.
+pub fn fingerprint(of: impl std::hash::Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    of.hash(&mut hasher);
+    hasher.finish()
 }
 
 /// Every document of a stream; one that is malformed does not hide those after it.
 pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
-    let options = granit_parser::options! {
-        emit_comments: false,
-        flow_nesting_limit: DEEPEST,
-        block_nesting_limit: DEEPEST,
-    };
-    // Editors on Windows begin a file with a byte order mark.
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let mut reader = DocumentReader {
-        parser: Parser::new_from_str_with_options(text, options),
-        nodes: 0,
-        anchors: HashMap::new(),
-    };
-    let mut documents = Vec::new();
-    loop {
-        match reader.next_document() {
-            Ok(Some(document)) => documents.push(Ok(document)),
-            Ok(None) => return documents,
-            Err(malformed) => {
-                documents.push(Err(malformed));
-                if reader.nodes > MOST_NODES || !reader.parser.proceed_next_document().unwrap_or(false) {
-                    return documents;
-                }
-            }
+    let (mut documents, mut nodes) = (Vec::new(), 0);
+    for piece in pieces::split(text) {
+        let options = granit_parser::options! {
+            emit_comments: false,
+            flow_nesting_limit: DEEPEST,
+            block_nesting_limit: DEEPEST,
+        };
+        let mut reader = DocumentReader {
+            parser: Parser::new_from_str_with_options(piece.text, options),
+            lines_before: piece.line - 1,
+            nodes,
+            anchors: HashMap::new(),
+        };
+        let document = reader.read(&piece).map_err(|invalid| InvalidDocument {
+            fingerprint: fingerprint((piece.text, &invalid.message)),
+            ..invalid
+        });
+        nodes = reader.nodes;
+        documents.extend(document.transpose());
+        if nodes > MOST_NODES {
+            break;
         }
     }
+    documents
 }
 
 struct DocumentReader<'a> {
     parser: Parser<'a, StrInput<'a>>,
+    /// Lines of the file above the parser's text.
+    lines_before: usize,
     nodes: usize,
     /// Values with a name that aliases refer to.
     anchors: HashMap<usize, Node>,
@@ -155,50 +254,59 @@ struct DocumentReader<'a> {
 
 impl<'a> DocumentReader<'a> {
     fn next(&mut self) -> Result<Option<(Event<'a>, Span)>, InvalidDocument> {
-        self.parser
-            .next_event()
-            .transpose()
-            .map_err(|error| malformed(&error))
+        self.parser.next_event().transpose().map_err(|error| {
+            let message = format!("is not valid YAML: {}", text::escaped(&error.info()));
+            InvalidDocument::new(self.lines_before + error.marker().line(), message)
+        })
     }
 
-    fn next_document(&mut self) -> Result<Option<Node>, InvalidDocument> {
-        self.anchors.clear();
+    /// The one document of a piece.
+    fn read(&mut self, piece: &Piece<'_>) -> Result<Option<Node>, InvalidDocument> {
+        // Also an invalid document costs memory.
+        self.spend(1, piece.line)?;
+        piece.check()?;
+        let mut document: Option<Node> = None;
         while let Some((event, span)) = self.next()? {
             match event {
                 Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd => {}
-                Event::StreamEnd => return Ok(None),
-                event => return self.node(event, &span).map(Some),
+                Event::StreamEnd => break,
+                _ if document.is_some() => {
+                    return Err(InvalidDocument::new(
+                        self.lines_before + span.start.line(),
+                        "begins another document, which kubectl would drop: put a line `---` before it, and end \
+                         lines with a line feed",
+                    ));
+                }
+                event => document = Some(self.node(event, &span)?),
             }
         }
-        Ok(None)
+        Ok(document)
     }
 
     /// One value with all that is in it. The parser's limit on nesting bounds the recursion.
     fn node(&mut self, event: Event<'a>, span: &Span) -> Result<Node, InvalidDocument> {
-        let line = span.start.line();
+        let line = self.lines_before + span.start.line();
         let (value, anchor) = match event {
             Event::Scalar(text, style, anchor, tag) => {
-                let quoted =
-                    style != ScalarStyle::Plain || tag.is_some_and(|tag| tag.is_yaml_core_schema_tag("str"));
-                let text = text.into_owned();
-                (Value::Scalar { text, quoted }, anchor)
+                let value = scalar_value(text.into_owned(), style, tag.as_deref());
+                (
+                    value.map_err(|message| InvalidDocument::new(line, message))?,
+                    anchor,
+                )
             }
             Event::SequenceStart(_, anchor, _) => (self.list()?, anchor),
             Event::MappingStart(_, anchor, _) => (self.map()?, anchor),
             Event::Alias(anchor) => {
                 let Some(named) = self.anchors.get(&anchor) else {
-                    let message = "an alias (*name) is inside the value that it refers to".to_owned();
-                    return Err(InvalidDocument { line, message });
+                    let message = "an alias (*name) is inside the value that it refers to";
+                    return Err(InvalidDocument::new(line, message));
                 };
                 let count = named.count();
                 let value = named.value.clone();
                 self.spend(count, line)?;
                 return Ok(Node { line, value });
             }
-            _ => {
-                let message = "a value is missing".to_owned();
-                return Err(InvalidDocument { line, message });
-            }
+            _ => return Err(InvalidDocument::new(line, "a value is missing")),
         };
         self.spend(1, line)?;
         let node = Node { line, value };
@@ -226,21 +334,23 @@ impl<'a> DocumentReader<'a> {
             if matches!(event, Event::MappingEnd) {
                 break;
             }
-            let name = self.node(event, &span)?;
-            let Value::Scalar { text, .. } = name.value else {
-                let message = "the name of a field must be text".to_owned();
-                return Err(InvalidDocument {
-                    line: name.line,
-                    message,
-                });
+            let key = self.node(event, &span)?;
+            let is_merge = matches!(&key.value, Value::Scalar { text, quoted: false } if text == "<<");
+            let name = match key.json() {
+                Json::String(name) => name,
+                name @ (Json::Bool(_) | Json::Number(_)) => name.to_string(),
+                _ => return Err(InvalidDocument::new(key.line, "the name of a field must be text")),
             };
             let Some((event, span)) = self.next()? else { break };
-            let node = self.node(event, &span)?;
             fields.push(MapEntry {
-                name: text,
-                line: name.line,
-                node,
+                name,
+                line: key.line,
+                node: self.node(event, &span)?,
+                is_merged: is_merge,
             });
+        }
+        if fields.iter().any(|field| field.is_merged) {
+            fields = merged(fields)?;
         }
         Ok(Value::Map(fields))
     }
@@ -252,15 +362,82 @@ impl<'a> DocumentReader<'a> {
         }
         let message =
             format!("the file holds more than {MOST_NODES} values, aliases (*name) expanded; split it");
-        Err(InvalidDocument { line, message })
+        Err(InvalidDocument::new(line, message))
     }
 }
 
-fn malformed(error: &ScanError) -> InvalidDocument {
-    InvalidDocument {
-        line: error.marker().line(),
-        message: format!("is not valid YAML: {}", text::escaped(&error.info())),
+fn scalar_value(text: String, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
+    let quoted = match tag.map(|tag| tag.suffix_in_namespace("tag:yaml.org,2002:")) {
+        None => style != ScalarStyle::Plain,
+        Some(None) => true,
+        Some(Some(kind)) => match (kind.as_ref(), scalar::resolve(&text)) {
+            ("str", _) => true,
+            ("null", Some(Json::Null)) | ("bool", Some(Json::Bool(_))) | ("float", Some(Json::Number(_))) => {
+                false
+            }
+            ("int", Some(Json::Number(_))) if text.parse::<i64>().is_ok() => false,
+            (kind, _) => {
+                return Err(format!(
+                    "has the tag !!{}; write the value without it",
+                    text::shortened(kind)
+                ));
+            }
+        },
+    };
+    if !quoted && scalar::is_not_finite(&text) {
+        return Err(format!(
+            "{text} is a number that kubectl cannot send; -1 is no limit"
+        ));
     }
+    Ok(Value::Scalar { text, quoted })
+}
+
+/// Replaces each merge key by the fields of its maps. A field below the merge key overrides it. One above it
+/// loses in `kubectl` and wins in kustomize, so where the two differ both stay, as a field that is given twice.
+fn merged(written: Vec<MapEntry>) -> Result<Vec<MapEntry>, InvalidDocument> {
+    let mut fields: Vec<MapEntry> = Vec::with_capacity(written.len());
+    let mut places: HashMap<String, usize> = HashMap::new();
+    for field in written {
+        if !field.is_merged {
+            match places.get(&field.name) {
+                Some(&place) if fields[place].is_merged => fields[place] = field,
+                _ => {
+                    places.insert(field.name.clone(), fields.len());
+                    fields.push(field);
+                }
+            }
+            continue;
+        }
+        let sources = match field.node.value {
+            Value::List(sources) => sources,
+            _ => vec![field.node],
+        };
+        // Of a list of maps the first that has a field counts.
+        let mut taken = HashSet::new();
+        for source in sources {
+            let Value::Map(entries) = source.value else {
+                return Err(InvalidDocument::new(
+                    field.line,
+                    "a merge key (<<) takes a map or a list of maps",
+                ));
+            };
+            let entries: Vec<MapEntry> = entries
+                .into_iter()
+                .filter(|entry| !taken.contains(&entry.name))
+                .collect();
+            for mut entry in entries {
+                taken.insert(entry.name.clone());
+                entry.is_merged = true;
+                match places.get(&entry.name) {
+                    Some(&place) if fields[place].node.json() == entry.node.json() => continue,
+                    Some(_) => entry.line = field.line,
+                    None => _ = places.insert(entry.name.clone(), fields.len()),
+                }
+                fields.push(entry);
+            }
+        }
+    }
+    Ok(fields)
 }
 
 #[cfg(test)]

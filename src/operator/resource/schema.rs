@@ -15,7 +15,7 @@ pub use tidemark_core::keys::{allowed, parse_number, spec_range};
 use tidemark_core::names;
 use tidemark_core::units::{DURATION_UNITS, SIZE_UNITS};
 
-use super::key_rules;
+use super::{engine_rules, key_rules};
 
 /// The most partitions that a Topic can ask for.
 pub const MOST_PARTITIONS: i64 = 100_000;
@@ -273,13 +273,14 @@ fn described(schema: Schema, description: &str) -> Value {
     value
 }
 
-/// The object of all keys. Descriptions once are enough: `spec.config` has them, `spec.partitionConfig` does
-/// not.
-fn config_schema(descriptions: bool, rules: &[Rule]) -> Schema {
+/// The object of all keys. `spec.config` has the descriptions, and takes what a Kafka cluster may;
+/// `spec.partitionConfig` is the engine's alone.
+fn config_schema(of_topic: bool, rules: &[Rule]) -> Schema {
     let mut properties = Map::new();
     for key in TOPIC_KEYS {
         let mut property = key_schema(key);
-        if descriptions {
+        if of_topic {
+            property = engine_rules::wider_schema(key).unwrap_or(property);
             property.insert("description".to_owned(), json!(description(key)));
         }
         properties.insert(key.name.to_owned(), Value::Object(property));
@@ -287,7 +288,7 @@ fn config_schema(descriptions: bool, rules: &[Rule]) -> Schema {
     for wrong in key_rules::mistakes() {
         // Without a type: a stored Topic can have any value here.
         let any = json_schema!({"x-kubernetes-preserve-unknown-fields": true});
-        let property = if descriptions {
+        let property = if of_topic {
             described(any, &format!("Not a topic setting: {}.", wrong.hint))
         } else {
             any.to_value()
@@ -329,7 +330,7 @@ fn shown(key: &TopicKey, default: &str) -> String {
     }
 }
 
-fn key_schema(key: &TopicKey) -> Map<String, Value> {
+pub(super) fn key_schema(key: &TopicKey) -> Map<String, Value> {
     let schema = match key.kind {
         ConfigType::Int if key.name == "compression.gzip.level" => {
             let levels = [-1, 1, 2, 3, 4, 5, 6, 7, 8, 9];
@@ -362,7 +363,7 @@ fn key_schema(key: &TopicKey) -> Map<String, Value> {
 }
 
 /// An integer, or a string of one with a unit, within a range.
-fn whole_number(unit: Unit, (min, max): (i64, i64)) -> Map<String, Value> {
+pub(super) fn whole_number(unit: Unit, (min, max): (i64, i64)) -> Map<String, Value> {
     let units = units_of(unit);
     let mut schema = Map::new();
     schema.insert("x-kubernetes-int-or-string".to_owned(), json!(true));

@@ -3,11 +3,10 @@
 //! Strimzi's topic operator removes every setting of a topic that its manifest does not name; who checks one
 //! has to know that.
 use kube::api::ObjectMeta;
-use tidemark_core::contract::DeletionPolicy;
 
-use super::document::{self, MapEntry, Node, Value};
+use super::contents::{self, ReadOptions, TopicKind};
 use super::manifest::Manifests;
-use super::topic::{API_VERSION, KIND};
+use super::target::Target;
 
 /// The API group of a KafkaTopic.
 pub const STRIMZI_GROUP: &str = "kafka.strimzi.io";
@@ -26,93 +25,11 @@ pub fn is_managed(metadata: &ObjectMeta) -> bool {
 /// Reads the KafkaTopics of a file and passes by all else; what is no YAML is reported by
 /// [`manifest::read`](super::manifest::read).
 pub fn read(text: &str, namespace: &str) -> Manifests {
-    let mut manifests = Manifests::default();
-    for topic in document::documents(text)
-        .into_iter()
-        .flatten()
-        .filter_map(|node| as_topic(&node))
-    {
-        manifests.read(&topic, namespace);
-    }
-    for located in &mut manifests.topics {
-        if is_managed(&located.topic.metadata) {
-            located.topic.spec.deletion_policy = Some(DeletionPolicy::Delete);
-        }
-    }
-    manifests
-}
-
-/// The same document as a Topic, with its lines; a list keeps its KafkaTopics only.
-fn as_topic(node: &Node) -> Option<Node> {
-    let kind = node.text("kind")?;
-    let Value::Map(fields) = &node.value else {
-        return None;
+    let options = ReadOptions {
+        namespace,
+        target: Target::Kafka,
     };
-    let is_list = kind.ends_with("List");
-    let group = node.text("apiVersion")?.split('/').next();
-    if !is_list && (kind != STRIMZI_KIND || group != Some(STRIMZI_GROUP)) {
-        return None;
-    }
-    let fields = fields.iter().map(|field| {
-        let value = match (field.name.as_str(), &field.node.value) {
-            ("items", Value::List(items)) if is_list => {
-                Value::List(items.iter().filter_map(as_topic).collect())
-            }
-            ("apiVersion", _) if !is_list => text(API_VERSION),
-            ("kind", _) if !is_list => text(KIND),
-            ("spec", Value::Map(spec)) => Value::Map(spec.iter().filter_map(spec_field).collect()),
-            (_, value) => value.clone(),
-        };
-        with_value(field, value)
-    });
-    Some(Node {
-        line: node.line,
-        value: Value::Map(fields.collect()),
-    })
-}
-
-fn spec_field(field: &MapEntry) -> Option<MapEntry> {
-    match (field.name.as_str(), &field.node.value) {
-        // No change of replicas deletes a record.
-        ("replicas", _) => None,
-        ("config", Value::Map(config)) => {
-            let config = config
-                .iter()
-                .map(|setting| with_value(setting, joined(&setting.node.value)));
-            Some(with_value(field, Value::Map(config.collect())))
-        }
-        _ => Some(field.clone()),
-    }
-}
-
-/// Kafka's lists are text with commas; Strimzi takes lists as well.
-fn joined(value: &Value) -> Value {
-    let Value::List(items) = value else {
-        return value.clone();
-    };
-    let items = items.iter().filter_map(|item| match &item.value {
-        Value::Scalar { text, .. } => Some(text.as_str()),
-        _ => None,
-    });
-    text(&items.collect::<Vec<_>>().join(","))
-}
-
-fn with_value(field: &MapEntry, value: Value) -> MapEntry {
-    MapEntry {
-        name: field.name.clone(),
-        line: field.line,
-        node: Node {
-            line: field.node.line,
-            value,
-        },
-    }
-}
-
-fn text(text: &str) -> Value {
-    Value::Scalar {
-        text: text.to_owned(),
-        quoted: true,
-    }
+    Manifests::of(&contents::read(text, options), TopicKind::KafkaTopic)
 }
 
 #[cfg(test)]

@@ -6,29 +6,74 @@ fn only(text: &str) -> Node {
     documents.remove(0).expect("a document")
 }
 
+/// The tier `tools` compares many more with the real program.
 #[test]
-fn numbers_are_only_what_json_writes_as_one() {
+fn scalars_are_what_kubectl_sends() {
     let node = only(
-        "[1, -1, 0.5, 010, 0x10, 6e8, 1_000, +1, '1', 7d, true, null, ~, !!str 5, 18446744073709551615]",
+        "[1, 0.5, 010, 08, 0x10, 6e8, 2.592e+09, 1_000, +1, '1', 7d, yes, Off, oN, ~, !!str 5, !!int '5', 1e]",
     );
     let expected = serde_json::json!([
         1,
-        -1,
         0.5,
-        "010",
-        "0x10",
-        "6e8",
-        "1_000",
-        "+1",
+        8,
+        8,
+        16,
+        600_000_000,
+        2_592_000_000_i64,
+        1000,
+        1,
         "1",
         "7d",
         true,
-        null,
+        false,
+        "oN",
         null,
         "5",
-        u64::MAX
+        5,
+        "1e"
     ]);
     assert_eq!(node.json(), expected);
+    let octal: Vec<&str> = node.items().iter().filter_map(Node::octal).collect();
+    assert_eq!(octal, ["010"]);
+}
+
+#[test]
+fn a_merge_is_overridden_from_below_and_ambiguous_from_above() {
+    let node = only("{<<: [{a: 1, b: 1}, {b: 2, c: 2}], a: 3}");
+    assert_eq!(node.json(), serde_json::json!({"a": 3, "b": 1, "c": 2}));
+    assert!(node.repeated().is_none() && only("{a: 1, <<: {a: 1}}").repeated().is_none());
+    assert_eq!(
+        only("a: 1\n<<: {a: 2}\n").repeated().map(|field| field.line),
+        Some(2)
+    );
+}
+
+#[test]
+fn what_kubectl_would_drop_or_refuse_is_invalid() {
+    for (text, line, words) in [
+        ("a: 1\n...\nb: 2\n", 3, "kubectl would drop"),
+        ("a: 1\r---\rb: 2\r", 3, "kubectl would drop"),
+        ("a: 1\n--- b: 2\n", 2, "only a comment may follow"),
+        ("a: 1\n---\nb: 2\n\0\0\0", 4, "zero bytes"),
+        ("kind: Topic # a\u{2028}b: 2\n", 1, "U+2028"),
+        ("---\n\na: .inf\n", 3, "cannot send"),
+        ("a: !!binary aGk=\n", 1, "!!binary"),
+    ] {
+        let invalid = documents(text).into_iter().find_map(Result::err).expect(text);
+        assert!(
+            invalid.line == line && invalid.message.contains(words),
+            "{text:?}: {invalid:?}"
+        );
+    }
+}
+
+#[test]
+fn json_objects_may_follow_each_other() {
+    let lines: Vec<_> = documents("{\"a\": 1}\n\n{\n\t\"b\": 2\n}{}")
+        .into_iter()
+        .map(|node| node.map(|node| node.line))
+        .collect();
+    assert_eq!(lines, [Ok(1), Ok(3), Ok(5)]);
 }
 
 #[test]

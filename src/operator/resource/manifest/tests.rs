@@ -73,7 +73,9 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
         ),
         (
             "  partitions: 010\n",
-            vec!["line 6: spec.partitions: \"010\": must be a whole number from 1 to 100000"],
+            vec![
+                "line 6: spec.partitions: 010: begins with a zero, so kubectl reads it as the octal number 8; remove the zero",
+            ],
         ),
         (
             "  readers:\n    onloss: Allow\n",

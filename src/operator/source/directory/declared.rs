@@ -1,9 +1,10 @@
 //! The resources of a directory as owners of topics.
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidemark_core::contract::Owner;
 
 use super::scan::Key;
+use super::scheduled::ScheduledTopic;
 use crate::reconcile::{Existence, Owners, Removal};
 
 /// The uid of a Topic from a directory: the same in every run.
@@ -17,7 +18,7 @@ pub struct DeclaredTopics<'a> {
     /// Every Topic that some file declares.
     pub named: &'a BTreeSet<Key>,
     /// Every Topic that is kept, also while its manifest is missing.
-    pub kept: BTreeSet<Key>,
+    pub kept: &'a BTreeMap<Key, ScheduledTopic>,
     /// Whether all of the directory could be read.
     pub listed: bool,
 }
@@ -29,7 +30,7 @@ impl Owners for DeclaredTopics<'_> {
         if owner.uid != uid(&key) {
             return Existence::Gone;
         }
-        if self.named.contains(&key) || self.kept.contains(&key) {
+        if self.named.contains(&key) || self.kept.contains_key(&key) {
             return Existence::Exists;
         }
         if self.listed {

@@ -6,11 +6,16 @@
 //! mark: nothing is deleted for it.
 mod contest;
 pub(super) mod declared;
+pub mod file_contents;
 pub(super) mod presence;
+mod queue;
+mod reports;
 pub mod scan;
 mod scheduled;
 pub(super) mod settings;
 pub mod status_files;
+mod survey;
+mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -20,29 +25,38 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use kube::ResourceExt as _;
-use notify::Watcher as _;
+use parking_lot::Mutex;
 use tidemark_core::contract::{EngineEvent, EventKind, Owner};
-use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::{Clock, millis};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::declared::{DeclaredTopics, uid};
 use self::presence::{Absence, Grace, OldestPresent, Presence, effective};
+use self::queue::ReconcileQueue;
+use self::reports::FileReports;
 use self::scan::{DirectoryId, Key, Scan};
 use self::scheduled::ScheduledTopic;
 pub use self::settings::DirectorySettings;
 use self::status_files::{MANIFEST_ANNOTATION, StatusFiles};
+use self::survey::{Survey, Surveyor, Unapplied};
 use super::{RESTARTS_WITHIN, SourceReport};
 use crate::backend::storage::{Storage, StorageError};
 use crate::backoff::{Backoff, spread};
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
-use crate::resource::conditions::{READY, STORAGE_HEALTHY};
+use crate::resource::conditions::STORAGE_HEALTHY;
 use crate::resource::manifest::ValidationError;
-use crate::resource::status::Condition;
+use crate::resource::target::Target;
 use crate::resource::topic::{FINALIZER, Topic};
 use crate::{events, status};
+
+/// Topics of a Kafka cluster that are reconciled side by side: each waits for brokers most of the time.
+const MAX_CONCURRENT_ON_KAFKA: usize = 64;
+/// How long reconciliations follow each other before edits and events are taken.
+const SLICE: Duration = Duration::from_millis(50);
+/// The pause between two counts of the Topics for the metrics, for each Topic: counting visits them all.
+const COUNT_INTERVAL_PER_TOPIC: Duration = Duration::from_micros(100);
 
 /// Receives all reports.
 pub type Reporter = Arc<dyn Fn(SourceReport) + Send + Sync>;
@@ -55,9 +69,14 @@ pub struct DirectorySource<S> {
     records: StatusFiles,
     report: Reporter,
     topics: BTreeMap<Key, ScheduledTopic>,
-    errors: BTreeMap<String, Vec<ValidationError>>,
-    /// Whether the list of them is of this run.
-    reported_errors: bool,
+    queue: ReconcileQueue,
+    /// The Topics by the names of their topics, as of the last reading.
+    by_topic_name: BTreeMap<String, Vec<Key>>,
+    in_conflict: BTreeSet<Key>,
+    surveyor: Arc<Mutex<Surveyor>>,
+    file_reports: FileReports,
+    /// When the metrics count the Topics again, if any has been reconciled since they did.
+    count_at: Option<Instant>,
     named: BTreeSet<Key>,
     /// Whether all of the directory could be read; `None` before the first time.
     listed: Option<bool>,
@@ -86,6 +105,11 @@ impl<S: Storage> DirectorySource<S> {
         clock: Arc<dyn Clock>,
         report: Reporter,
     ) -> Self {
+        let surveyor = Surveyor::new(
+            settings.manifests.clone(),
+            settings.namespace.clone(),
+            settings.target(),
+        );
         Self {
             records: StatusFiles::new(settings.records.clone()),
             reconciler: Reconciler::new(storage, Arc::clone(&clock)),
@@ -93,8 +117,12 @@ impl<S: Storage> DirectorySource<S> {
             clock,
             report,
             topics: BTreeMap::new(),
-            errors: BTreeMap::new(),
-            reported_errors: false,
+            queue: ReconcileQueue::default(),
+            by_topic_name: BTreeMap::new(),
+            in_conflict: BTreeSet::new(),
+            surveyor: Arc::new(Mutex::new(surveyor)),
+            file_reports: FileReports::default(),
+            count_at: None,
             named: BTreeSet::new(),
             listed: None,
             backoff: Backoff::new(Duration::from_millis(200), Duration::from_secs(15)),
@@ -108,11 +136,13 @@ impl<S: Storage> DirectorySource<S> {
         for (key, topic) in self.records.load() {
             // Without its manifest a record waits for nothing but the end of a deletion that has begun.
             if topic.metadata.deletion_timestamp.is_some() {
-                self.topics.insert(key, ScheduledTopic::due(topic));
+                self.queue.edited(&key);
+                self.topics.insert(key, ScheduledTopic::new(topic));
             }
         }
+        self.index();
         let (changed, mut changes) = mpsc::channel(1);
-        let watcher = self.watch_directory(changed);
+        let watcher = watch::changes(&self.settings.manifests, changed);
         let scan_every = if watcher.is_some() {
             Duration::from_secs(30)
         } else {
@@ -120,7 +150,7 @@ impl<S: Storage> DirectorySource<S> {
         };
         let mut events: Option<BoxStream<'static, Result<EngineEvent, StorageError>>> = None;
         let mut listen_at = Instant::now();
-        let mut scanning = Some(self.scan());
+        let mut scanning = Some(watch::read(&self.surveyor));
         let mut scan_at = Instant::now() + scan_every;
         let mut settled_by = None;
         loop {
@@ -132,7 +162,8 @@ impl<S: Storage> DirectorySource<S> {
                 }
             }
             let next = [
-                self.next_due(),
+                self.queue.next_due(Instant::now()),
+                self.count_at,
                 scanning.is_none().then_some(scan_at),
                 events.is_none().then_some(listen_at),
             ];
@@ -140,7 +171,7 @@ impl<S: Storage> DirectorySource<S> {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => return,
-                scan = finished(&mut scanning) => {
+                scan = watch::finished(&mut scanning) => {
                     scanning = None;
                     let storage = self.reconciler.storage().as_ref();
                     let uncreated = contest::uncreated(storage, self.first_seen(&scan)).await;
@@ -162,7 +193,7 @@ impl<S: Storage> DirectorySource<S> {
                 },
                 () = tokio::time::sleep_until(until) => {
                     if scanning.is_none() && Instant::now() >= scan_at {
-                        scanning = Some(self.scan());
+                        scanning = Some(watch::read(&self.surveyor));
                         settled_by = None;
                         scan_at = Instant::now() + scan_every;
                     }
@@ -170,46 +201,6 @@ impl<S: Storage> DirectorySource<S> {
                 }
             }
         }
-    }
-
-    /// Reads the directory on a thread of its own: a file system that hangs stops neither the reconciliations
-    /// nor the end of the process.
-    fn scan(&self) -> Scanning {
-        let (done, scanning) = oneshot::channel();
-        let (directory, namespace) = (self.settings.manifests.clone(), self.settings.namespace.clone());
-        let scan = move || _ = done.send(scan::scan(&directory, &namespace));
-        // Without a thread the sender goes, which reads as a directory that cannot be read.
-        let _failed = std::thread::Builder::new()
-            .name("manifests".to_owned())
-            .spawn(scan);
-        scanning
-    }
-
-    fn watch_directory(&self, changed: mpsc::Sender<()>) -> Option<notify::RecommendedWatcher> {
-        let unwatched =
-            |error: &notify::Error| tracing::warn!(%error, "cannot watch directory; it is read every second");
-        let mut watcher = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
-            // Reading a file is an event as well, and would wake us for our own scans.
-            if event.is_ok_and(|event| !event.kind.is_access()) {
-                // A full channel means that a scan is due anyway.
-                let _full = changed.try_send(());
-            }
-        })
-        .inspect_err(unwatched)
-        .ok()?;
-        let mode = match self.settings.manifests.is_dir() {
-            true => notify::RecursiveMode::Recursive,
-            false => notify::RecursiveMode::NonRecursive,
-        };
-        watcher
-            .watch(scan::folder(&self.settings.manifests), mode)
-            .inspect_err(unwatched)
-            .ok()?;
-        Some(watcher)
-    }
-
-    fn next_due(&self) -> Option<Instant> {
-        self.topics.values().filter_map(ScheduledTopic::next).min()
     }
 
     fn grace_runs(&self) -> bool {
@@ -224,24 +215,25 @@ impl<S: Storage> DirectorySource<S> {
     }
 
     fn wake_by(&mut self, at: Instant) {
-        for entry in self.topics.values_mut() {
-            entry.due = Some(entry.due.map_or(at, |due| due.min(at)));
-        }
+        self.topics.keys().for_each(|key| self.queue.due_by(key, at));
     }
 
     fn handle(&mut self, event: &EngineEvent) {
         self.settings.metrics.engine_events.inc();
         let now = Instant::now();
-        for (key, entry) in &mut self.topics {
-            let named = entry.topic.topic_name() == event.topic;
-            let ready = entry.topic.condition(READY).map(Condition::known_reason);
-            let in_conflict = matches!(ready, Some(Reason::NameCollision | Reason::Conflict));
-            let released =
-                in_conflict && matches!(event.kind, EventKind::TopicDeleted | EventKind::TopicChanged);
-            if named || released || event.topic.is_empty() {
-                entry.due = Some(now);
-            }
-            if named && let Some(event) = events::of_engine(event) {
+        if event.topic.is_empty() {
+            self.wake_by(now);
+        }
+        if matches!(event.kind, EventKind::TopicDeleted | EventKind::TopicChanged) {
+            // Each enters again with its next reconciliation.
+            std::mem::take(&mut self.in_conflict)
+                .iter()
+                .for_each(|key| self.queue.due_by(key, now));
+        }
+        let named = self.by_topic_name.get(event.topic.as_str()).into_iter().flatten();
+        for key in named.filter(|key| self.topics.contains_key(*key)) {
+            self.queue.due_by(key, now);
+            if let Some(event) = events::of_engine(event) {
                 (self.report)(SourceReport::TopicEvent {
                     topic: shown(key),
                     event,
@@ -250,18 +242,26 @@ impl<S: Storage> DirectorySource<S> {
         }
     }
 
+    fn index(&mut self) {
+        self.by_topic_name.clear();
+        for (key, entry) in &self.topics {
+            let name = entry.topic.topic_name().to_owned();
+            self.by_topic_name.entry(name).or_default().push(key.clone());
+        }
+    }
+
     /// The declarations of Topics that this run has not taken up.
-    fn first_seen<'a>(&self, scan: &'a io::Result<Scan>) -> Vec<(&'a Key, &'a contest::Declarations)> {
-        let declared = scan.iter().flat_map(|scan| &scan.declared);
+    fn first_seen<'a>(&self, scan: &'a io::Result<Survey>) -> Vec<(&'a Key, &'a contest::Declarations)> {
+        let declared = scan.iter().flat_map(|survey| &survey.scan.declared);
         declared
             .filter(|(key, _)| !self.topics.contains_key(*key))
             .collect()
     }
 
     /// Takes up what has changed in the directory.
-    fn take_scan(&mut self, scan: io::Result<Scan>, uncreated: &BTreeSet<Key>) {
-        let mut scan = match scan {
-            Ok(scan) => scan,
+    fn take_scan(&mut self, survey: io::Result<Survey>, uncreated: &BTreeSet<Key>) {
+        let Survey { mut scan, unapplied } = match survey {
+            Ok(survey) => survey,
             Err(error) => {
                 if self.listed.replace(false) != Some(false) {
                     tracing::warn!(directory = %self.settings.manifests.display(), %error, "cannot read directory; nothing is changed");
@@ -277,6 +277,7 @@ impl<S: Storage> DirectorySource<S> {
             length,
             end: status::time(end),
         };
+        self.queue.begin_reading();
         let declared = std::mem::take(&mut scan.declared);
         for (key, files) in &declared {
             self.recall(key);
@@ -288,25 +289,31 @@ impl<S: Storage> DirectorySource<S> {
                 scan.errors.entry(file).or_default().push(error);
             }
             if let Some((file, topic)) = effective.counts {
-                match scan::needs_a_cluster(key, topic).filter(|_| self.settings.when_none.is_none()) {
+                match scan::needs_a_cluster(key, topic).filter(|_| self.settings.target() == Target::Engine) {
                     Some(error) => scan.errors.entry(file).or_default().push(error),
                     None => self.take_up(key, topic, &file, scan.place, grace.now),
                 }
             }
         }
         self.named = declared.into_keys().collect();
-        self.check_missing(&mut scan, &grace);
-        self.report_errors(&scan);
+        self.check_missing(&mut scan, &unapplied, &grace);
+        self.index();
+        self.file_reports.notes(unapplied.notes);
+        self.file_reports
+            .errors(scan.errors, &self.settings, &self.records, &self.report);
     }
 
     fn set_contested(&mut self, key: &Key, disagreement: Option<&str>) {
         let Some(entry) = self.topics.get_mut(key) else {
             return;
         };
-        entry.is_contested = disagreement.is_some();
-        let Some(disagreement) = disagreement else { return };
-        // For the moment at which the files agree again.
-        entry.due = Some(Instant::now());
+        let was_contested = std::mem::replace(&mut entry.is_contested, disagreement.is_some());
+        let Some(disagreement) = disagreement else {
+            if was_contested {
+                self.queue.edited(key);
+            }
+            return;
+        };
         let status = contest::status(&entry.topic, disagreement, &status::time(self.clock.wall_ms()));
         if entry.topic.status.replace(status.clone()).as_ref() != Some(&status) {
             keep(&self.records, key, &entry.topic);
@@ -316,7 +323,7 @@ impl<S: Storage> DirectorySource<S> {
     }
 
     /// Marks Topics as deleted whose manifests have gone, and reports for the others why not, or when.
-    fn check_missing(&mut self, scan: &mut Scan, grace: &Grace) {
+    fn check_missing(&mut self, scan: &mut Scan, unapplied: &Unapplied, grace: &Grace) {
         let present = self.topics.iter().filter(|(key, _)| self.named.contains(*key));
         let oldest = OldestPresent::of(present.filter_map(|(_, entry)| entry.presence.as_ref()));
         for (key, entry) in &mut self.topics {
@@ -328,10 +335,10 @@ impl<S: Storage> DirectorySource<S> {
             else {
                 continue;
             };
-            match presence.absence(scan, &oldest, grace) {
+            match presence.absence(scan, unapplied.mentioning(&entry.topic), &oldest, grace) {
                 Absence::Confirmed => {
                     entry.mark_deleted(&status::time(self.clock.wall_ms()));
-                    entry.due = Some(grace.now);
+                    self.queue.edited(key);
                     keep(&self.records, key, &entry.topic);
                 }
                 Absence::Unconfirmed(why) => {
@@ -356,20 +363,20 @@ impl<S: Storage> DirectorySource<S> {
             return;
         };
         let file = topic.annotations().get(MANIFEST_ANNOTATION).cloned();
-        let mut entry = ScheduledTopic::due(topic);
+        let mut entry = ScheduledTopic::new(topic);
         entry.presence = file.map(Presence::recalled);
         self.topics.insert(key.clone(), entry);
+        self.queue.due_by(key, Instant::now());
     }
 
     /// Takes a manifest as an API server takes an apply: the generation grows when the spec is another one.
     fn take_up(&mut self, key: &Key, manifest: &Topic, file: &str, place: DirectoryId, now: Instant) {
-        let before = self.topics.get(key).map(|entry| entry.topic.clone());
         let mut topic = manifest.clone();
         if let Some(when_none) = self.settings.when_none {
             let readers = topic.spec.readers.get_or_insert_default();
             readers.when_none.get_or_insert(when_none);
         }
-        let old = before.as_ref();
+        let old = self.topics.get(key).map(|entry| &entry.topic);
         topic.status = old.and_then(|old| old.status.clone());
         topic.metadata.uid = Some(uid(key));
         topic.metadata.finalizers = old.and_then(|old| old.metadata.finalizers.clone());
@@ -386,85 +393,83 @@ impl<S: Storage> DirectorySource<S> {
         let entry = self
             .topics
             .entry(key.clone())
-            .or_insert_with(|| ScheduledTopic::due(topic.clone()));
+            .or_insert_with(|| ScheduledTopic::new(topic.clone()));
         Presence::found(&mut entry.presence, file, place, now);
         if same {
             return;
         }
         keep(&self.records, key, &topic);
         entry.topic = topic;
-        entry.due = Some(now);
+        self.queue.edited(key);
         self.backoff.succeeded(key);
     }
 
-    fn report_errors(&mut self, scan: &Scan) {
-        for (file, errors) in &scan.errors {
-            for error in errors.iter().filter(|error| {
-                !self
-                    .errors
-                    .get(file)
-                    .is_some_and(|reported| reported.contains(error))
-            }) {
-                (self.report)(SourceReport::InvalidManifest {
-                    file: file.clone(),
-                    error: error.clone(),
-                });
+    /// Reconciles what is due, for one slice of time.
+    async fn run_due(&mut self, stop: &CancellationToken) {
+        let began = Instant::now();
+        while began.elapsed() < SLICE && !stop.is_cancelled() {
+            let batch = self.next_batch();
+            if batch.is_empty() {
+                break;
             }
-        }
-        for file in self.errors.keys().filter(|file| !scan.errors.contains_key(*file)) {
-            (self.report)(SourceReport::ErrorsFixed {
-                file: file.clone(),
-                exists: self.settings.manifests.is_file() || self.settings.manifests.join(file).exists(),
-            });
-        }
-        if !self.reported_errors || self.errors != scan.errors {
-            self.reported_errors = true;
-            if let Err(error) = self.records.write_errors(&scan.errors) {
-                tracing::warn!(%error, "cannot write the list of validation errors");
+            let reconciliations =
+                futures::future::join_all(batch.iter().map(|key| self.reconcile(key))).await;
+            for (key, reconciliation) in batch.iter().zip(reconciliations) {
+                if let Some(reconciliation) = reconciliation {
+                    self.conclude(key, reconciliation);
+                }
             }
+            let topics = u32::try_from(self.topics.len()).unwrap_or(u32::MAX);
+            self.count_at
+                .get_or_insert(began + COUNT_INTERVAL_PER_TOPIC * topics);
         }
-        self.errors.clone_from(&scan.errors);
-        self.settings.metrics.invalid_manifests(self.errors.len());
+        if self.count_at.take_if(|at| *at <= Instant::now()).is_some() {
+            self.settings
+                .metrics
+                .topics(self.topics.values().map(|entry| &entry.topic));
+        }
     }
 
-    async fn run_due(&mut self, stop: &CancellationToken) {
-        let (now, metrics) = (Instant::now(), self.settings.metrics.clone());
-        let due: Vec<Key> = self
-            .topics
-            .iter()
-            .filter(|(_, entry)| entry.next().is_some_and(|due| due <= now))
-            .map(|(key, _)| key.clone())
-            .collect();
-        for key in due {
-            if stop.is_cancelled() {
-                return;
-            }
-            let Some(entry) = self.topics.get(&key) else {
-                continue;
-            };
-            let figures_after = entry.figures.map_or(Duration::ZERO, |at| {
-                self.settings.figures_every.saturating_sub(at.elapsed())
-            });
-            let us = Owner {
-                uid: uid(&key),
-                namespace: key.0.clone(),
-                name: key.1.clone(),
-            };
-            let owners = DeclaredTopics {
-                named: &self.named,
-                kept: self.topics.keys().cloned().collect(),
-                listed: self.listed == Some(true),
-            };
-            let began = Instant::now();
-            metrics.reconcile_began();
-            let reconciliation = self
-                .reconciler
-                .reconcile(&entry.topic, &us, &owners, figures_after)
-                .await;
-            metrics.reconcile_ended(reconciliation.result, began.elapsed());
-            self.conclude(&key, reconciliation);
-        }
-        metrics.topics(self.topics.values().map(|entry| &entry.topic));
+    /// The next Topics that are due, never two that may claim one topic.
+    fn next_batch(&mut self) -> Vec<Key> {
+        let max = match self.settings.target() {
+            Target::Engine => 1,
+            Target::Kafka => MAX_CONCURRENT_ON_KAFKA,
+        };
+        let (now, mut claimed) = (Instant::now(), BTreeSet::new());
+        let mut is_free = |key: &Key| {
+            let entry = self.topics.get(key);
+            entry.is_none_or(|entry| claimed.insert(entry.topic.topic_name().replace('.', "_")))
+        };
+        std::iter::from_fn(|| self.queue.pop_if(now, &mut is_free))
+            .take(max)
+            .collect()
+    }
+
+    /// `None` for a Topic that is gone, or whose files disagree.
+    async fn reconcile(&self, key: &Key) -> Option<Reconciliation> {
+        let entry = self.topics.get(key).filter(|entry| !entry.is_contested)?;
+        let figures_after = entry.figures.map_or(Duration::ZERO, |at| {
+            self.settings.figures_every.saturating_sub(at.elapsed())
+        });
+        let us = Owner {
+            uid: uid(key),
+            namespace: key.0.clone(),
+            name: key.1.clone(),
+        };
+        let owners = DeclaredTopics {
+            named: &self.named,
+            kept: &self.topics,
+            listed: self.listed == Some(true),
+        };
+        let (began, metrics) = (Instant::now(), &self.settings.metrics);
+        metrics.reconcile_began();
+        let reconciliation = self
+            .reconciler
+            .reconcile(&entry.topic, &us, &owners, figures_after)
+            .await;
+        metrics.reconcile_ended(reconciliation.result, began.elapsed());
+        Some(reconciliation)
     }
 
     fn conclude(&mut self, key: &Key, reconciliation: Reconciliation) {
@@ -514,7 +519,11 @@ impl<S: Storage> DirectorySource<S> {
             }
             Next::Retry => self.backoff.failed(key),
         };
-        entry.due = Some(Instant::now() + wait);
+        self.queue.due_by(key, Instant::now() + wait);
+        if reconciliation.finalizer == Some(Finalizer::Add) {
+            // The edit itself is still to be applied.
+            self.queue.edited(key);
+        }
         let changed = reconciliation.status.is_some() || reconciliation.finalizer.is_some();
         if let Some(status) = reconciliation.status {
             entry.figures = Some(Instant::now());
@@ -526,6 +535,9 @@ impl<S: Storage> DirectorySource<S> {
         }
         if changed {
             keep(&self.records, key, &entry.topic);
+        }
+        if entry.is_in_conflict() {
+            self.in_conflict.insert(key.clone());
         }
         let away = entry
             .topic
@@ -544,18 +556,6 @@ impl<S: Storage> DirectorySource<S> {
 fn keep(records: &StatusFiles, key: &Key, topic: &Topic) {
     if let Err(error) = records.write(key, topic) {
         tracing::warn!(topic = shown(key), %error, "cannot write status file");
-    }
-}
-
-/// A reading of the directory that is under way.
-type Scanning = oneshot::Receiver<io::Result<Scan>>;
-
-async fn finished(scanning: &mut Option<Scanning>) -> io::Result<Scan> {
-    match scanning {
-        Some(scanning) => scanning
-            .await
-            .unwrap_or_else(|_| Err(io::Error::other("no thread can be started"))),
-        None => std::future::pending().await,
     }
 }
 

@@ -109,12 +109,22 @@ impl Presence {
         })
     }
 
-    /// No file declares the Topic.
-    pub fn absence(&mut self, scan: &Scan, oldest: &OldestPresent, grace: &Grace) -> Absence {
+    /// No file declares the Topic. `mention` is the note on something that could still be meant to.
+    pub fn absence(
+        &mut self,
+        scan: &Scan,
+        mention: Option<&str>,
+        oldest: &OldestPresent,
+        grace: &Grace,
+    ) -> Absence {
         let moved = self.place != Some(scan.place);
         let missing = self.missing(grace);
         let reason = if let Some(file) = scan.unreadable.first() {
             Some(format!("but what {file} declares is unknown: nothing is changed"))
+        } else if let Some(mention) = mention {
+            Some(format!(
+                "but nothing is changed while this could still be meant to: {mention}"
+            ))
         } else if moved {
             Some("but the directory was replaced: nothing is changed".to_owned())
         } else if oldest.0.is_none_or(|since| since >= missing.since) {

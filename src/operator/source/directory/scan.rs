@@ -10,8 +10,11 @@ use std::path::{Path, PathBuf};
 use rustix::fs::OFlags;
 use tidemark_core::telemetry::text;
 
+use super::survey::Surveyor;
+use crate::resource::contents;
 pub use crate::resource::manifest::Key;
 use crate::resource::manifest::{self, Manifests, ValidationError};
+use crate::resource::target::Target;
 use crate::resource::topic::Topic;
 
 /// Device and inode of a directory: another one is another place, whatever its path.
@@ -47,24 +50,8 @@ pub struct Declaration {
 /// # Errors
 /// When the directory cannot be listed.
 pub fn scan(directory: &Path, namespace: &str) -> io::Result<Scan> {
-    fs::metadata(directory)?;
-    let metadata = fs::metadata(folder(directory))?;
-    let listing = list(directory)?;
-    let mut scan = Scan {
-        place: (metadata.dev(), metadata.ino()),
-        ..Scan::default()
-    };
-    for (folder, error) in listing.unreadable {
-        scan.cannot_read(&folder, error);
-    }
-    for (name, path) in listing.files {
-        match read(&path) {
-            Ok(Some(text)) => scan.take(&name, manifest::read(&text, namespace)),
-            Ok(None) => {}
-            Err(error) => scan.cannot_read(&name, format!("cannot be read: {error}")),
-        }
-    }
-    Ok(scan)
+    let mut surveyor = Surveyor::new(directory.to_owned(), namespace.to_owned(), Target::Engine);
+    Ok(surveyor.survey()?.scan)
 }
 
 /// The directory itself, or the one that the only file is in: an editor puts another file in its place.
@@ -86,6 +73,7 @@ pub struct Listing {
     pub files: BTreeMap<String, PathBuf>,
     /// Folders that cannot be listed, with the reason.
     pub unreadable: BTreeMap<String, String>,
+    others: BTreeMap<String, PathBuf>,
     entries: usize,
     folders: HashSet<DirectoryId>,
 }
@@ -107,6 +95,11 @@ pub fn list(directory: &Path) -> io::Result<Listing> {
 }
 
 impl Listing {
+    /// The files that are no manifests by their names.
+    pub fn others(&self) -> &BTreeMap<String, PathBuf> {
+        &self.others
+    }
+
     fn folder(&mut self, folder: &Path, prefix: &str, depth: usize) -> io::Result<()> {
         let metadata = fs::metadata(folder)?;
         if !self.folders.insert((metadata.dev(), metadata.ino())) {
@@ -126,17 +119,17 @@ impl Listing {
                     "there are more than {MOST_ENTRIES} files"
                 )));
             }
-            if name.starts_with('.') {
-                continue;
-            }
+            let is_hidden = name.starts_with('.');
             let extension = path.extension().unwrap_or_default();
             let name = format!("{prefix}{name}");
             if fs::metadata(&path).is_ok_and(|metadata| metadata.is_dir()) {
-                if let Err(error) = self.folder(&path, &format!("{name}/"), depth + 1) {
+                if !is_hidden && let Err(error) = self.folder(&path, &format!("{name}/"), depth + 1) {
                     self.unreadable.insert(name, format!("cannot be listed: {error}"));
                 }
-            } else if extension == "yaml" || extension == "yml" || extension == "json" {
+            } else if !is_hidden && (extension == "yaml" || extension == "yml" || extension == "json") {
                 self.files.insert(name, path);
+            } else {
+                self.others.insert(name, path);
             }
         }
         Ok(())
@@ -152,7 +145,7 @@ fn shown(name: &std::ffi::OsStr) -> String {
 /// would block until a writer opens it, and a device may never end.
 ///
 /// # Errors
-/// When it is no regular file, too large or no text, and those of the file system. A link to nowhere is not
+/// When it is no regular file or too large, and those of the file system. A link to nowhere is not
 /// gone.
 pub fn read(path: &Path) -> io::Result<Option<String>> {
     let gone =
@@ -167,9 +160,7 @@ pub fn read(path: &Path) -> io::Result<Option<String>> {
         Err(error) if gone(&error) => return Ok(None),
         Err(error) => return Err(error),
     }
-    // It may have become something else since; opened like this, a pipe does not wait either.
-    let flags = i32::try_from(OFlags::NONBLOCK.bits()).unwrap_or(0);
-    let file = match fs::OpenOptions::new().read(true).custom_flags(flags).open(path) {
+    let file = match open(path) {
         Ok(file) => file,
         Err(error) if gone(&error) => return Ok(None),
         Err(error) => return Err(error),
@@ -178,10 +169,17 @@ pub fn read(path: &Path) -> io::Result<Option<String>> {
     text(file).map(Some)
 }
 
-/// The text of a manifest, never more than [`manifest::MOST_BYTES`] of it.
+/// A regular file may have become something else since; opened like this, a pipe does not wait either.
+pub(super) fn open(path: &Path) -> io::Result<fs::File> {
+    let flags = i32::try_from(OFlags::NONBLOCK.bits()).unwrap_or(0);
+    fs::OpenOptions::new().read(true).custom_flags(flags).open(path)
+}
+
+/// The text of a manifest, never more than [`manifest::MOST_BYTES`] of it. It is decoded as `kubectl` does: as
+/// UTF-16 after such a byte order mark, else as UTF-8, with U+FFFD for what is neither.
 ///
 /// # Errors
-/// When it is larger or no text, and those of the source.
+/// When it is larger, and those of the source.
 pub fn text(source: impl io::Read) -> io::Result<String> {
     let mut bytes = Vec::new();
     source.take(manifest::MOST_BYTES + 1).read_to_end(&mut bytes)?;
@@ -191,14 +189,21 @@ pub fn text(source: impl io::Read) -> io::Result<String> {
             "it is larger than {most} MiB; split it"
         )));
     }
-    String::from_utf8(bytes).map_err(|error| {
-        let at = error.utf8_error().valid_up_to();
-        io::Error::other(format!("it is not UTF-8 text (byte {at}); save it as UTF-8"))
+    Ok(match bytes.as_slice() {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        _ => String::from_utf8_lossy(&bytes).into_owned(),
     })
 }
 
+fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
+    let (pairs, rest) = bytes.as_chunks::<2>();
+    let half = rest.first().map(|_| 0xfffd);
+    String::from_utf16_lossy(&pairs.iter().copied().map(unit).chain(half).collect::<Vec<_>>())
+}
+
 impl Scan {
-    fn cannot_read(&mut self, name: &str, why: String) {
+    pub(super) fn cannot_read(&mut self, name: &str, why: String) {
         self.unreadable.insert(name.to_owned());
         self.error(name, ValidationError::of_file(why));
     }
@@ -207,7 +212,7 @@ impl Scan {
         self.errors.entry(file.to_owned()).or_default().push(error);
     }
 
-    fn take(&mut self, file: &str, manifests: Manifests) {
+    pub(super) fn take(&mut self, file: &str, manifests: Manifests) {
         if manifests.resources == 0 && manifests.errors.is_empty() {
             // The file may be half written, or was when the disk became full or the power failed.
             let message = "declares nothing; to remove the Topics that it declared, remove the file";
@@ -222,11 +227,7 @@ impl Scan {
                 .insert(file.to_owned(), declaration);
         }
         for located in manifests.topics {
-            let metadata = &located.topic.metadata;
-            let key = (
-                metadata.namespace.clone().unwrap_or_default(),
-                metadata.name.clone().unwrap_or_default(),
-            );
+            let key = contents::key(&located.topic);
             let files = self.declared.entry(key.clone()).or_default();
             let line = located.line;
             if let Some(first) = files.get(file).filter(|first| first.topic.is_some()) {

@@ -1,13 +1,15 @@
-//! A Topic of a directory, and when it is reconciled next.
+//! A Topic of a directory, with what its reconciliations depend on.
+use tidemark_core::reason::Reason;
 use tokio::time::Instant;
 
 use super::presence::Presence;
+use crate::resource::conditions::READY;
+use crate::resource::status::Condition;
 use crate::resource::topic::{FINALIZER, Topic};
 
 #[derive(Debug)]
 pub struct ScheduledTopic {
     pub topic: Topic,
-    pub due: Option<Instant>,
     pub figures: Option<Instant>,
     /// Where its manifest is; `None` before it was found in this run.
     pub presence: Option<Presence>,
@@ -16,19 +18,19 @@ pub struct ScheduledTopic {
 }
 
 impl ScheduledTopic {
-    pub fn due(topic: Topic) -> Self {
+    pub fn new(topic: Topic) -> Self {
         Self {
             topic,
-            due: Some(Instant::now()),
             figures: None,
             presence: None,
             is_contested: false,
         }
     }
 
-    /// When it is reconciled next.
-    pub fn next(&self) -> Option<Instant> {
-        if self.is_contested { None } else { self.due }
+    /// Whether another topic stands in its way, so that a change of any topic may release it.
+    pub fn is_in_conflict(&self) -> bool {
+        let ready = self.topic.condition(READY).map(Condition::known_reason);
+        matches!(ready, Some(Reason::NameCollision | Reason::Conflict))
     }
 
     /// As an API server marks a resource whose deletion waits for a finalizer.

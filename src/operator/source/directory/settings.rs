@@ -6,6 +6,7 @@ use tidemark_core::contract::WhenNone;
 
 use crate::metrics::OperatorMetrics;
 use crate::reconcile::FIGURES_EVERY;
+use crate::resource::target::Target;
 
 #[derive(Debug, Clone)]
 pub struct DirectorySettings {
@@ -16,6 +17,7 @@ pub struct DirectorySettings {
     /// Namespace of Topics that name none.
     pub namespace: String,
     /// What applies where `spec.readers.whenNone` is left out; the default of the resource when `None`.
+    /// It is set for a Kafka cluster, and only then: settings are validated as the cluster's, not the engine's.
     pub when_none: Option<WhenNone>,
     /// How long a directory must not change before it is read.
     pub quiet: Duration,
@@ -42,6 +44,13 @@ impl DirectorySettings {
             resync: Duration::from_secs(300),
             figures_every: FIGURES_EVERY,
             metrics: OperatorMetrics::new(),
+        }
+    }
+
+    pub(super) fn target(&self) -> Target {
+        match self.when_none {
+            Some(_) => Target::Kafka,
+            None => Target::Engine,
         }
     }
 }

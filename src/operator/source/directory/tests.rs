@@ -224,6 +224,32 @@ async fn an_empty_file_or_a_link_to_nowhere_removes_nothing() {
     .await;
 }
 
+#[tokio::test]
+async fn what_could_still_be_meant_to_declare_a_topic_keeps_it() {
+    let edits: [fn(String) -> String; 6] = [
+        |text| format!("{}{text}", ORDERS.replace("orders", "first")),
+        |text| text.replace("tidemark.dev", "tidemark.io"),
+        |text| text.replace("tidemark.dev", "example.org"),
+        |text| {
+            text.replace(
+                "tidemark.dev/v1alpha1\nkind: ",
+                "kafka.strimzi.io/v1\nkind: Kafka",
+            )
+        },
+        |text| format!("kind: ConfigMap\ndata:\n  {}", text.replace('\n', "\n  ")),
+        |text| text.replace("{name: orders}", "{nmae: orders}"),
+    ];
+    for edit in edits {
+        removes_nothing(|path| {
+            fs::write(path, edit(fs::read_to_string(path).expect("reads"))).expect("writes")
+        })
+        .await;
+    }
+    for name in ["a.yaml.bak", "a.YAML", "a", ".a.yml"] {
+        removes_nothing(|path| fs::rename(path, path.with_file_name(name)).expect("renames")).await;
+    }
+}
+
 /// Spoils the manifest of a Topic whose deletion would take its data, and puts it right again.
 async fn removes_nothing(spoil: impl FnOnce(&Path)) {
     let delete = ORDERS.replace("spec: {", "spec: {deletionPolicy: Delete, ");
@@ -239,7 +265,7 @@ async fn removes_nothing(spoil: impl FnOnce(&Path)) {
         .await;
     scene.outlast_the_grace().await;
     assert_eq!(names(&scene.storage), ["clicks", "orders", "watched"]);
-    fs::remove_file(spoilt).expect("removes");
+    _ = fs::remove_file(spoilt);
     scene.write("a.yaml", &delete);
     scene
         .wait(|report| matches!(report, SourceReport::ErrorsFixed { .. }).then_some(()))

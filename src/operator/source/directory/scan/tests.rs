@@ -69,7 +69,7 @@ fn only_regular_files_are_opened_and_the_others_are_read_all_the_same() {
     symlink("/dev/zero", path("endless.yaml")).expect("links");
     symlink("nowhere", path("lost.yaml")).expect("links");
     fs::write(path("large.yaml"), vec![b'#'; 5 << 20]).expect("writes");
-    fs::write(path("wide.yaml"), [0xff, 0xfe, b'a', 0]).expect("writes");
+    fs::write(path("wide.yaml"), [b'a', 0, b':', 0]).expect("writes");
     fs::write(path("comment.yaml"), "# nothing\n").expect("writes");
     fs::write(path("z.yaml"), ORDERS).expect("writes");
     let scan = scan(folder.path(), "default").expect("reads");
@@ -81,7 +81,7 @@ fn only_regular_files_are_opened_and_the_others_are_read_all_the_same() {
         ("large.yaml", "cannot be read: it is larger than 4 MiB; split it"),
         (
             "wide.yaml",
-            "cannot be read: it is not UTF-8 text (byte 0); save it as UTF-8",
+            "line 1: has zero bytes: it is damaged, or UTF-16 without a byte order mark",
         ),
         (
             "comment.yaml",

@@ -1,0 +1,190 @@
+//! What may bear on topics and is neither applied nor checked. It is named, so that a green plan does not stand
+//! for more than it checked, and it keeps a Topic that it mentions from counting as removed.
+use std::collections::BTreeSet;
+
+use tidemark_core::keys::shortened;
+use tidemark_core::suggestions;
+
+use super::contents::{Entry, Meaning};
+use super::document::{self, Node, Value};
+use super::strimzi::{STRIMZI_GROUP, STRIMZI_KIND};
+use super::topic::{GROUP, KIND};
+
+/// Beginnings of the broker settings that give topics a default by which records are deleted.
+const DELETING_DEFAULTS: [&str; 7] = [
+    "log.retention.",
+    "log.cleanup.",
+    "log.cleaner.",
+    "log.local.retention.",
+    "log.roll.",
+    "log.segment.bytes",
+    "offsets.retention.",
+];
+
+/// A document or a file that is not checked.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Skipped {
+    /// What it is, in the same words for each of its versions: `Kafka prod`.
+    pub subject: String,
+    /// Why it is not checked, as a clause.
+    pub reason: String,
+    pub mentions: Mentions,
+}
+
+/// The Topics that something may be meant to declare.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Mentions {
+    /// Those with one of these names, as a resource or as a topic.
+    Names(BTreeSet<String>),
+    /// A template: its names are known only when it is rendered.
+    Any,
+}
+
+impl Mentions {
+    pub fn none() -> Self {
+        Self::Names(BTreeSet::new())
+    }
+
+    /// Every word of a text that could be a name.
+    fn in_text(text: &str) -> Self {
+        if is_template(text) {
+            return Self::Any;
+        }
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '_' | '-'));
+        Self::Names(words.filter(|word| !word.is_empty()).map(str::to_owned).collect())
+    }
+}
+
+/// Whether a text has the marks of Helm's or Jinja's templates.
+pub fn is_template(text: &str) -> bool {
+    text.contains("{{") || text.contains("{%")
+}
+
+/// Whether a text that is not parsed has the kind of a topic's resource.
+pub fn has_topic(text: &str) -> bool {
+    text.split("kind").skip(1).any(|rest| {
+        let Some(value) = rest.trim_start_matches(['"', '\'', ' ']).strip_prefix(':') else {
+            return false;
+        };
+        let value = value.trim_start_matches(['"', '\'', ' ']);
+        is_about_topics(
+            value
+                .split(|c: char| !c.is_ascii_alphanumeric())
+                .next()
+                .unwrap_or_default(),
+        )
+    })
+}
+
+pub(super) fn is_about_topics(kind: &str) -> bool {
+    kind.to_lowercase().contains("topic") || suggestions::meant(kind, [KIND, STRIMZI_KIND]).is_some()
+}
+
+/// A file that is not parsed although it has a topic's resource.
+pub fn file(text: &str, reason: &str) -> Entry {
+    let skipped = Skipped {
+        subject: "the file".to_owned(),
+        reason: reason.to_owned(),
+        mentions: Mentions::in_text(text),
+    };
+    Entry::of_file(text, Meaning::Skipped(skipped))
+}
+
+/// The entry for a document that declares none of our topics, if it may bear on some.
+pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<Entry> {
+    let text = |path: &[&str]| node.at(path).and_then(Node::as_text);
+    let name = text(&["metadata", "name"]).unwrap_or_default();
+    let mut subject = shortened(format!("{kind} {name}").trim());
+    let (mut fingerprint, mut mentions) = (node.fingerprint(), Mentions::none());
+    let reason = match (group, kind) {
+        (GROUP, _) => "only the operator on Kubernetes reads it".to_owned(),
+        (STRIMZI_GROUP, "Kafka") => {
+            let defaults = deleting_defaults(node)?;
+            fingerprint = document::fingerprint((name, &defaults));
+            format!(
+                "it sets defaults for all topics ({defaults}), and a lower default can delete unread records"
+            )
+        }
+        _ if is_about_topics(kind) => {
+            let names = [Some(name), text(&["spec", "topicName"]), text(&["spec", "name"])];
+            mentions = Mentions::Names(names.into_iter().flatten().map(str::to_owned).collect());
+            format!("it is a resource of another operator ({})", shortened(group))
+        }
+        (_, "") if matches!(node.value, Value::Map(_)) => {
+            subject = "the document".to_owned();
+            mentions = Mentions::Names(name_of(node).into_iter().collect());
+            "it has no kind, so it is not a Kubernetes manifest".to_owned()
+        }
+        _ => return None,
+    };
+    Some(Entry::new(
+        node.line,
+        fingerprint,
+        Meaning::Skipped(Skipped {
+            subject,
+            reason,
+            mentions,
+        }),
+    ))
+}
+
+fn name_of(node: &Node) -> Option<String> {
+    node.at(&["metadata", "name"])
+        .or_else(|| node.at(&["name"]))?
+        .as_text()
+        .map(str::to_owned)
+}
+
+/// Those of a Kafka of Strimzi, as text.
+fn deleting_defaults(kafka: &Node) -> Option<String> {
+    let settings = kafka.at(&["spec", "kafka", "config"])?.fields().iter();
+    let deleting = settings.filter(|setting| {
+        DELETING_DEFAULTS
+            .iter()
+            .any(|start| setting.name.starts_with(start))
+    });
+    let shown = deleting
+        .map(|setting| shortened(&format!("{}: {}", setting.name, setting.node.json())).replace("\\\"", ""));
+    let shown: BTreeSet<String> = shown.collect();
+    (!shown.is_empty()).then(|| Vec::from_iter(shown).join(", "))
+}
+
+/// The manifests of topics inside another document: indented by mistake, or the text of a ConfigMap.
+pub(super) fn embedded(document: &Node) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    let mut unvisited: Vec<&Node> = document.fields().iter().map(|field| &field.node).collect();
+    while let Some(node) = unvisited.pop() {
+        let mentions = match &node.value {
+            // On one line it is JSON, such as the annotation with which `kubectl apply` remembers the resource.
+            Value::Scalar { text, .. }
+                if text.trim_end().contains('\n') && text.contains("metadata") && has_topic(text) =>
+            {
+                Mentions::in_text(text)
+            }
+            Value::Map(_)
+                if node.field("metadata").is_some() && node.text("kind").is_some_and(is_about_topics) =>
+            {
+                Mentions::Names(name_of(node).into_iter().collect())
+            }
+            _ => {
+                unvisited.extend(node.fields().iter().map(|field| &field.node).chain(node.items()));
+                continue;
+            }
+        };
+        let skipped = Skipped {
+            subject: "the manifest of a topic".to_owned(),
+            reason: format!(
+                "it is inside the document that begins in line {}; is it indented too far?",
+                document.line
+            ),
+            mentions,
+        };
+        entries.push(Entry::new(
+            node.line,
+            node.fingerprint(),
+            Meaning::Skipped(skipped),
+        ));
+    }
+    entries.sort_by_key(|entry| entry.line);
+    entries
+}

@@ -1,0 +1,93 @@
+//! What a file in a tree of manifests means, by its name and its place as well as its text.
+use std::fs;
+use std::io::Read as _;
+use std::path::Path;
+
+use tidemark_core::telemetry::text;
+
+use super::scan;
+use crate::resource::contents::{self, Entry, Meaning, ReadOptions};
+use crate::resource::kustomization::{self, Kustomization};
+use crate::resource::skipped::{self, Mentions, Skipped};
+
+/// Documentation shows manifests without declaring them.
+const DOCUMENTATION: [&str; 5] = ["adoc", "html", "md", "mdx", "rst"];
+
+/// The entries of a manifest with this text.
+pub fn entries(path: &Path, text: &str, options: ReadOptions<'_>) -> Vec<Entry> {
+    if is_kustomization(path)
+        && let Some(kustomization) = Kustomization::read(text)
+    {
+        return vec![Entry::of_file(text, Meaning::Kustomization(kustomization))];
+    }
+    if let Some(chart) = chart_of_template(path, text) {
+        let chart = text::escaped(&chart.to_string_lossy());
+        let skipped = Skipped {
+            subject: "the file".to_owned(),
+            reason: format!("it is a template of the Helm chart {chart}"),
+            mentions: if skipped::has_topic(text) {
+                Mentions::Any
+            } else {
+                Mentions::none()
+            },
+        };
+        return vec![Entry::of_file(text, Meaning::Skipped(skipped))];
+    }
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let configures_chart = name == "Chart.yaml" || name.starts_with("values");
+    if configures_chart && !skipped::has_topic(text) && path.with_file_name("Chart.yaml").is_file() {
+        return vec![Entry::of_file(text, Meaning::Unrelated)];
+    }
+    contents::read(text, options)
+}
+
+fn is_kustomization(path: &Path) -> bool {
+    path.file_name()
+        .is_some_and(|name| kustomization::FILE_NAMES.iter().any(|known| name == *known))
+}
+
+/// The folder of the Helm chart of which the file is a template. One without `{{` is a manifest as it is.
+pub fn chart_of_template<'a>(path: &'a Path, text: &str) -> Option<&'a Path> {
+    if !skipped::is_template(text) {
+        return None;
+    }
+    let templates = path.ancestors().filter(|folder| folder.ends_with("templates"));
+    let chart = templates
+        .filter_map(Path::parent)
+        .find(|chart| chart.join("Chart.yaml").is_file())?;
+    Some(if chart.as_os_str().is_empty() {
+        Path::new(".")
+    } else {
+        chart
+    })
+}
+
+/// The entry for a file that is no manifest by its name, if it looks like one inside: `orders.yaml.bak`.
+pub fn unread(path: &Path) -> Option<Entry> {
+    if path
+        .extension()
+        .is_some_and(|extension| DOCUMENTATION.iter().any(|known| extension == *known))
+        || !is_text(path)
+    {
+        return None;
+    }
+    let text = scan::read(path).ok()??;
+    if is_kustomization(path) {
+        return Some(Entry::of_file(
+            &text,
+            Meaning::Kustomization(Kustomization::read(&text)?),
+        ));
+    }
+    let reason = "only files that end in .yaml, .yml or .json and do not begin with a dot are read";
+    (text.contains("metadata") && skipped::has_topic(&text)).then(|| skipped::file(&text, reason))
+}
+
+/// By its first bytes, so that a data directory or an image among the manifests costs little.
+fn is_text(path: &Path) -> bool {
+    let mut start = Vec::new();
+    let read = fs::metadata(path).is_ok_and(|metadata| metadata.is_file())
+        && scan::open(path)
+            .and_then(|file| file.take(512).read_to_end(&mut start))
+            .is_ok();
+    read && (!start.contains(&0) || start.starts_with(&[0xff, 0xfe]) || start.starts_with(&[0xfe, 0xff]))
+}

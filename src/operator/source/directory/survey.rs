@@ -1,0 +1,171 @@
+//! Repeated readings of a directory, which parse only the files that have changed.
+use std::collections::{BTreeMap, HashMap};
+use std::hash::{BuildHasher as _, RandomState};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::PathBuf;
+
+use kube::ResourceExt as _;
+
+use super::file_contents;
+use super::scan::{self, Scan};
+use crate::resource::contents::{Entry, Meaning, ReadOptions, TopicKind};
+use crate::resource::manifest::Manifests;
+use crate::resource::skipped::{Mentions, Skipped};
+use crate::resource::target::Target;
+use crate::resource::topic::Topic;
+
+/// One reading: what the directory declares, and what else is in it.
+#[derive(Debug, Default)]
+pub struct Survey {
+    pub scan: Scan,
+    pub unapplied: Unapplied,
+}
+
+/// What `run` does not apply although it may bear on topics.
+#[derive(Debug, Default)]
+pub struct Unapplied {
+    /// A sentence for each, with file and line.
+    pub notes: Vec<String>,
+    /// For each name that one of them mentions, the first such note.
+    by_name: BTreeMap<String, usize>,
+    /// The first that may be about any name.
+    about_any: Option<usize>,
+}
+
+impl Unapplied {
+    /// The note on something that could still be meant to declare the Topic.
+    pub fn mentioning(&self, topic: &Topic) -> Option<&str> {
+        let named = self
+            .by_name
+            .get(&topic.name_any())
+            .or_else(|| self.by_name.get(topic.topic_name()));
+        self.notes
+            .get(named.copied().or(self.about_any)?)
+            .map(String::as_str)
+    }
+
+    fn add(&mut self, file: &str, entry: &Entry) {
+        let Some(Skipped {
+            subject,
+            reason,
+            mentions,
+        }) = skipped(&entry.meaning)
+        else {
+            return;
+        };
+        let index = self.notes.len();
+        let line = if entry.line == 0 {
+            String::new()
+        } else {
+            format!(":{}", entry.line)
+        };
+        self.notes
+            .push(format!("{file}{line}: {subject} is not applied: {reason}"));
+        match mentions {
+            Mentions::Any => _ = self.about_any.get_or_insert(index),
+            Mentions::Names(names) => names
+                .into_iter()
+                .for_each(|name| _ = self.by_name.entry(name).or_insert(index)),
+        }
+    }
+}
+
+fn skipped(meaning: &Meaning) -> Option<Skipped> {
+    let kafka_topic = |name: &str, mentions| Skipped {
+        subject: format!("KafkaTopic {name}").trim_end().to_owned(),
+        reason: "Strimzi applies KafkaTopics; `tidemark plan --kafka` checks them".to_owned(),
+        mentions,
+    };
+    match meaning {
+        Meaning::Skipped(skipped) => Some(skipped.clone()),
+        Meaning::KafkaTopic(strimzi) => {
+            let (name, topic_name) = (strimzi.topic.name_any(), strimzi.handling.topic_name.clone());
+            Some(kafka_topic(
+                &name,
+                Mentions::Names([name.clone(), topic_name].into()),
+            ))
+        }
+        // Its topic may have any name.
+        Meaning::Invalid(invalid) if invalid.kind == Some(TopicKind::KafkaTopic) => Some(kafka_topic(
+            invalid.key.as_ref().map_or("", |(_, name)| name),
+            Mentions::Any,
+        )),
+        Meaning::Kustomization(kustomization) => Some(Skipped {
+            subject: format!("the field {}", kustomization.transformation.as_ref()?.0),
+            reason: "the manifests count as they are; to apply it, run on the output of `kubectl kustomize`"
+                .to_owned(),
+            mentions: Mentions::none(),
+        }),
+        _ => None,
+    }
+}
+
+/// Reads one directory again and again.
+#[derive(Debug)]
+pub struct Surveyor {
+    directory: PathBuf,
+    namespace: String,
+    target: Target,
+    hasher: RandomState,
+    /// The entries of each file at the last reading, with the hash of what they depend on. Times of files would
+    /// miss two edits within one tick of their clock.
+    parsed: HashMap<String, (u64, Vec<Entry>)>,
+}
+
+impl Surveyor {
+    pub fn new(directory: PathBuf, namespace: String, target: Target) -> Self {
+        Self {
+            directory,
+            namespace,
+            target,
+            hasher: RandomState::new(),
+            parsed: HashMap::new(),
+        }
+    }
+
+    /// # Errors
+    /// When the directory cannot be listed.
+    pub fn survey(&mut self) -> io::Result<Survey> {
+        std::fs::metadata(&self.directory)?;
+        let metadata = std::fs::metadata(scan::folder(&self.directory))?;
+        let listing = scan::list(&self.directory)?;
+        let mut survey = Survey::default();
+        survey.scan.place = (metadata.dev(), metadata.ino());
+        for (folder, error) in &listing.unreadable {
+            survey.scan.cannot_read(folder, error.clone());
+        }
+        let options = ReadOptions {
+            namespace: &self.namespace,
+            target: self.target,
+        };
+        let mut before = std::mem::take(&mut self.parsed);
+        for (name, path) in &listing.files {
+            let text = match scan::read(path) {
+                Ok(Some(text)) => text,
+                Ok(None) => continue,
+                Err(error) => {
+                    survey.scan.cannot_read(name, format!("cannot be read: {error}"));
+                    continue;
+                }
+            };
+            let hash = self
+                .hasher
+                .hash_one((&text, file_contents::chart_of_template(path, &text)));
+            let same = before.remove(name).filter(|(known, _)| *known == hash);
+            let entries = same.map_or_else(
+                || file_contents::entries(path, &text, options),
+                |(_, entries)| entries,
+            );
+            survey.scan.take(name, Manifests::of(&entries, TopicKind::Topic));
+            entries.iter().for_each(|entry| survey.unapplied.add(name, entry));
+            self.parsed.insert(name.clone(), (hash, entries));
+        }
+        for (name, path) in listing.others() {
+            if let Some(entry) = file_contents::unread(path) {
+                survey.unapplied.add(name, &entry);
+            }
+        }
+        Ok(survey)
+    }
+}
