@@ -47,7 +47,7 @@ impl Cluster {
     async fn topic(&mut self, name: &str, segment_bytes: i64, records: &[(usize, i64)]) {
         let segment_key = match self.release {
             Release::Newest => "internal.segment.bytes",
-            Release::Oldest => "segment.bytes",
+            _ => "segment.bytes",
         };
         let config = [
             (segment_key, segment_bytes),

@@ -13,6 +13,7 @@ mod clamp;
 mod commands;
 mod documented;
 mod drift;
+mod guarantee;
 mod interfering;
 mod interrupted;
 mod manage;

@@ -67,8 +67,8 @@ async fn bytes_are_counted_where_the_log_exceeds_the_limit() {
     assert_eq!(at(1_000).await, Outcome::Applied);
     assert_eq!(
         client.fetches.swap(0, Ordering::SeqCst),
-        0,
-        "the log fits, so no record is needed"
+        1,
+        "the log fits, so only the age of the next record is fetched"
     );
     assert_eq!(at(301).await, Outcome::Applied);
     assert_eq!(at(300).await, Outcome::Refused);
