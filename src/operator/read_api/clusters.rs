@@ -116,7 +116,7 @@ fn indexed(lookup: &ClusterLookup, cluster: &KafkaCluster) -> IndexedCluster {
     IndexedCluster {
         namespace: key.0,
         name: key.1,
-        readers: None,
+        readers: cluster.spec.readers.clone(),
         topics_from: cluster.spec.topics_from.clone(),
         topics,
         problem,

@@ -62,8 +62,10 @@ impl ServedCluster {
 
     /// The Topic with `spec.readers` of the KafkaCluster under its own.
     pub fn with_defaults<'a>(&self, topic: &'a Topic) -> Cow<'a, Topic> {
-        let _cluster = self.resource();
-        Cow::Borrowed(topic)
+        match &self.resource().spec.readers {
+            Some(defaults) => Cow::Owned(topic.clone().with_reader_defaults(defaults)),
+            None => Cow::Borrowed(topic),
+        }
     }
 
     /// Gives each topic its owner after a start: the `recorded` one, else the oldest of its `topics`.
