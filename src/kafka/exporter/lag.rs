@@ -1,16 +1,18 @@
 //! How far each reader is behind, and how long it may stop before it loses a record.
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures::future::join_all;
 use serde::{Serialize, Serializer};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::retention::counted_readers;
+use tidemark_core::survey::{
+    OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits, Survey, TopicSurvey,
+    UnknownCause,
+};
 
-use super::limits::{Lowered, RetentionLimits, TopicLimits};
-use super::next_records::{NextRecord, NextRecords, UnreadFrom};
-use crate::client::{ClusterClient, ClusterError, TopicPartition};
+use crate::client::{ClusterClient, ClusterError};
 use crate::observe::state::ClusterState;
+use crate::survey::limits::Lowered;
+use crate::survey::{SurveyDepth, Surveyor};
 
 /// One reader on one partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -30,15 +32,14 @@ pub struct ReaderLag {
     pub position: Option<i64>,
     /// The first offset that is left.
     pub log_start: i64,
-    /// Records between its position and the high watermark, as a span of offsets; 0 where only transaction
-    /// markers are left.
+    /// Records between its position and the high watermark; the whole log without a position.
     pub lag: i64,
     /// How old the next record is by its batch's largest timestamp, ms; absent with nothing unread, or where
     /// that has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_record_age_ms: Option<i64>,
-    /// How long the next record stays by `retention.ms` at least, ms: 0 where it may go with the next pass.
-    /// Absent with nothing unread, or where time deletes nothing.
+    /// How long the next record stays under both limits, ms: 0 where it may go with the next pass. Absent with
+    /// nothing unread, or where no limit will delete it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub headroom_ms: Option<i64>,
     /// How many bytes may arrive before `retention.bytes` takes the next record, estimated by the average
@@ -57,11 +58,7 @@ fn text<S: Serializer>(text: &Arc<str>, serializer: S) -> Result<S::Ok, S::Error
 /// Reads the lags of a cluster again and again. It remembers what it has fetched, so a reader that does not
 /// move costs no fetch.
 #[derive(Debug)]
-pub struct LagPoller {
-    limits: TopicLimits,
-    next_records: NextRecords,
-    most_fetches: usize,
-}
+pub struct LagPoller(Surveyor);
 
 /// What one poll found.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -78,11 +75,7 @@ impl LagPoller {
     /// Fetches from `most_fetches` positions in a poll at most. An earlier record of the partition stands for
     /// those that are left out.
     pub fn new(most_fetches: usize) -> Self {
-        Self {
-            limits: TopicLimits::default(),
-            next_records: NextRecords::default(),
-            most_fetches,
-        }
+        Self(Surveyor::new(SurveyDepth::Readers, most_fetches))
     }
 
     /// The lag of every reader in `state`, and of the groups that are `required` on a topic, known or not.
@@ -96,141 +89,116 @@ impl LagPoller {
         required: impl Fn(&str) -> Vec<String>,
         now_ms: i64,
     ) -> Result<Lags, ClusterError> {
-        let lowered = self.limits.poll(client, state).await?;
-        let mut readers = positions(state, required);
-        let unread: Vec<UnreadFrom> = readers.iter().filter_map(|(_, from)| from.clone()).collect();
-        let sizes = sizes(client, state, &self.limits, &unread).await;
-        let fetch_failure = self.next_records.fetch(client, &unread, self.most_fetches).await;
-        for (lag, from) in &mut readers {
-            lag.limits = self.limits.get(&lag.topic);
-            let Some(from) = from else { continue };
-            match self.next_records.get(from) {
-                Some(NextRecord::NothingBelow(_)) => lag.lag = 0,
-                Some(NextRecord::Stamped(at_ms)) if at_ms >= 0 => lag.set_age(now_ms.saturating_sub(at_ms)),
-                Some(NextRecord::Stamped(_)) | None => {}
-            }
-            if let (Some(limit), Some(size)) = (
-                lag.limits.and_then(|limits| limits.size_bytes),
-                sizes.get(&from.partition),
-            ) && lag.lag > 0
-            {
-                let records = from.high_watermark.saturating_sub(lag.log_start).max(1);
-                let unread = i128::from(*size) * i128::from(lag.lag) / i128::from(records);
-                let unread = i64::try_from(unread).unwrap_or(i64::MAX);
-                lag.headroom_bytes = Some(limit.saturating_sub(unread).max(0));
-            }
-        }
-        let missing = state
-            .groups
-            .incomplete
-            .iter()
-            .map(|why| format!("readers may be missing: {why}"));
-        let log_failure = state.logs.values().find_map(|log| log.as_ref().err());
-        let failures = [log_failure, self.limits.failure.as_ref(), fetch_failure.as_ref()];
-        let unknown = failures
-            .into_iter()
-            .flatten()
-            .map(|error| format!("the headroom of a reader may be unknown: {error}"));
+        let policy = move |topic: &str| ReadersPolicy {
+            required: required(topic),
+            ..ReadersPolicy::default()
+        };
+        let survey = self.0.survey(client, state, policy, now_ms).await?;
         Ok(Lags {
-            problems: missing.chain(unknown).collect(),
-            readers: readers.into_iter().map(|(lag, _)| lag).collect(),
-            lowered,
+            readers: survey.topics.iter().flat_map(lags).collect(),
+            lowered: self.0.lowered().to_vec(),
+            problems: survey.all_problems(),
         })
     }
 }
 
-impl ReaderLag {
-    fn set_age(&mut self, age_ms: i64) {
-        self.next_record_age_ms = Some(age_ms);
-        self.headroom_ms = self
-            .limits
-            .and_then(|limits| limits.age_ms)
-            .map(|limit_ms| limit_ms.saturating_sub(age_ms).max(0));
+/// The readers on each partition whose offsets are known.
+fn lags(topic: &TopicSurvey) -> Vec<ReaderLag> {
+    let name: Arc<str> = Arc::from(topic.name.as_str());
+    let mut lags = Vec::new();
+    for reader in &topic.readers {
+        let group: Arc<str> = Arc::from(reader.name.as_str());
+        lags.extend(reader.positions.iter().filter_map(|one| {
+            Some(ReaderLag {
+                topic: Arc::clone(&name),
+                partition: one.partition,
+                kind: reader.kind,
+                reader: Arc::clone(&group),
+                position: one.position,
+                log_start: topic.partition(one.partition)?.offsets.as_ref().ok()?.log_start,
+                lag: one.unread,
+                next_record_age_ms: one.behind_ms,
+                headroom_ms: one.headroom_ms,
+                headroom_bytes: one.headroom_bytes,
+                limits: topic.limits,
+            })
+        }));
     }
+    lags.sort_by_key(|lag| lag.partition);
+    lags
 }
 
-/// Every reader on every partition, with where it has records to read.
-fn positions(
-    state: &ClusterState,
-    required: impl Fn(&str) -> Vec<String>,
-) -> Vec<(ReaderLag, Option<UnreadFrom>)> {
-    let mut readers = Vec::new();
-    let known = state.topics.iter().filter(|(_, metadata)| metadata.is_ok());
-    for (topic, _) in known {
-        let policy = ReadersPolicy {
-            required: required(topic),
-            ..ReadersPolicy::default()
-        };
-        let counted = counted_readers(state.readers(topic), &policy);
-        if counted.is_empty() {
-            continue;
-        }
-        let first = TopicPartition {
-            topic: Arc::clone(topic),
-            partition: 0,
-        };
-        let of_topic = state.logs.range(first..);
-        for (partition, log) in of_topic.take_while(|(partition, _)| partition.topic == *topic) {
-            let Ok(log) = log else { continue };
-            readers.extend(counted.iter().filter_map(|reader| {
-                let position = reader.counted_position(partition.partition, log.high_watermark)?;
-                let next = position.next_offset(log.log_start);
-                let lag = ReaderLag {
-                    topic: Arc::clone(topic),
-                    partition: partition.partition,
-                    kind: reader.reader.kind,
-                    reader: Arc::clone(&reader.reader.name),
-                    position: position.position(log.log_start),
-                    log_start: log.log_start,
-                    lag: log.high_watermark.saturating_sub(next).max(0),
-                    next_record_age_ms: None,
-                    headroom_ms: None,
-                    headroom_bytes: None,
-                    limits: None,
-                };
-                let unread = (lag.lag > 0).then(|| UnreadFrom {
-                    partition: partition.clone(),
-                    offset: next,
-                    high_watermark: log.high_watermark,
-                });
-                Some((lag, unread))
-            }));
-        }
+/// The survey that has these `lags` on the topics of `state`.
+pub(super) fn as_survey(state: &ClusterState, mut lags: Vec<ReaderLag>) -> Survey {
+    let mut topics: BTreeMap<&str, TopicSurvey> = BTreeMap::new();
+    for name in state.topics.keys() {
+        let partitions = state.logs_of(name).into_iter().map(|(partition, log)| {
+            let offsets = OffsetSpan {
+                log_start: log.log_start,
+                high_watermark: log.high_watermark,
+            };
+            PartitionSurvey::new(partition, Ok(offsets))
+        });
+        topics.insert(
+            name,
+            TopicSurvey {
+                partitions: partitions.collect(),
+                ..TopicSurvey::new(name)
+            },
+        );
     }
-    readers
-}
-
-/// Bytes of the largest replica of each partition that has unread records and a limit on its size: one
-/// request a broker, or none. Where a broker does not answer, the others do.
-async fn sizes(
-    client: &impl ClusterClient,
-    state: &ClusterState,
-    limits: &TopicLimits,
-    unread: &[UnreadFrom],
-) -> BTreeMap<TopicPartition, i64> {
-    let limited = unread.iter().filter(|from| {
-        limits
-            .get(&from.partition.topic)
-            .is_some_and(|limits| limits.size_bytes.is_some())
+    lags.sort_by(|one, other| {
+        (&one.topic, one.kind, &one.reader).cmp(&(&other.topic, other.kind, &other.reader))
     });
-    let limited: BTreeSet<&TopicPartition> = limited.map(|from| &from.partition).collect();
-    if limited.is_empty() {
-        return BTreeMap::new();
+    let is_same = |one: &ReaderLag, other: &ReaderLag| {
+        (&one.topic, one.kind, &one.reader) == (&other.topic, other.kind, &other.reader)
+    };
+    for of_reader in lags.chunk_by(is_same) {
+        let Some((first, topic)) = of_reader
+            .first()
+            .and_then(|lag| Some((lag, topics.get_mut(&*lag.topic)?)))
+        else {
+            continue;
+        };
+        topic.limits = first.limits;
+        topic.readers.push(ReaderSurvey {
+            kind: first.kind,
+            name: first.reader.to_string(),
+            live: None,
+            ignored: None,
+            positions: of_reader.iter().map(ReaderLag::surveyed).collect(),
+        });
     }
-    let mut asked: BTreeMap<Arc<str>, Vec<i32>> = BTreeMap::new();
-    for partition in limited {
-        asked
-            .entry(Arc::clone(&partition.topic))
-            .or_default()
-            .push(partition.partition);
+    Survey {
+        topics: topics.into_values().collect(),
+        incomplete: state.groups.incomplete.iter().map(ToString::to_string).collect(),
+        ..Survey::default()
     }
-    let brokers = state.cluster.brokers.iter();
-    let answers = join_all(brokers.map(|broker| client.log_directories(broker.id, Some(&asked)))).await;
-    let directories = answers.into_iter().flatten().flat_map(BTreeMap::into_values);
-    let mut sizes = BTreeMap::new();
-    for replica in directories.flatten().flatten().filter(|replica| !replica.future) {
-        let size = sizes.entry(replica.partition).or_insert(0);
-        *size = replica.bytes.max(*size);
+}
+
+impl ReaderLag {
+    fn surveyed(&self) -> PositionSurvey {
+        let unknown = match self.limits {
+            _ if self.lag == 0 => None,
+            None => Some(UnknownCause::Limits(String::new())),
+            Some(_) if self.next_record_age_ms.is_none() => Some(UnknownCause::NextRecord(String::new())),
+            Some(limits) if limits.size_bytes.is_some() && self.headroom_bytes.is_none() => {
+                Some(UnknownCause::Size(String::new()))
+            }
+            Some(_) => None,
+        };
+        PositionSurvey {
+            partition: self.partition,
+            position: self.position,
+            lag: (self.position.is_some() || self.lag == 0).then_some(self.lag),
+            unread: self.lag,
+            behind_ms: self.next_record_age_ms,
+            headroom_ms: self.headroom_ms,
+            headroom_bytes: self.headroom_bytes,
+            lost: self
+                .position
+                .map_or(0, |next| self.log_start.saturating_sub(next).max(0)),
+            unknown: unknown.into_iter().collect(),
+        }
     }
-    sizes
 }

@@ -2,7 +2,6 @@
 //! `cluster`.
 //!
 //! Figures of readers are those of the last poll, or none once a poll has failed; counters stay.
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -11,12 +10,14 @@ use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::registry::Registry;
+use tidemark_core::contract::ReaderKind;
+use tidemark_core::survey::{LossTracker, Survey};
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_core::telemetry::metrics::{build, reader_label};
 use tidemark_core::telemetry::series::{Labels, Series};
 
-use super::lag::ReaderLag;
-use super::lost_records::LostRecords;
+use super::gauges::SurveyGauges;
+use super::lag::{ReaderLag, as_survey};
 use crate::client::Traffic;
 use crate::observe::state::ClusterState;
 use crate::observe::verdict_counts::VerdictCounts;
@@ -37,10 +38,19 @@ pub struct ClusterMetrics {
 struct PolledFigures {
     is_up: bool,
     is_complete: bool,
-    readers: Vec<ReaderLag>,
-    lost: LostRecords,
+    survey: Survey,
+    /// By topic, kind and reader.
+    lost: BTreeMap<(String, ReaderKind, String), LostRecords>,
+    /// For [`ClusterMetrics::polled`], whose callers track no losses.
+    losses: LossTracker,
     lowered: BTreeMap<Arc<str>, u64>,
     rolled_back: BTreeMap<Option<bool>, u64>,
+}
+
+#[derive(Debug, Default)]
+struct LostRecords {
+    certain: u64,
+    possible: u64,
 }
 
 impl ClusterMetrics {
@@ -71,27 +81,47 @@ impl ClusterMetrics {
     }
 
     /// A poll found these readers.
-    pub fn polled(&self, state: &ClusterState, mut readers: Vec<ReaderLag>) {
-        // Those that lose a record first come first: there may be more than fit.
-        readers.sort_by_key(|lag| (lag.headroom_ms.unwrap_or(i64::MAX), Reverse(lag.lag)));
+    pub fn polled(&self, state: &ClusterState, readers: Vec<ReaderLag>) {
+        let mut survey = as_survey(state, readers);
+        survey.losses = self.polled.lock().losses.observe(&survey);
+        // Without a time and the age of a record, a loss cannot be told from a client's deletion.
+        survey.losses.retain(|loss| loss.certain);
+        self.surveyed(&survey);
+    }
+
+    /// A poll found these topics. Their counted readers get series, and their new losses are counted.
+    pub fn surveyed(&self, survey: &Survey) {
         let mut polled = self.polled.lock();
-        (polled.is_up, polled.is_complete) = (true, state.groups.incomplete.is_empty());
-        polled.lost.poll(&readers);
-        if polled.is_complete && state.logs.values().all(Result::is_ok) {
-            polled.lost.forget_others(&readers);
+        (polled.is_up, polled.is_complete) = (true, survey.incomplete.is_empty());
+        let mut before = std::mem::take(&mut polled.lost);
+        for topic in &survey.topics {
+            polled.lowered.entry(Arc::from(topic.name.as_str())).or_default();
+            for reader in topic.counted() {
+                // A required group is a group, also before its first commit.
+                let key = (topic.name.clone(), series_kind(reader.kind), reader.name.clone());
+                let lost = before.remove(&key).unwrap_or_default();
+                polled.lost.insert(key, lost);
+            }
         }
-        polled.readers = readers;
-        polled.lowered.retain(|topic, _| state.topics.contains_key(topic));
-        for topic in state.topics.keys() {
-            polled.lowered.entry(Arc::clone(topic)).or_default();
+        before.retain(|(topic, ..), _| survey.may_hide_readers_of(topic));
+        polled.lost.append(&mut before);
+        for loss in &survey.losses {
+            let key = (loss.topic.clone(), series_kind(loss.kind), loss.reader.clone());
+            match polled.lost.get_mut(&key) {
+                Some(lost) if loss.certain => lost.certain += loss.records(),
+                Some(lost) => lost.possible += loss.records(),
+                None => {}
+            }
         }
+        polled.lowered.retain(|topic, _| survey.topic(topic).is_some());
+        polled.survey.clone_from(survey);
     }
 
     /// A poll got no answer.
     pub fn poll_failed(&self) {
         let mut polled = self.polled.lock();
         (polled.is_up, polled.is_complete) = (false, false);
-        polled.readers.clear();
+        polled.survey = Survey::default();
     }
 
     /// Another client lowered the retention of a topic.
@@ -111,28 +141,29 @@ impl ClusterMetrics {
         all.map(|(name, value)| (name, value.to_owned())).collect()
     }
 
-    fn add_reader_gauge(&self, series: &mut Series<f64>, figure: ReaderFigure) {
-        for lag in &self.polled.lock().readers {
-            let Some(value) = figure(lag) else { continue };
-            let labels = self.labels(&[
-                ("topic", &lag.topic),
-                ("partition", &lag.partition.to_string()),
-                ("reader", &reader_label(&lag.reader)),
-                ("kind", lag.kind.label()),
-            ]);
-            series.push(labels, value);
-        }
-    }
-
     /// In the order of [`COUNTERS`].
-    fn add_counters(&self, [lost, lowered, verdicts, rolled_back, requests, fetched]: &mut [Series<u64>; 6]) {
+    fn add_counters(&self, counters: &mut [Series<u64>; 7]) {
+        let [
+            lost,
+            possibly_lost,
+            lowered,
+            verdicts,
+            rolled_back,
+            requests,
+            fetched,
+        ] = counters;
         let polled = self.polled.lock();
-        for ((topic, kind, reader), records) in polled.lost.all() {
-            let reader = reader_label(reader);
-            lost.push(
-                self.labels(&[("topic", topic), ("reader", &reader), ("kind", kind.label())]),
-                *records,
-            );
+        // Those that have lost records come first: there may be more than fit.
+        let mut readers: Vec<_> = polled.lost.iter().collect();
+        readers.sort_by_key(|(_, records)| records.certain == 0 && records.possible == 0);
+        for ((topic, kind, reader), records) in readers {
+            let labels = self.labels(&[
+                ("topic", topic),
+                ("reader", &reader_label(reader)),
+                ("kind", kind.label()),
+            ]);
+            lost.push(labels.clone(), records.certain);
+            possibly_lost.push(labels, records.possible);
         }
         for (topic, times) in &polled.lowered {
             lowered.push(self.labels(&[("topic", topic)]), *times);
@@ -149,46 +180,21 @@ impl ClusterMetrics {
     }
 }
 
-/// A figure of a reader on a partition; `None` where it is unknown.
-type ReaderFigure = fn(&ReaderLag) -> Option<f64>;
+fn series_kind(kind: ReaderKind) -> ReaderKind {
+    match kind {
+        ReaderKind::Required => ReaderKind::Group,
+        kind => kind,
+    }
+}
 
-#[allow(clippy::cast_precision_loss, reason = "a gauge: its first 15 digits do")]
-const READER_GAUGES: [(&str, &str, ReaderFigure); 4] = [
-    (
-        "tidemark_reader_lag_records",
-        "Records that a reader has not read",
-        |lag| Some(lag.lag as f64),
-    ),
-    (
-        "tidemark_reader_behind_seconds",
-        "Age of the next record that a reader reads",
-        |lag| match lag.lag {
-            0 => Some(0.0),
-            _ => Some(lag.next_record_age_ms?.max(0) as f64 / 1000.0),
-        },
-    ),
-    (
-        "tidemark_reader_headroom_seconds",
-        "How long a reader may stop before retention.ms deletes its next record, at least",
-        |lag| match lag.lag == 0 || lag.limits?.age_ms.is_none() {
-            true => Some(f64::INFINITY),
-            false => Some(lag.headroom_ms? as f64 / 1000.0),
-        },
-    ),
-    (
-        "tidemark_reader_headroom_bytes",
-        "Bytes that may arrive before retention.bytes deletes the next record of a reader, estimated",
-        |lag| match lag.lag == 0 || lag.limits?.size_bytes.is_none() {
-            true => Some(f64::INFINITY),
-            false => Some(lag.headroom_bytes? as f64),
-        },
-    ),
-];
-
-const COUNTERS: [(&str, &str); 6] = [
+const COUNTERS: [(&str, &str); 7] = [
     (
         "tidemark_reader_lost_records",
         "Records that brokers deleted before a reader had read them",
+    ),
+    (
+        "tidemark_reader_possibly_lost_records",
+        "Records that brokers deleted while a reader moved past them between two polls",
     ),
     (
         "tidemark_retention_lowered_outside",
@@ -237,12 +243,12 @@ impl Collector for ClustersCollector {
             "tidemark_series_left_out",
             "Series omitted by the cardinality limit, by metric",
         );
-        for (name, help, figure) in READER_GAUGES {
-            let mut series = Series::new(name, help);
-            for cluster in &clusters {
-                cluster.add_reader_gauge(&mut series, figure);
-            }
-            left_out.push(vec![("name", name.to_owned())], series.left_out);
+        let mut gauges = SurveyGauges::default();
+        for cluster in &clusters {
+            gauges.add(&cluster.cluster, &cluster.polled.lock().survey);
+        }
+        for series in gauges.all() {
+            left_out.push(vec![("name", series.name.to_owned())], series.left_out);
             series.write(&mut encoder)?;
         }
         let mut counters = COUNTERS.map(|(name, help)| Series::new(name, help));

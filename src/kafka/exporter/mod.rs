@@ -2,11 +2,9 @@
 //!
 //! What cannot be read is a metric itself (`cluster_up`, `readers_complete`) and ends nothing. Figures of
 //! readers are those of the last poll, or none once a poll has failed; counters stay.
+mod gauges;
 pub(crate) mod lag;
-pub(crate) mod limits;
-pub(crate) mod lost_records;
 pub mod metrics;
-pub(crate) mod next_records;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,10 +16,10 @@ use tokio_util::sync::CancellationToken;
 use super::client::{ClusterClient, ClusterError};
 use crate::apply::steps::edits;
 use crate::check::plan::{CheckedChange, check};
-use crate::exporter::lag::LagPoller;
-use crate::exporter::limits::Lowered;
 use crate::exporter::metrics::{ClusterMetrics, MOST_FETCHES};
 use crate::observe::state::ClusterState;
+use crate::survey::limits::Lowered;
+use crate::survey::{SurveyDepth, Surveyor};
 
 /// Polls a cluster for its metrics.
 #[derive(Debug)]
@@ -29,7 +27,8 @@ pub struct Exporter<C> {
     client: C,
     clock: Arc<dyn Clock>,
     metrics: Arc<ClusterMetrics>,
-    lags: LagPoller,
+    surveyor: Surveyor,
+    policy: ReadersPolicy,
     /// The last problem of the cluster, so that it is logged once.
     last_problem: String,
 }
@@ -41,9 +40,16 @@ impl<C: ClusterClient> Exporter<C> {
             client,
             clock,
             metrics,
-            lags: LagPoller::new(MOST_FETCHES),
+            surveyor: Surveyor::new(SurveyDepth::Topics, MOST_FETCHES),
+            policy: ReadersPolicy::default(),
             last_problem: "not polled yet".to_owned(),
         }
+    }
+
+    /// Counts the readers of every topic by this policy: ignored groups have no series.
+    #[must_use]
+    pub fn with_policy(self, policy: ReadersPolicy) -> Self {
+        Self { policy, ..self }
     }
 
     /// Polls until `stop`.
@@ -82,19 +88,22 @@ impl<C: ClusterClient> Exporter<C> {
         let mut state = ClusterState::observe(&self.client, None).await?;
         state
             .topics
-            .retain(|_, metadata| metadata.as_ref().is_ok_and(|metadata| !metadata.internal));
+            .retain(|_, metadata| !metadata.as_ref().is_ok_and(|metadata| metadata.internal));
         let now_ms = self.clock.wall_ms();
         state.verdicts = Arc::clone(self.metrics.verdicts());
-        let lags = self
-            .lags
-            .poll(&self.client, &state, |_| Vec::new(), now_ms)
-            .await?;
-        for lowered in &lags.lowered {
-            self.check_lowered(&state, lowered, now_ms).await;
+        let policy = |_: &str| self.policy.clone();
+        let survey = self.surveyor.survey(&self.client, &state, policy, now_ms).await?;
+        self.metrics.surveyed(&survey);
+        for loss in &survey.losses {
+            tracing::warn!(topic = %loss.topic, "{loss}");
+        }
+        for lowered in self.surveyor.lowered() {
             self.metrics.lowered_outside(&lowered.topic);
         }
-        self.metrics.polled(&state, lags.readers);
-        Ok(lags.problems.join("; "))
+        for lowered in self.surveyor.lowered() {
+            self.check_lowered(&state, lowered, now_ms).await;
+        }
+        Ok(survey.all_problems().join("; "))
     }
 
     /// Logs the effect on the readers of a topic whose limits were lowered, while there may be time to
@@ -102,7 +111,7 @@ impl<C: ClusterClient> Exporter<C> {
     async fn check_lowered(&self, state: &ClusterState, lowered: &Lowered, now_ms: i64) {
         let back = edits(&lowered.now, &lowered.before);
         let question = (&lowered.topic, CheckedChange::Made(&back));
-        match check(&self.client, state, question, &ReadersPolicy::default(), now_ms).await {
+        match check(&self.client, state, question, &self.policy, now_ms).await {
             Ok(verdict) if verdict.verdict == Outcome::Refused => {
                 tracing::warn!(topic = %lowered.topic, "retention was lowered and puts unread records at risk: {}", verdict.message);
             }

@@ -6,7 +6,10 @@ use crate::fake_client::{FakeClient, group};
 
 const HOUR: i64 = 3_600_000;
 
-fn exporter(client: FakeClient) -> Exporter<FakeClient> {
+fn exporter(mut client: FakeClient) -> Exporter<FakeClient> {
+    for (key, value) in [("cleanup.policy", "delete"), ("retention.bytes", "-1")] {
+        client.settings.entry(key).or_insert_with(|| value.to_owned());
+    }
     let metrics = ClusterMetrics::new("prod \"a\"", Arc::default());
     Exporter::new(client, metrics, Arc::new(SystemClock::new()))
 }
@@ -46,6 +49,9 @@ async fn readers_have_every_figure_and_those_that_are_done_are_safe() {
     for (series, expected) in [
         ("tidemark_cluster_up{", 1.0),
         ("tidemark_readers_complete{", 1.0),
+        ("tidemark_topic_size_bytes{", 1_000.0),
+        ("tidemark_retention_limit_seconds{", 604_800.0),
+        ("tidemark_lowest_safe_retention_seconds{", 4.0 * 3600.0),
         (
             r#"tidemark_reader_lost_records_total{cluster="prod \"a\"",topic="orders",reader="billing",kind="group"}"#,
             0.0,
@@ -73,4 +79,17 @@ async fn a_missing_right_is_a_metric() {
         "{}",
         exporter.last_problem
     );
+}
+
+#[tokio::test]
+async fn an_unknown_position_has_its_cause_and_no_lag() {
+    let mut exporter = exporter(FakeClient::new(vec![0; 10], vec![group("billing", 99)]));
+    exporter.poll().await;
+    let text = exporter.metrics.encode(Exposition::Text);
+    assert!(
+        text.contains(r#"reader="billing",kind="group",cause="position"} 1"#),
+        "{text}"
+    );
+    assert_eq!(value(&text, "tidemark_reader_lag_records{"), None);
+    assert_eq!(value(&text, "tidemark_lowest_safe_retention_seconds{"), None);
 }

@@ -1,0 +1,215 @@
+//! What stands out in a survey, each with a next step.
+use std::cmp::Reverse;
+
+use serde::{Deserialize, Serialize};
+
+use super::{PartitionSurvey, ReaderSurvey, Survey, TopicSurvey};
+use crate::telemetry::text;
+use crate::units::{about_bytes, about_duration_ms, show_duration_ms};
+
+const HOUR_MS: i64 = 3_600_000;
+const DAY_MS: i64 = 24 * HOUR_MS;
+/// A group without members is stopped once its next record is this old, ms.
+const STOPPED_AFTER_MS: i64 = HOUR_MS;
+/// It is abandoned from this age on: Kafka's default of `offsets.retention.minutes`, ms.
+const ABANDONED_AFTER_MS: i64 = 7 * DAY_MS;
+/// A topic is idle once its newest record is this old, ms.
+const IDLE_AFTER_MS: i64 = 30 * DAY_MS;
+/// A record is overdue only this long after its limit, so that the next pass has had its turn, ms.
+const OVERDUE_AFTER_MS: i64 = 600_000;
+
+/// The kind of a [`TopicFinding`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum FindingKind {
+    /// A lower `retention.ms` frees records that every reader has read.
+    ReadByAll,
+    /// A group without members is an hour behind.
+    StoppedGroup,
+    /// A group without members is a week behind, or has lost records.
+    AbandonedGroup,
+    /// The topic holds records and has no counted reader.
+    NoReaders,
+    /// Its newest record is 30 days old.
+    NoWrites,
+    /// It holds records that are older than twice its `retention.ms`.
+    PastRetention,
+}
+
+/// Something about a topic that is worth acting on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TopicFinding {
+    pub kind: FindingKind,
+    pub topic: String,
+    /// The group that it is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
+    /// An estimate of the bytes concerned, on all replicas; 0 where sizes are unknown.
+    pub bytes: i64,
+    /// What is so, without the name of the topic.
+    pub message: String,
+    /// What to do about it.
+    pub next_step: String,
+}
+
+impl Survey {
+    /// All findings, the most bytes first; none where readers may be missing. `flags` is what a command needs
+    /// to reach the same backend, such as `--kafka HOST:PORT`.
+    pub fn findings(&self, flags: &str) -> Vec<TopicFinding> {
+        if !self.incomplete.is_empty() {
+            return Vec::new();
+        }
+        let mut findings = Vec::new();
+        for topic in self.topics.iter().filter(|topic| !topic.internal) {
+            let groups = topic.counted().filter_map(|reader| topic.stopped_group(reader));
+            findings.extend(topic.read_by_all(flags).into_iter().chain(groups));
+            findings.extend(topic.no_readers());
+            findings.extend(topic.no_writes(self.at_ms));
+            findings.extend(topic.past_retention(self.at_ms));
+        }
+        findings.sort_by_key(|finding| Reverse(finding.bytes));
+        findings
+    }
+}
+
+impl TopicSurvey {
+    fn finding(&self, kind: FindingKind, bytes: i64, message: String, next_step: String) -> TopicFinding {
+        TopicFinding {
+            kind,
+            topic: self.name.clone(),
+            group: None,
+            bytes,
+            message,
+            next_step,
+        }
+    }
+
+    fn filled(&self) -> impl Iterator<Item = &PartitionSurvey> {
+        self.partitions.iter().filter(|partition| !partition.is_empty())
+    }
+
+    fn read_by_all(&self, flags: &str) -> Option<TopicFinding> {
+        let (lowest, bytes) = (show_duration_ms(self.lowering_ms()?), self.saving_bytes?);
+        let message = format!(
+            "every known reader has read about {}, which retention.ms={lowest} would free",
+            about_bytes(bytes)
+        );
+        let command = ["tidemark plan", flags, "--topic", &text::shell_word(&self.name)];
+        let command: Vec<&str> = command.into_iter().filter(|word| !word.is_empty()).collect();
+        let next_step = format!(
+            "add the longest outage that a reader must survive, and check the value: {} --set retention.ms={lowest}",
+            command.join(" ")
+        );
+        (bytes > 0).then(|| self.finding(FindingKind::ReadByAll, bytes, message, next_step))
+    }
+
+    fn stopped_group(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
+        let (behind_ms, lost) = (reader.behind_ms().unwrap_or(0), reader.lost());
+        if reader.live != Some(false) || (behind_ms < STOPPED_AFTER_MS && lost == 0) {
+            return None;
+        }
+        let mut message = format!(
+            "{} {} has no members",
+            reader.kind.noun(),
+            text::name(&reader.name)
+        );
+        if behind_ms > 0 {
+            message.push_str(&format!(" and is {} behind", about_duration_ms(behind_ms)));
+        }
+        match (lost, reader.headroom_ms()) {
+            (0, None) => {}
+            (0, Some(0)) => message.push_str("; the next retention pass may delete unread records"),
+            (0, Some(left_ms)) => {
+                message.push_str(&format!(
+                    "; it may lose records in {}",
+                    about_duration_ms(left_ms)
+                ));
+            }
+            (1, _) => message.push_str("; it has lost 1 record"),
+            (lost, _) => message.push_str(&format!("; it has lost {lost} records")),
+        }
+        let ignore = format!("--ignore-group {}", text::shell_word(&reader.name));
+        let (kind, next_step) = if lost > 0 || behind_ms >= ABANDONED_AFTER_MS {
+            let next_step = format!("if it is abandoned, delete the group, or leave it out with {ignore}");
+            (FindingKind::AbandonedGroup, next_step)
+        } else {
+            let next_step = format!("start its consumers, or leave it out with {ignore}");
+            (FindingKind::StoppedGroup, next_step)
+        };
+        Some(TopicFinding {
+            group: Some(reader.name.clone()),
+            ..self.finding(kind, self.unread_bytes(reader), message, next_step)
+        })
+    }
+
+    /// Compacted topics are left out: they are state, which is read without commits.
+    fn no_readers(&self) -> Option<TopicFinding> {
+        let has_records = self.filled().any(|partition| partition.offsets.is_ok());
+        if self.compacted || !has_records || self.counted().next().is_some() {
+            return None;
+        }
+        let size = self.size_bytes();
+        let message = format!(
+            "it holds {} and has no known reader",
+            size.map_or_else(|| "records".to_owned(), about_bytes)
+        );
+        let next_step = "look for readers that commit no offsets (Spark, Flink, MirrorMaker) and list them under \
+                         readers.declared; if there are none, lower the retention";
+        Some(self.finding(
+            FindingKind::NoReaders,
+            size.unwrap_or(0),
+            message,
+            next_step.to_owned(),
+        ))
+    }
+
+    fn no_writes(&self, now_ms: i64) -> Option<TopicFinding> {
+        let newest: Option<Vec<i64>> = self.filled().map(|partition| partition.newest_ms).collect();
+        let age_ms = now_ms.saturating_sub(newest?.into_iter().max()?);
+        let message = format!("its newest record is {} old", about_duration_ms(age_ms));
+        let next_step = "if its producers are gone, delete the topic once its readers are done".to_owned();
+        let bytes = self.size_bytes().unwrap_or(0);
+        (age_ms >= IDLE_AFTER_MS).then(|| self.finding(FindingKind::NoWrites, bytes, message, next_step))
+    }
+
+    fn past_retention(&self, now_ms: i64) -> Option<TopicFinding> {
+        let limit_ms = self.limits?.age_ms?;
+        let overdue_ms = now_ms.saturating_sub(limit_ms.saturating_add(limit_ms.max(OVERDUE_AFTER_MS)));
+        let overdue = || {
+            self.filled()
+                .filter(|one| one.oldest_ms.is_some_and(|oldest_ms| oldest_ms < overdue_ms))
+        };
+        let (oldest_ms, first) = overdue()
+            .filter_map(|one| Some((one.oldest_ms?, one)))
+            .min_by_key(|found| found.0)?;
+        // As if records had arrived evenly.
+        let expired = overdue().filter_map(|one| {
+            let (oldest_ms, total) = (one.oldest_ms?, one.total_bytes?);
+            let span_ms = one
+                .newest_ms
+                .unwrap_or(now_ms)
+                .min(now_ms)
+                .saturating_sub(oldest_ms)
+                .max(1);
+            let expired_ms = now_ms.saturating_sub(limit_ms).saturating_sub(oldest_ms);
+            Some(super::scaled(total, expired_ms.min(span_ms), span_ms))
+        });
+        let message = format!(
+            "partition {} holds a record that is {} old, under a retention.ms of {}",
+            first.partition,
+            about_duration_ms(now_ms.saturating_sub(oldest_ms)),
+            show_duration_ms(limit_ms)
+        );
+        let next_step = if first
+            .newest_ms
+            .is_some_and(|newest_ms| newest_ms > now_ms.saturating_add(HOUR_MS))
+        {
+            "a timestamp in the future keeps its segment and all later ones: correct the producer's clock, and set \
+             message.timestamp.after.max.ms"
+        } else {
+            "a segment is deleted only when its newest record has expired: lower segment.ms or segment.bytes"
+        };
+        let bytes = expired.fold(0, i64::saturating_add);
+        Some(self.finding(FindingKind::PastRetention, bytes, message, next_step.to_owned()))
+    }
+}

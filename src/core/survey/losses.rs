@@ -1,0 +1,142 @@
+//! Records that were deleted before a reader had read them, from one survey to the next.
+use std::collections::HashMap;
+use std::fmt;
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use super::{PositionSurvey, RetentionLimits, Survey};
+use crate::contract::ReaderKind;
+use crate::telemetry::text;
+
+/// Offsets that a reader lost on one partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ReaderLoss {
+    pub topic: String,
+    pub partition: i32,
+    pub kind: ReaderKind,
+    pub reader: String,
+    pub offsets: Range<i64>,
+    /// False where the log start and the reader both passed them between two surveys: it either read them in
+    /// time or was reset.
+    pub certain: bool,
+}
+
+impl ReaderLoss {
+    /// The number of offsets.
+    pub fn records(&self) -> u64 {
+        u64::try_from(self.offsets.end.saturating_sub(self.offsets.start)).unwrap_or(0)
+    }
+}
+
+impl fmt::Display for ReaderLoss {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (noun, name, partition) = (self.kind.noun(), text::name(&self.reader), self.partition);
+        write!(
+            formatter,
+            "{}: {noun} {name}, partition {partition}: ",
+            self.topic
+        )?;
+        let (first, last) = (self.offsets.start, self.offsets.end.saturating_sub(1));
+        match (self.certain, self.records()) {
+            (true, 1) => write!(formatter, "1 unread record ({first}) was deleted"),
+            (true, count) => write!(formatter, "{count} unread records ({first}-{last}) were deleted"),
+            (false, _) => write!(
+                formatter,
+                "offsets {first}-{last} were deleted while its position moved past them; it may not have read them"
+            ),
+        }
+    }
+}
+
+/// A reader on a partition as of the last survey that had its position.
+#[derive(Debug, Clone, Copy)]
+struct TrackedPosition {
+    /// The first offset that it has neither read nor lost.
+    next: i64,
+    log_start: i64,
+    /// Timestamp of that record, ms; `None` with nothing unread.
+    next_ms: Option<i64>,
+}
+
+/// Reports each lost record once, in whatever order a change, a retention pass and a survey come. A position
+/// that is below the log start when it is first observed is a loss too.
+#[derive(Debug, Default)]
+pub struct LossTracker {
+    /// By topic, kind and name, then by partition.
+    readers: HashMap<(String, ReaderKind, String), HashMap<i32, TrackedPosition>>,
+}
+
+impl LossTracker {
+    /// The losses of counted readers in `survey` that were not reported before.
+    pub fn observe(&mut self, survey: &Survey) -> Vec<ReaderLoss> {
+        let mut before = std::mem::take(&mut self.readers);
+        let mut losses = Vec::new();
+        for topic in &survey.topics {
+            for reader in topic.counted() {
+                let key = (topic.name.clone(), reader.kind, reader.name.clone());
+                let mut tracked = before.remove(&key).unwrap_or_default();
+                for one in &reader.positions {
+                    let offsets = topic
+                        .partition(one.partition)
+                        .and_then(|log| log.offsets.as_ref().ok());
+                    let (Some(position), Some(offsets)) = (one.position, offsets) else {
+                        continue;
+                    };
+                    let now = TrackedPosition::of(one, position, offsets.log_start, survey.at_ms);
+                    let last = tracked.insert(one.partition, now);
+                    // A log start that moves back belongs to a topic that was created again.
+                    let last = last.filter(|last| last.log_start <= now.log_start);
+                    let may_expire = last.is_some_and(|last| last.may_expire(topic.limits, survey.at_ms));
+                    let ranges = lost_ranges(last, position, now.log_start, may_expire);
+                    losses.extend(ranges.map(|(offsets, certain)| ReaderLoss {
+                        topic: topic.name.clone(),
+                        partition: one.partition,
+                        kind: reader.kind,
+                        reader: reader.name.clone(),
+                        offsets,
+                        certain,
+                    }));
+                }
+                self.readers.insert(key, tracked);
+            }
+        }
+        // A reader that is only hidden for a moment must not lose the same records again.
+        before.retain(|(topic, ..), _| survey.may_hide_readers_of(topic));
+        self.readers.extend(before);
+        losses
+    }
+}
+
+impl TrackedPosition {
+    fn of(one: &PositionSurvey, position: i64, log_start: i64, now_ms: i64) -> Self {
+        Self {
+            next: position.max(log_start),
+            log_start,
+            next_ms: one.behind_ms.map(|behind_ms| now_ms.saturating_sub(behind_ms)),
+        }
+    }
+
+    /// Whether retention can have deleted its next record by now. Otherwise a client did, as Kafka Streams
+    /// does behind its own commits.
+    fn may_expire(self, limits: Option<RetentionLimits>, now_ms: i64) -> bool {
+        let Some(limits) = limits else { return true };
+        let age_ms = self.next_ms.map_or(0, |next_ms| now_ms.saturating_sub(next_ms));
+        limits.size_bytes.is_some() || limits.age_ms.is_some_and(|limit_ms| age_ms >= limit_ms)
+    }
+}
+
+/// The offsets that were lost since `last`, each range with whether that is certain.
+fn lost_ranges(
+    last: Option<TrackedPosition>,
+    position: i64,
+    log_start: i64,
+    may_expire: bool,
+) -> impl Iterator<Item = (Range<i64>, bool)> {
+    let certain = position.max(last.map_or(0, |last| last.log_start))..log_start;
+    let passed = last.filter(|_| may_expire && position >= log_start);
+    let passed = passed.map(|last| (last.next..log_start, false));
+    let ranges = passed.into_iter().chain([(certain, true)]);
+    ranges.filter(|(range, _)| !range.is_empty())
+}

@@ -1,0 +1,255 @@
+//! The topics of an engine or a Kafka cluster at one moment: sizes, limits, readers, and what follows from
+//! them. The backends fill these types; everything here is pure.
+//!
+//! A figure that could not be read is absent, and has its cause beside it. No zero stands in for it.
+mod findings;
+mod losses;
+mod readers;
+mod safe_value;
+
+use std::cmp::Reverse;
+
+pub use findings::{FindingKind, TopicFinding};
+pub use losses::{LossTracker, ReaderLoss};
+pub use readers::{PositionSurvey, ReaderSurvey, UnknownCause, Urgency};
+pub use safe_value::NoSafeValue;
+use serde::{Deserialize, Serialize};
+
+/// The limits by which records of a topic are deleted; `None` where there is none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RetentionLimits {
+    /// `retention.ms`.
+    pub age_ms: Option<i64>,
+    /// `retention.bytes`, of each partition.
+    pub size_bytes: Option<i64>,
+}
+
+impl RetentionLimits {
+    /// The limits that these values of `cleanup.policy`, `retention.ms` and `retention.bytes` make.
+    pub fn of(policy: &str, retention_ms: i64, retention_bytes: i64) -> Self {
+        let limit = |value: i64| (policy.contains("delete") && value >= 0).then_some(value);
+        Self {
+            age_ms: limit(retention_ms),
+            size_bytes: limit(retention_bytes),
+        }
+    }
+
+    /// The tighter of each.
+    #[must_use]
+    pub fn or_tighter(self, other: Self) -> Self {
+        Self {
+            age_ms: least([self.age_ms, other.age_ms]),
+            size_bytes: least([self.size_bytes, other.size_bytes]),
+        }
+    }
+
+    /// Whether one of them is tighter than in `other`.
+    pub fn is_lower_than(self, other: Self) -> bool {
+        self.or_tighter(other) != other
+    }
+}
+
+/// Topics and their readers at one moment.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Survey {
+    /// When it was taken, ms.
+    pub at_ms: i64,
+    /// Sorted by name.
+    pub topics: Vec<TopicSurvey>,
+    /// Why a reader may be missing. Nothing is recommended then.
+    pub incomplete: Vec<String>,
+    /// What else could not be read: the first error of each kind.
+    pub problems: Vec<String>,
+    /// Losses of counted readers that no earlier survey reported.
+    pub losses: Vec<ReaderLoss>,
+}
+
+impl Survey {
+    /// The topic of this name.
+    pub fn topic(&self, name: &str) -> Option<&TopicSurvey> {
+        let index = self
+            .topics
+            .binary_search_by(|topic| topic.name.as_str().cmp(name));
+        self.topics.get(index.ok()?)
+    }
+
+    /// Whether a reader of this topic may be missing.
+    pub fn may_hide_readers_of(&self, topic: &str) -> bool {
+        !self.incomplete.is_empty() || self.topic(topic).is_some_and(|topic| topic.partitions.is_empty())
+    }
+
+    /// [`incomplete`](Self::incomplete) and [`problems`](Self::problems) as sentences.
+    pub fn all_problems(&self) -> Vec<String> {
+        let missing = self
+            .incomplete
+            .iter()
+            .map(|why| format!("readers may be missing: {why}"));
+        missing.chain(self.problems.iter().cloned()).collect()
+    }
+}
+
+/// One topic.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TopicSurvey {
+    pub name: String,
+    /// Whether it is Kafka's own, such as `__consumer_offsets`.
+    pub internal: bool,
+    /// The most replicas that a partition has.
+    pub replicas: usize,
+    /// Sorted by number; none where the topic cannot be described.
+    pub partitions: Vec<PartitionSurvey>,
+    /// The tightest limits of any replica; `None` where they cannot be read.
+    pub limits: Option<RetentionLimits>,
+    /// Whether `cleanup.policy` contains `compact`.
+    pub compacted: bool,
+    /// Ignored ones too.
+    pub readers: Vec<ReaderSurvey>,
+    /// The lowest `retention.ms` that the guard accepts now and for the next minutes, rounded up, ms.
+    pub lowest_safe_ms: Result<i64, NoSafeValue>,
+    /// An estimate of the bytes that this value frees on all replicas.
+    pub saving_bytes: Option<i64>,
+}
+
+impl TopicSurvey {
+    /// A topic of which only the name is known.
+    pub fn new(name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            internal: false,
+            replicas: 1,
+            partitions: Vec::new(),
+            limits: None,
+            compacted: false,
+            readers: Vec::new(),
+            lowest_safe_ms: Err(NoSafeValue::Unknown("it was not computed".to_owned())),
+            saving_bytes: None,
+        }
+    }
+
+    /// The partition of this number.
+    pub fn partition(&self, number: i32) -> Option<&PartitionSurvey> {
+        let index = self.partitions.binary_search_by_key(&number, |one| one.partition);
+        self.partitions.get(index.ok()?)
+    }
+
+    /// Bytes of all replicas; `None` unless each was reported.
+    pub fn size_bytes(&self) -> Option<i64> {
+        self.partitions.first()?;
+        let mut sizes = self.partitions.iter().map(|partition| partition.total_bytes);
+        sizes.try_fold(0_i64, |sum, bytes| Some(sum.saturating_add(bytes?)))
+    }
+
+    /// The readers that are not ignored.
+    pub fn counted(&self) -> impl Iterator<Item = &ReaderSurvey> {
+        self.readers.iter().filter(|reader| reader.ignored.is_none())
+    }
+
+    /// The counted reader whose next record is oldest; `None` where all have read everything.
+    pub fn slowest(&self) -> Option<&ReaderSurvey> {
+        let behind = self.counted().filter(|reader| reader.unread() > 0);
+        behind.min_by_key(|reader| Reverse((reader.behind_ms(), reader.unread())))
+    }
+
+    /// The least headroom of a counted reader, ms.
+    pub fn headroom_ms(&self) -> Option<i64> {
+        least(self.counted().map(ReaderSurvey::headroom_ms))
+    }
+
+    /// The fewest bytes that may arrive on a partition before a counted reader loses a record.
+    pub fn headroom_bytes(&self) -> Option<i64> {
+        least(self.counted().map(ReaderSurvey::headroom_bytes))
+    }
+
+    /// That of its counted reader that is closest to a loss.
+    pub fn urgency(&self) -> Urgency {
+        self.counted()
+            .map(ReaderSurvey::urgency)
+            .min()
+            .unwrap_or_default()
+    }
+
+    /// An estimate of the bytes on all replicas that `reader` has not read.
+    pub fn unread_bytes(&self, reader: &ReaderSurvey) -> i64 {
+        let of_partitions = reader.positions.iter().filter_map(|position| {
+            let partition = self.partition(position.partition)?;
+            partition.share_of(partition.total_bytes?, position.unread)
+        });
+        of_partitions.fold(0, i64::saturating_add)
+    }
+}
+
+/// The offsets that a partition holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct OffsetSpan {
+    pub log_start: i64,
+    pub high_watermark: i64,
+}
+
+impl OffsetSpan {
+    /// The number of offsets.
+    pub fn count(self) -> i64 {
+        self.high_watermark.saturating_sub(self.log_start).max(0)
+    }
+}
+
+/// One partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PartitionSurvey {
+    pub partition: i32,
+    /// The broker that leads it; `None` without one, and on the engine.
+    pub leader: Option<i32>,
+    /// Its offsets, or why they are unknown.
+    pub offsets: Result<OffsetSpan, String>,
+    /// Bytes of the largest replica that was reported.
+    pub size_bytes: Option<i64>,
+    /// Bytes of all replicas; `None` unless each was reported.
+    pub total_bytes: Option<i64>,
+    /// Timestamp of its first record, ms.
+    pub oldest_ms: Option<i64>,
+    /// Its largest timestamp, ms.
+    pub newest_ms: Option<i64>,
+}
+
+impl PartitionSurvey {
+    /// A partition of which only the offsets are known, if those.
+    pub fn new(partition: i32, offsets: Result<OffsetSpan, String>) -> Self {
+        Self {
+            partition,
+            leader: None,
+            offsets,
+            size_bytes: None,
+            total_bytes: None,
+            oldest_ms: None,
+            newest_ms: None,
+        }
+    }
+
+    /// Whether it is known to hold no record.
+    pub fn is_empty(&self) -> bool {
+        self.offsets.as_ref().is_ok_and(|offsets| offsets.count() == 0)
+    }
+
+    /// The part of `bytes` that `records` of its records take, at their average size.
+    pub fn share_of(&self, bytes: i64, records: i64) -> Option<i64> {
+        let all = self.offsets.as_ref().ok()?.count().max(1);
+        Some(scaled(bytes, records.clamp(0, all), all))
+    }
+}
+
+/// `value × numerator / denominator`, saturating; a denominator below 1 counts as 1.
+pub fn scaled(value: i64, numerator: i64, denominator: i64) -> i64 {
+    let scaled = i128::from(value) * i128::from(numerator) / i128::from(denominator.max(1));
+    i64::try_from(scaled).unwrap_or(i64::MAX)
+}
+
+fn least(values: impl IntoIterator<Item = Option<i64>>) -> Option<i64> {
+    values.into_iter().flatten().min()
+}
+
+#[cfg(test)]
+mod tests;

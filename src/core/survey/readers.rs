@@ -1,0 +1,243 @@
+//! The readers of a surveyed topic.
+use std::cmp::Reverse;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::{OffsetSpan, least, scaled};
+use crate::contract::{ObservedReader, ReaderKind, ReaderPosition};
+
+/// Why a figure of a reader on a partition is unknown.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum UnknownCause {
+    /// The offsets of the partition cannot be read, and with them no other figure.
+    Offsets(String),
+    /// It has not committed. Age and headroom are those of the log start.
+    NoCommit,
+    /// What it committed is no position in this log. Age and headroom are those of the log start.
+    Position(String),
+    /// The timestamp of its next record.
+    NextRecord(String),
+    /// The limits of the topic.
+    Limits(String),
+    /// The size of the partition, which has a size limit.
+    Size(String),
+}
+
+impl UnknownCause {
+    /// As a metric label.
+    pub fn label(&self) -> &'static str {
+        match self {
+            Self::Offsets(_) => "offsets",
+            Self::NoCommit => "no_commit",
+            Self::Position(_) => "position",
+            Self::NextRecord(_) => "next_record",
+            Self::Limits(_) => "limits",
+            Self::Size(_) => "size",
+        }
+    }
+
+    /// Whether the reader may have less headroom than is shown.
+    pub fn hides_headroom(&self) -> bool {
+        !matches!(self, Self::NoCommit | Self::Position(_))
+    }
+}
+
+impl fmt::Display for UnknownCause {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Offsets(why) => write!(formatter, "the offsets of the partition are unknown: {why}"),
+            Self::NoCommit => write!(formatter, "no committed offset; counted from the log start"),
+            Self::Position(why) => write!(formatter, "{why}; counted from the log start"),
+            Self::NextRecord(why) => write!(formatter, "the age of the next record is unknown: {why}"),
+            Self::Limits(why) => write!(formatter, "the limits of the topic are unknown: {why}"),
+            Self::Size(why) => write!(formatter, "the size of the partition is unknown: {why}"),
+        }
+    }
+}
+
+/// One reader on one partition.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PositionSurvey {
+    pub partition: i32,
+    /// The next offset it will read; `None` where that is not known.
+    pub position: Option<i64>,
+    /// Records that it has not read and can still get; `None` where that is not known.
+    pub lag: Option<i64>,
+    /// Records that the guard counts as unread: the lag, or the whole log without a position.
+    pub unread: i64,
+    /// Age of the first of those, ms.
+    pub behind_ms: Option<i64>,
+    /// How long it may stop before either limit deletes that record, ms. The size limit counts at the
+    /// present rate of arrivals. `None` for ever, unless a cause in `unknown` hides it.
+    pub headroom_ms: Option<i64>,
+    /// How many bytes may arrive before the size limit deletes that record.
+    pub headroom_bytes: Option<i64>,
+    /// Offsets between its position and the log start.
+    pub lost: i64,
+    /// Why figures are absent.
+    pub unknown: Vec<UnknownCause>,
+}
+
+impl PositionSurvey {
+    /// Puts it at `offset` of a log that has these `offsets`.
+    pub fn move_to(&mut self, offset: i64, offsets: OffsetSpan) {
+        self.unread = offsets
+            .high_watermark
+            .saturating_sub(offset.max(offsets.log_start))
+            .max(0);
+        (self.position, self.lag) = (Some(offset), Some(self.unread));
+        self.lost = offsets.log_start.saturating_sub(offset).max(0);
+    }
+
+    /// Whether it may have less headroom than is shown.
+    pub fn is_headroom_unknown(&self) -> bool {
+        self.unknown.iter().any(UnknownCause::hides_headroom)
+    }
+
+    /// Lowers the headroom in time to when the size limit takes the next record, if `bytes` go on arriving
+    /// every `period_ms`.
+    pub fn limit_by_arrivals(&mut self, bytes: i64, period_ms: i64) {
+        let by_size_ms = match self.headroom_bytes {
+            Some(0) if self.unread > 0 => Some(0),
+            Some(left) if self.unread > 0 && bytes > 0 => Some(scaled(left, period_ms, bytes)),
+            _ => None,
+        };
+        self.headroom_ms = least([self.headroom_ms, by_size_ms]);
+    }
+
+    /// How close it is to a loss.
+    pub fn urgency(&self) -> Urgency {
+        Urgency::new(
+            self.lost,
+            self.headroom_ms,
+            self.is_headroom_unknown(),
+            self.unread,
+        )
+    }
+}
+
+/// How close a reader is to a loss. Smaller is closer: those that lost records, then those without headroom,
+/// those with an unknown one, and the others by headroom and lag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Urgency {
+    lost_nothing: bool,
+    headroom_ms: i64,
+    unread: Reverse<i64>,
+}
+
+impl Urgency {
+    /// Of a reader with these figures.
+    pub fn new(lost: i64, headroom_ms: Option<i64>, is_headroom_unknown: bool, unread: i64) -> Self {
+        Self {
+            lost_nothing: lost == 0,
+            headroom_ms: least([headroom_ms, is_headroom_unknown.then_some(1)]).unwrap_or(i64::MAX),
+            unread: Reverse(unread),
+        }
+    }
+}
+
+impl Default for Urgency {
+    /// Of a reader that has read everything.
+    fn default() -> Self {
+        Self::new(0, None, false, 0)
+    }
+}
+
+/// One reader of a topic.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ReaderSurvey {
+    pub kind: ReaderKind,
+    pub name: String,
+    /// Whether the group has members; `None` for a reader that is no group.
+    pub live: Option<bool>,
+    /// The reason given for leaving it out, which may be empty; `None` where it counts.
+    pub ignored: Option<String>,
+    /// Sorted by partition.
+    pub positions: Vec<PositionSurvey>,
+}
+
+impl ReaderSurvey {
+    /// Its lag on all partitions; `None` where it is unknown on one.
+    pub fn lag(&self) -> Option<i64> {
+        let mut lags = self.positions.iter().map(|position| position.lag);
+        lags.try_fold(0_i64, |sum, lag| Some(sum.saturating_add(lag?)))
+    }
+
+    /// Records that the guard counts as unread.
+    pub fn unread(&self) -> i64 {
+        self.sum(|position| position.unread)
+    }
+
+    /// Offsets between its positions and the log starts.
+    pub fn lost(&self) -> i64 {
+        self.sum(|position| position.lost)
+    }
+
+    /// Age of the oldest record that it reads next, ms.
+    pub fn behind_ms(&self) -> Option<i64> {
+        self.positions
+            .iter()
+            .filter_map(|position| position.behind_ms)
+            .max()
+    }
+
+    /// Its least headroom, ms.
+    pub fn headroom_ms(&self) -> Option<i64> {
+        least(self.positions.iter().map(|position| position.headroom_ms))
+    }
+
+    /// Its least headroom in bytes.
+    pub fn headroom_bytes(&self) -> Option<i64> {
+        least(self.positions.iter().map(|position| position.headroom_bytes))
+    }
+
+    /// Whether it may have less headroom than is shown.
+    pub fn is_headroom_unknown(&self) -> bool {
+        self.positions.iter().any(PositionSurvey::is_headroom_unknown)
+    }
+
+    /// How close it is to a loss.
+    pub fn urgency(&self) -> Urgency {
+        Urgency::new(
+            self.lost(),
+            self.headroom_ms(),
+            self.is_headroom_unknown(),
+            self.unread(),
+        )
+    }
+
+    /// As the control API has a reader. There an absent headroom means for ever, so an unknown one is 0, its
+    /// only lower bound.
+    pub fn observed(&self) -> ObservedReader {
+        let position = |one: &PositionSurvey| ReaderPosition {
+            partition: one.partition,
+            position: one.position,
+            lag: one.lag,
+            behind_ms: one.behind_ms,
+            headroom_ms: least([one.headroom_ms, one.is_headroom_unknown().then_some(0)]),
+            headroom_bytes: one.headroom_bytes,
+            already_lost: one.lost,
+            unknown: one.unknown.first().map(ToString::to_string),
+            updated_ms: -1,
+        };
+        ObservedReader {
+            kind: self.kind,
+            name: self.name.clone(),
+            at_risk: self.headroom_ms() == Some(0),
+            ignored: self.ignored.clone(),
+            state: self
+                .live
+                .map(|live| if live { "Stable" } else { "Empty" }.to_owned()),
+            members: 0,
+            positions: self.positions.iter().map(position).collect(),
+        }
+    }
+
+    fn sum(&self, figure: impl Fn(&PositionSurvey) -> i64) -> i64 {
+        self.positions.iter().map(figure).fold(0, i64::saturating_add)
+    }
+}

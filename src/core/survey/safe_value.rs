@@ -1,0 +1,116 @@
+//! The lowest `retention.ms` that is worth proposing, and what it would free.
+use serde::{Deserialize, Serialize};
+
+use super::{PartitionSurvey, TopicSurvey, UnknownCause, scaled};
+use crate::contract::ReadersPolicy;
+use crate::telemetry::text;
+
+const MINUTE_MS: i64 = 60_000;
+const HOUR_MS: i64 = 60 * MINUTE_MS;
+/// How long a value stays safe at least while a stopped reader's next record ages, ms.
+const VALID_FOR_MS: i64 = 5 * MINUTE_MS;
+
+/// Why no `retention.ms` is recommended for a topic.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "camelCase")]
+pub enum NoSafeValue {
+    /// A reader may be missing.
+    #[error("readers may be missing")]
+    IncompleteReaders,
+    /// It has no counted reader, but may have one that commits nowhere.
+    #[error("no reader is known")]
+    NoReaders,
+    /// `cleanup.policy` is `compact`.
+    #[error("the topic is only compacted, so retention.ms has no effect")]
+    OnlyCompacted,
+    /// A declared reader needs all of it.
+    #[error("declared reader {} reads the topic from its start", text::name(.0))]
+    ReadFromStart(String),
+    /// A figure or a proof is missing.
+    #[error("{0}")]
+    Unknown(String),
+}
+
+impl TopicSurvey {
+    /// The lowest `retention.ms` that keeps the next record of every counted reader for `headroom_ms`, and
+    /// still does in five minutes: whole hours, or steps of five minutes below an hour.
+    ///
+    /// That record keeps its segment, and deletion takes a prefix of the log, so this holds for any
+    /// segmentation. The readers must be complete.
+    ///
+    /// # Errors
+    /// Why there is none.
+    pub fn safe_retention_ms(&self, policy: &ReadersPolicy, headroom_ms: i64) -> Result<i64, NoSafeValue> {
+        if let Some(reader) = policy.readers_from_start().next() {
+            return Err(NoSafeValue::ReadFromStart(reader.name.clone()));
+        }
+        if self.counted().next().is_none() {
+            return Err(NoSafeValue::NoReaders);
+        }
+        for partition in &self.partitions {
+            if let Err(why) = &partition.offsets {
+                let (partition, cause) = (partition.partition, UnknownCause::Offsets(why.clone()));
+                return Err(NoSafeValue::Unknown(format!("partition {partition}: {cause}")));
+            }
+        }
+        let mut oldest_ms = 0;
+        for reader in self.counted() {
+            for position in &reader.positions {
+                let matters =
+                    |cause: &&UnknownCause| !matches!(cause, UnknownCause::NoCommit | UnknownCause::Size(_));
+                let cause = match position.unknown.iter().find(matters) {
+                    Some(cause) => cause.to_string(),
+                    None if position.unread > 0 && position.behind_ms.is_none() => {
+                        "the age of the next record is unknown".to_owned()
+                    }
+                    None => {
+                        oldest_ms = position.behind_ms.unwrap_or(0).max(oldest_ms);
+                        continue;
+                    }
+                };
+                let (noun, name, partition) =
+                    (reader.kind.noun(), text::name(&reader.name), position.partition);
+                return Err(NoSafeValue::Unknown(format!(
+                    "{noun} {name}, partition {partition}: {cause}"
+                )));
+            }
+        }
+        let needed_ms = oldest_ms
+            .saturating_add(headroom_ms.max(0))
+            .saturating_add(VALID_FOR_MS);
+        let step_ms = if needed_ms > HOUR_MS {
+            HOUR_MS
+        } else {
+            5 * MINUTE_MS
+        };
+        Ok(needed_ms.saturating_add(step_ms - 1) / step_ms * step_ms)
+    }
+
+    /// Its lowest safe `retention.ms`, where that is below the one in force.
+    pub fn lowering_ms(&self) -> Option<i64> {
+        let lowest_ms = *self.lowest_safe_ms.as_ref().ok()?;
+        self.limits?
+            .age_ms
+            .is_none_or(|limit_ms| lowest_ms < limit_ms)
+            .then_some(lowest_ms)
+    }
+}
+
+impl PartitionSurvey {
+    /// An estimate of the bytes on all replicas that a pass frees if the records below `first_kept` are too
+    /// old: records have their average size, and only whole segments go, each closed by one of its limits.
+    pub fn estimated_saving(&self, first_kept: i64, segment_bytes: i64, segment_ms: i64) -> Option<i64> {
+        let (offsets, size, total) = (self.offsets.as_ref().ok()?, self.size_bytes?, self.total_bytes?);
+        if first_kept >= offsets.high_watermark {
+            return Some(if self.is_empty() { 0 } else { total });
+        }
+        let old = self.share_of(size, first_kept.saturating_sub(offsets.log_start))?;
+        let span_ms = self
+            .newest_ms
+            .zip(self.oldest_ms)
+            .map(|(newest, oldest)| newest.saturating_sub(oldest));
+        let by_time = span_ms.map_or(i64::MAX, |span_ms| scaled(size, segment_ms, span_ms));
+        let segment = segment_bytes.min(by_time).max(1);
+        Some(scaled(total, old / segment * segment, size))
+    }
+}

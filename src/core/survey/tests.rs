@@ -1,0 +1,190 @@
+use super::*;
+use crate::contract::{ReaderKind, ReadersPolicy};
+
+const MINUTE: i64 = 60_000;
+const HOUR: i64 = 60 * MINUTE;
+const DAY: i64 = 24 * HOUR;
+const NOW: i64 = 1_000 * DAY;
+
+/// 100 records of 1,000 bytes over the last ten days, on three replicas, kept for 30 days.
+fn topic(readers: Vec<ReaderSurvey>) -> TopicSurvey {
+    let offsets = OffsetSpan {
+        log_start: 0,
+        high_watermark: 100,
+    };
+    TopicSurvey {
+        replicas: 3,
+        partitions: vec![PartitionSurvey {
+            size_bytes: Some(100_000),
+            total_bytes: Some(300_000),
+            oldest_ms: Some(NOW - 10 * DAY),
+            newest_ms: Some(NOW),
+            ..PartitionSurvey::new(0, Ok(offsets))
+        }],
+        limits: Some(RetentionLimits::of("delete", 30 * DAY, -1)),
+        readers,
+        ..TopicSurvey::new("orders")
+    }
+}
+
+fn group(name: &str, position: i64, behind_ms: i64) -> ReaderSurvey {
+    let lag = 100 - position;
+    ReaderSurvey {
+        kind: ReaderKind::Group,
+        name: name.to_owned(),
+        live: Some(false),
+        ignored: None,
+        positions: vec![PositionSurvey {
+            position: Some(position),
+            lag: Some(lag),
+            unread: lag,
+            behind_ms: (lag > 0).then_some(behind_ms),
+            headroom_ms: (lag > 0).then_some(30 * DAY - behind_ms),
+            ..PositionSurvey::default()
+        }],
+    }
+}
+
+fn survey(topic: TopicSurvey) -> Survey {
+    Survey {
+        at_ms: NOW,
+        topics: vec![topic],
+        ..Survey::default()
+    }
+}
+
+fn safe(readers: Vec<ReaderSurvey>) -> Result<i64, NoSafeValue> {
+    topic(readers).safe_retention_ms(&ReadersPolicy::default(), 6 * MINUTE)
+}
+
+fn kinds(topic: TopicSurvey) -> Vec<(FindingKind, i64)> {
+    let findings = survey(topic).findings("");
+    findings
+        .iter()
+        .map(|finding| (finding.kind, finding.bytes))
+        .collect()
+}
+
+#[test]
+fn the_safe_value_covers_the_slowest_counted_reader_and_is_round() {
+    assert_eq!(safe(vec![group("a", 100, 0)]), Ok(15 * MINUTE));
+    assert_eq!(
+        safe(vec![group("a", 90, DAY), group("b", 70, 3 * DAY)]),
+        Ok(73 * HOUR)
+    );
+    assert_eq!(safe(vec![group("a", 90, DAY - 11 * MINUTE)]), Ok(DAY));
+    assert_eq!(safe(vec![group("a", 90, DAY - 10 * MINUTE)]), Ok(25 * HOUR));
+    let ignored = ReaderSurvey {
+        ignored: Some(String::new()),
+        ..group("b", 0, 10 * DAY)
+    };
+    assert_eq!(safe(vec![group("a", 90, DAY), ignored.clone()]), Ok(25 * HOUR));
+    assert_eq!(safe(vec![ignored]), Err(NoSafeValue::NoReaders));
+}
+
+#[test]
+fn no_value_is_recommended_on_an_unknown_figure() {
+    let mut reader = group("a", 90, DAY);
+    reader.positions[0]
+        .unknown
+        .push(UnknownCause::NextRecord("denied".to_owned()));
+    assert_eq!(
+        safe(vec![reader]).unwrap_err().to_string(),
+        "group a, partition 0: the age of the next record is unknown: denied"
+    );
+}
+
+#[test]
+fn only_whole_segments_count_as_saving() {
+    let partition = topic(Vec::new()).partitions.remove(0);
+    assert_eq!(partition.estimated_saving(90, 1 << 30, 7 * DAY), Some(210_000));
+    assert_eq!(partition.estimated_saving(90, 20_000, 7 * DAY), Some(240_000));
+    assert_eq!(partition.estimated_saving(90, 1 << 30, i64::MAX), Some(0));
+    assert_eq!(partition.estimated_saving(100, 1 << 30, i64::MAX), Some(300_000));
+}
+
+#[test]
+fn each_finding_has_its_cause_and_the_most_bytes_come_first() {
+    assert_eq!(kinds(topic(Vec::new())), [(FindingKind::NoReaders, 300_000)]);
+    assert_eq!(kinds(topic(vec![group("a", 99, MINUTE)])), []);
+    let mut read = topic(vec![group("a", 90, DAY), group("b", 20, 8 * DAY)]);
+    (read.lowest_safe_ms, read.saving_bytes) = (Ok(193 * HOUR), Some(60_000));
+    let expected = [
+        (FindingKind::AbandonedGroup, 240_000),
+        (FindingKind::ReadByAll, 60_000),
+        (FindingKind::StoppedGroup, 30_000),
+    ];
+    assert_eq!(kinds(read.clone()), expected);
+    let incomplete = Survey {
+        incomplete: vec!["denied".to_owned()],
+        ..survey(read)
+    };
+    assert_eq!(incomplete.findings(""), []);
+
+    let mut overdue = topic(vec![group("a", 100, 0)]);
+    overdue.limits = Some(RetentionLimits::of("delete", 4 * DAY, -1));
+    assert_eq!(kinds(overdue), [(FindingKind::PastRetention, 180_000)]);
+    let mut idle = topic(vec![group("a", 100, 0)]);
+    (idle.partitions[0].oldest_ms, idle.partitions[0].newest_ms) =
+        (Some(NOW - 40 * DAY), Some(NOW - 30 * DAY));
+    assert_eq!(kinds(idle), [(FindingKind::NoWrites, 300_000)]);
+}
+
+#[test]
+fn the_size_limit_counts_at_the_rate_of_arrivals() {
+    let after = |headroom_bytes, arrived| {
+        let mut position = group("a", 90, DAY).positions.remove(0);
+        position.headroom_bytes = Some(headroom_bytes);
+        position.limit_by_arrivals(arrived, 1_000);
+        position.headroom_ms
+    };
+    assert_eq!(after(6_000, 100), Some(MINUTE));
+    assert_eq!(after(6_000, 0), Some(29 * DAY));
+    assert_eq!(after(0, 0), Some(0));
+}
+
+/// The losses after each survey, which has a position, a log start and the age of the next record.
+fn losses(surveys: &[(i64, i64, i64)]) -> Vec<(i64, i64, bool)> {
+    let mut tracker = LossTracker::default();
+    let found = surveys.iter().flat_map(|&(position, log_start, behind_ms)| {
+        let mut topic = topic(vec![group("a", position, behind_ms)]);
+        topic.partitions[0].offsets = Ok(OffsetSpan {
+            log_start,
+            high_watermark: 100,
+        });
+        tracker.observe(&survey(topic))
+    });
+    found
+        .map(|loss| (loss.offsets.start, loss.offsets.end, loss.certain))
+        .collect()
+}
+
+#[test]
+fn each_lost_record_is_reported_once_also_from_before_the_first_survey() {
+    let surveys = [
+        (5, 10, 0),
+        (5, 12, 0),
+        (5, 12, 0),
+        (15, 12, 0),
+        (15, 18, 0),
+        (0, 0, 0),
+        (1, 4, 0),
+    ];
+    assert_eq!(
+        losses(&surveys),
+        [(5, 10, true), (10, 12, true), (15, 18, true), (1, 4, true)]
+    );
+}
+
+#[test]
+fn a_reader_that_passed_expired_records_between_two_surveys_may_have_lost_them() {
+    assert_eq!(
+        losses(&[(3, 0, 31 * DAY), (100, 9, 0), (100, 9, 0)]),
+        [(3, 9, false)]
+    );
+    assert_eq!(
+        losses(&[(3, 0, DAY), (100, 9, 0)]),
+        [],
+        "a client deleted what it had read"
+    );
+}

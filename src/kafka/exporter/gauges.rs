@@ -1,0 +1,140 @@
+//! The gauges of topics and their readers. A figure that is unknown has no series.
+#![allow(clippy::cast_precision_loss, reason = "a gauge: its first 15 digits do")]
+use tidemark_core::survey::{PositionSurvey, RetentionLimits, Survey, TopicSurvey};
+use tidemark_core::telemetry::metrics::reader_label;
+use tidemark_core::telemetry::series::{Labels, Series};
+
+/// A figure of a reader on a partition; `None` where it is unknown.
+type ReaderFigure = fn(&TopicSurvey, &PositionSurvey) -> Option<f64>;
+/// A figure of a topic; `None` where it is unknown, or there is none.
+type TopicFigure = fn(&TopicSurvey) -> Option<f64>;
+
+const READER_GAUGES: [(&str, &str, ReaderFigure); 4] = [
+    (
+        "tidemark_reader_lag_records",
+        "Records that a reader has not read",
+        |_, one| Some(one.lag? as f64),
+    ),
+    (
+        "tidemark_reader_behind_seconds",
+        "Age of the next record that a reader reads",
+        |_, one| match one.lag {
+            Some(0) => Some(0.0),
+            _ => one.behind_ms.map(seconds),
+        },
+    ),
+    (
+        "tidemark_reader_headroom_seconds",
+        "How long a reader may stop before retention.ms, or retention.bytes at the present rate, deletes its next record",
+        |topic, one| match one.headroom_ms {
+            Some(left_ms) => Some(seconds(left_ms)),
+            None if one.is_headroom_unknown() => {
+                (topic.limits? == RetentionLimits::default()).then_some(f64::INFINITY)
+            }
+            None => Some(f64::INFINITY),
+        },
+    ),
+    (
+        "tidemark_reader_headroom_bytes",
+        "Bytes that may arrive before retention.bytes deletes the next record of a reader, estimated",
+        |topic, one| match one.headroom_bytes {
+            Some(left) => Some(left as f64),
+            None if one.is_headroom_unknown() => topic.limits?.size_bytes.is_none().then_some(f64::INFINITY),
+            None => Some(f64::INFINITY),
+        },
+    ),
+];
+
+const TOPIC_GAUGES: [(&str, &str, TopicFigure); 4] = [
+    (
+        "tidemark_topic_size_bytes",
+        "Bytes of all replicas of a topic",
+        |topic| Some(topic.size_bytes()? as f64),
+    ),
+    (
+        "tidemark_retention_limit_seconds",
+        "The retention.ms in force; absent where there is no limit",
+        |topic| topic.limits?.age_ms.map(seconds),
+    ),
+    (
+        "tidemark_retention_limit_bytes",
+        "The retention.bytes in force; absent where there is no limit",
+        |topic| Some(topic.limits?.size_bytes? as f64),
+    ),
+    (
+        "tidemark_lowest_safe_retention_seconds",
+        "The lowest retention.ms that the guard accepts, rounded up; absent where none is known",
+        |topic| topic.lowest_safe_ms.as_ref().ok().copied().map(seconds),
+    ),
+];
+
+fn seconds(ms: i64) -> f64 {
+    ms as f64 / 1000.0
+}
+
+/// The gauges of the surveys of several clusters.
+#[derive(Debug)]
+pub struct SurveyGauges {
+    readers: [Series<f64>; 4],
+    unknown: Series<f64>,
+    topics: [Series<f64>; 4],
+}
+
+impl Default for SurveyGauges {
+    fn default() -> Self {
+        Self {
+            readers: READER_GAUGES.map(|(name, help, _)| Series::new(name, help)),
+            unknown: Series::new(
+                "tidemark_reader_unknown",
+                "1 for each cause by which a figure of a reader is unknown",
+            ),
+            topics: TOPIC_GAUGES.map(|(name, help, _)| Series::new(name, help)),
+        }
+    }
+}
+
+impl SurveyGauges {
+    /// Adds the series of one cluster, those closest to a loss first: there may be more than fit.
+    pub fn add(&mut self, cluster: &str, survey: &Survey) {
+        let labels =
+            |topic: &TopicSurvey| vec![("cluster", cluster.to_owned()), ("topic", topic.name.clone())];
+        let mut topics: Vec<&TopicSurvey> = survey.topics.iter().collect();
+        topics.sort_by_cached_key(|topic| topic.urgency());
+        let mut positions = Vec::new();
+        for topic in topics {
+            for (series, (.., figure)) in self.topics.iter_mut().zip(TOPIC_GAUGES) {
+                if let Some(value) = figure(topic) {
+                    series.push(labels(topic), value);
+                }
+            }
+            for reader in topic.counted() {
+                positions.extend(reader.positions.iter().map(|position| (topic, reader, position)));
+            }
+        }
+        positions.sort_by_cached_key(|(.., position)| position.urgency());
+        for (topic, reader, position) in positions {
+            let mut labels: Labels = labels(topic);
+            labels.extend([
+                ("partition", position.partition.to_string()),
+                ("reader", reader_label(&reader.name).to_string()),
+                ("kind", reader.kind.label().to_owned()),
+            ]);
+            for (series, (.., figure)) in self.readers.iter_mut().zip(READER_GAUGES) {
+                if let Some(value) = figure(topic, position) {
+                    series.push(labels.clone(), value);
+                }
+            }
+            for cause in &position.unknown {
+                self.unknown.push(
+                    [&labels[..], &[("cause", cause.label().to_owned())]].concat(),
+                    1.0,
+                );
+            }
+        }
+    }
+
+    /// All of them.
+    pub fn all(self) -> impl Iterator<Item = Series<f64>> {
+        self.readers.into_iter().chain([self.unknown]).chain(self.topics)
+    }
+}

@@ -1,0 +1,187 @@
+//! The lowest safe `retention.ms` of each topic, and what it would free.
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures::StreamExt as _;
+use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReadersPolicy};
+use tidemark_core::survey::{NoSafeValue, PartitionSurvey, Survey, TopicSurvey};
+
+use super::limits::{EffectiveRetention, TopicLimits};
+use crate::client::{Answers, ClusterClient, ListedOffset, OffsetAt, TopicPartition};
+use crate::observe::state::ClusterState;
+
+/// Topics that the guard checks at a time.
+const MAX_CONCURRENT_CHECKS: usize = 8;
+
+/// The value that the next records of the readers prove.
+pub fn lowest_safe_ms(
+    state: &ClusterState,
+    topic: &TopicSurvey,
+    settings: &EffectiveRetention,
+    policy: &ReadersPolicy,
+) -> Result<i64, NoSafeValue> {
+    if !state.groups.incomplete.is_empty() {
+        return Err(NoSafeValue::IncompleteReaders);
+    }
+    if !settings.deletes {
+        return Err(NoSafeValue::OnlyCompacted);
+    }
+    let lowest_ms = topic.safe_retention_ms(policy, policy.headroom_ms.unwrap_or(settings.headroom_ms))?;
+    let metadata = state
+        .topics
+        .get(topic.name.as_str())
+        .and_then(|metadata| metadata.as_ref().ok());
+    let is_up = |id: &i32| state.cluster.brokers.iter().any(|broker| broker.id == *id);
+    if let Some(down) = metadata.and_then(|metadata| metadata.brokers().into_iter().find(|id| !is_up(id))) {
+        return Err(NoSafeValue::Unknown(format!(
+            "broker {down} holds a replica and is down"
+        )));
+    }
+    Ok(lowest_ms.max(settings.local_age_ms))
+}
+
+/// Whether the guard needs more than the next records: compaction or the size limit may delete those, and leave
+/// older ones behind them to the time limit.
+pub fn needs_check(topic: &TopicSurvey, settings: &EffectiveRetention) -> bool {
+    let is_near_limit = settings.limits.size_bytes.is_some_and(|limit| {
+        let mut partitions = topic.partitions.iter();
+        settings.tiered
+            || partitions.any(|one| {
+                one.total_bytes
+                    .and(one.size_bytes)
+                    .is_none_or(|size| size > limit / 2)
+            })
+    });
+    let is_behind = topic.counted().any(|reader| reader.unread() > 0);
+    let may_fill = topic.counted().flat_map(|reader| &reader.positions).any(|one| {
+        let by_age_ms = settings
+            .limits
+            .age_ms
+            .zip(one.behind_ms)
+            .map(|(limit, age)| limit.saturating_sub(age).max(0));
+        one.headroom_ms != by_age_ms
+            && one
+                .headroom_ms
+                .is_some_and(|left_ms| left_ms < 4 * settings.headroom_ms)
+    });
+    topic.lowering_ms().is_some() && is_behind && (settings.compacted || is_near_limit || may_fill)
+}
+
+/// Asks the guard about each of these values, and returns why it blocks those that it does.
+pub async fn blocked(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    proposals: Vec<(Arc<str>, i64, ReadersPolicy)>,
+    now_ms: i64,
+) -> BTreeMap<Arc<str>, String> {
+    let checks = futures::stream::iter(proposals).map(|(topic, lowest_ms, policy)| async move {
+        let desired = DesiredTopic {
+            config: [("retention.ms".to_owned(), lowest_ms.to_string())].into(),
+            readers: ReadersPolicy {
+                on_loss: OnLoss::Refuse,
+                ..policy
+            },
+            ..DesiredTopic::default()
+        };
+        match crate::plan(client, state, &topic, &desired, now_ms).await {
+            Ok(verdict) if verdict.verdict == Outcome::Refused => Some((topic, verdict.message)),
+            Ok(_) => None,
+            Err(error) => Some((topic, error.to_string())),
+        }
+    });
+    let checked: Vec<_> = checks.buffer_unordered(MAX_CONCURRENT_CHECKS).collect().await;
+    checked.into_iter().flatten().collect()
+}
+
+/// Adds the timestamps at both ends of each log, and the saving of each topic: three requests a broker.
+pub async fn add_savings(client: &impl ClusterClient, survey: &mut Survey, limits: &TopicLimits) {
+    let stamp = |listed: Option<Result<Option<ListedOffset>, _>>| listed?.ok()??.timestamp_ms;
+    let mut oldest = listed(client, survey, |_| Some(OffsetAt::Time(0))).await;
+    each_partition(survey, |key, partition| {
+        partition.oldest_ms = stamp(oldest.remove(&key))
+    });
+    let mut newest = listed(client, survey, |_| Some(OffsetAt::MaxTimestamp)).await;
+    each_partition(survey, |key, partition| {
+        partition.newest_ms = stamp(newest.remove(&key))
+    });
+    let now_ms = survey.at_ms;
+    let cut_off_ms = |topic: &TopicSurvey| Some(now_ms.saturating_sub(topic.lowering_ms()?).max(0));
+    let first_kept = listed(client, survey, |topic| cut_off_ms(topic).map(OffsetAt::Time)).await;
+    for topic in survey
+        .topics
+        .iter_mut()
+        .filter(|topic| topic.lowest_safe_ms.is_ok())
+    {
+        let (Some(cut_off_ms), Ok(settings)) = (cut_off_ms(topic), limits.get(&topic.name)) else {
+            topic.saving_bytes = Some(0);
+            continue;
+        };
+        let name: Arc<str> = Arc::from(topic.name.as_str());
+        let mut filled = topic.partitions.iter().filter(|partition| !partition.is_empty());
+        topic.saving_bytes = filled.try_fold(0_i64, |sum, partition| {
+            let key = TopicPartition {
+                topic: Arc::clone(&name),
+                partition: partition.partition,
+            };
+            let first_kept = match first_kept.get(&key)?.as_ref().ok()? {
+                Some(listed) => listed.offset,
+                // Kafka finds none as well where a client has deleted the young records of a segment.
+                None if partition
+                    .newest_ms
+                    .is_some_and(|newest_ms| newest_ms >= cut_off_ms) =>
+                {
+                    return Some(sum);
+                }
+                None => i64::MAX,
+            };
+            let saving =
+                partition.estimated_saving(first_kept, settings.segment_bytes, settings.segment_ms)?;
+            Some(sum.saturating_add(saving))
+        });
+    }
+}
+
+/// One offset of each partition that holds records.
+async fn listed(
+    client: &impl ClusterClient,
+    survey: &Survey,
+    at: impl Fn(&TopicSurvey) -> Option<OffsetAt>,
+) -> Answers<TopicPartition, Option<ListedOffset>> {
+    let mut asked = BTreeMap::new();
+    for topic in &survey.topics {
+        let Some(at) = at(topic) else { continue };
+        let name: Arc<str> = Arc::from(topic.name.as_str());
+        for partition in topic
+            .partitions
+            .iter()
+            .filter(|one| one.offsets.is_ok() && !one.is_empty())
+        {
+            asked.insert(
+                TopicPartition {
+                    topic: Arc::clone(&name),
+                    partition: partition.partition,
+                },
+                at,
+            );
+        }
+    }
+    if asked.is_empty() {
+        return Answers::new();
+    }
+    client.list_offsets(&asked).await
+}
+
+fn each_partition(survey: &mut Survey, mut visit: impl FnMut(TopicPartition, &mut PartitionSurvey)) {
+    for topic in &mut survey.topics {
+        let name: Arc<str> = Arc::from(topic.name.as_str());
+        for partition in &mut topic.partitions {
+            visit(
+                TopicPartition {
+                    topic: Arc::clone(&name),
+                    partition: partition.partition,
+                },
+                partition,
+            );
+        }
+    }
+}

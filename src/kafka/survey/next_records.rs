@@ -1,0 +1,331 @@
+//! The timestamps of the records that readers read next. They do not change, so each is fetched once.
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::StreamExt;
+use tidemark_log::record::batch::batches;
+
+use super::SurveyProgress;
+use crate::check::bounds::Unread;
+use crate::check::unread::unread;
+use crate::client::{ClusterClient, ClusterError, TopicPartition};
+
+/// Bytes that are fetched from each position at first: a batch of Java's default `batch.size` fits.
+const PEEK_BYTES: i32 = 17 << 10;
+/// Partitions of one batched fetch, whose responses are in memory together.
+const MAX_BATCHED: usize = 480;
+/// Positions with a larger batch that are fetched from at a time, each on its own.
+const MAX_CONCURRENT_FETCHES: usize = 8;
+
+/// What a fetch from a position found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NextRecord {
+    /// No data record below this high watermark: transaction markers only.
+    NothingBelow(i64),
+    /// A data record.
+    Stamped {
+        /// The largest timestamp of its batch, ms; negative where it has none.
+        at_ms: i64,
+        /// Offsets from the position on that were seen to hold no record: markers, and gaps of compaction.
+        gaps: i64,
+    },
+}
+
+/// A position on a partition with its high watermark.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnreadFrom {
+    /// The partition.
+    pub partition: TopicPartition,
+    /// The next offset.
+    pub offset: i64,
+    /// The high watermark.
+    pub high_watermark: i64,
+}
+
+/// What was fetched, by partition and offset.
+#[derive(Debug, Default)]
+pub struct NextRecords {
+    known: BTreeMap<TopicPartition, BTreeMap<i64, NextRecord>>,
+    /// Why the last fetch from a partition failed.
+    pub failures: BTreeMap<TopicPartition, ClusterError>,
+}
+
+impl NextRecords {
+    /// The record at a position. Where that was not fetched, one further to the front stands for it:
+    /// producers stamp in order for the most part, so the record is hardly older than it seems.
+    pub fn get(&self, from: &UnreadFrom) -> Option<NextRecord> {
+        Some(match self.known(from)? {
+            (at, NextRecord::Stamped { at_ms, .. }) if at != from.offset => {
+                NextRecord::Stamped { at_ms, gaps: 0 }
+            }
+            (_, record) => record,
+        })
+    }
+
+    /// Forgets what it knows of a topic.
+    pub fn forget(&mut self, topic: &str) {
+        self.known.retain(|partition, _| *partition.topic != *topic);
+    }
+
+    fn known(&self, from: &UnreadFrom) -> Option<(i64, NextRecord)> {
+        let (at, record) = self
+            .known
+            .get(&from.partition)?
+            .range(..=from.offset)
+            .next_back()?;
+        let is_outdated = matches!(record, NextRecord::NothingBelow(end) if *end < from.high_watermark);
+        (!is_outdated).then_some((*at, *record))
+    }
+
+    /// Fetches what is not known of these positions, `limit` of them at most: first where nothing is known,
+    /// then where the record that stands for the next one is oldest, last where a fetch has failed. Forgets all
+    /// others.
+    pub async fn fetch(
+        &mut self,
+        client: &impl ClusterClient,
+        wanted: &[UnreadFrom],
+        limit: usize,
+        progress: &SurveyProgress,
+    ) {
+        self.keep(wanted);
+        let mut listed = BTreeSet::new();
+        let mut missing: Vec<&UnreadFrom> = wanted.iter().filter(|from| !self.is_known(from)).collect();
+        missing.retain(|from| listed.insert((&from.partition, from.offset)));
+        missing
+            .sort_by_cached_key(|from| (self.failures.contains_key(&from.partition), self.assumed_ms(from)));
+        missing.truncate(limit);
+        for from in &missing {
+            self.failures.remove(&from.partition);
+        }
+        let (total, mut done) = (missing.len(), 0);
+        for batch in in_batches(missing) {
+            progress.set(format!(
+                "reading the next record of each reader: {done} of {total}"
+            ));
+            self.fetch_batch(client, &batch).await;
+            done += batch.len();
+        }
+    }
+
+    async fn fetch_batch(&mut self, client: &impl ClusterClient, batch: &[&UnreadFrom]) {
+        let offsets = batch
+            .iter()
+            .map(|from| (from.partition.clone(), from.offset))
+            .collect();
+        let mut responses = client.fetch_each(&offsets, PEEK_BYTES).await;
+        let mut larger = Vec::new();
+        for from in batch {
+            match responses.remove(&from.partition).transpose() {
+                Ok(fetched) => match fetched.and_then(|fetched| first_record(&fetched.batches, from)) {
+                    Some(record) => self.insert(from, record),
+                    None => larger.push((*from).clone()),
+                },
+                Err(error) => _ = self.failures.insert(from.partition.clone(), error),
+            }
+        }
+        let fetches = futures::stream::iter(larger).map(|from: UnreadFrom| async move {
+            let found = unread(client, &from.partition, from.offset, from.high_watermark, None).await;
+            (from, found)
+        });
+        let mut fetches = std::pin::pin!(fetches.buffer_unordered(MAX_CONCURRENT_FETCHES));
+        while let Some((from, found)) = fetches.next().await {
+            match found {
+                Ok(Some(Unread::Data { max_timestamp, .. })) => {
+                    self.insert(
+                        &from,
+                        NextRecord::Stamped {
+                            at_ms: max_timestamp,
+                            gaps: 0,
+                        },
+                    );
+                }
+                Ok(Some(Unread::Nothing)) => {
+                    self.insert(&from, NextRecord::NothingBelow(from.high_watermark))
+                }
+                Ok(None) => {}
+                Err(error) => _ = self.failures.insert(from.partition, error),
+            }
+        }
+    }
+
+    fn insert(&mut self, from: &UnreadFrom, record: NextRecord) {
+        self.known
+            .entry(from.partition.clone())
+            .or_default()
+            .insert(from.offset, record);
+    }
+
+    fn is_known(&self, from: &UnreadFrom) -> bool {
+        let known = self.known(from);
+        known.is_some_and(|(at, record)| at == from.offset || matches!(record, NextRecord::NothingBelow(_)))
+    }
+
+    fn assumed_ms(&self, from: &UnreadFrom) -> i64 {
+        match self.get(from) {
+            Some(NextRecord::Stamped { at_ms, .. }) => at_ms,
+            Some(NextRecord::NothingBelow(_)) | None => i64::MIN,
+        }
+    }
+
+    /// Keeps the entries that apply to a wanted position.
+    fn keep(&mut self, wanted: &[UnreadFrom]) {
+        let (known, mut failures) = (
+            std::mem::take(&mut self.known),
+            std::mem::take(&mut self.failures),
+        );
+        for from in wanted {
+            let of_partition = known.get(&from.partition);
+            if let Some((offset, record)) =
+                of_partition.and_then(|known| known.range(..=from.offset).next_back())
+            {
+                self.known
+                    .entry(from.partition.clone())
+                    .or_default()
+                    .insert(*offset, *record);
+            }
+            if let Some((partition, error)) = failures
+                .remove_entry(&from.partition)
+                .filter(|_| !self.is_known(from))
+            {
+                self.failures.insert(partition, error);
+            }
+        }
+    }
+}
+
+/// The positions in batches that name no partition twice, as a fetch requires.
+fn in_batches(positions: Vec<&UnreadFrom>) -> Vec<Vec<&UnreadFrom>> {
+    let mut rounds: Vec<Vec<&UnreadFrom>> = Vec::new();
+    let mut counts: BTreeMap<&TopicPartition, usize> = BTreeMap::new();
+    for from in positions {
+        let round = counts.entry(&from.partition).or_default();
+        if *round == rounds.len() {
+            rounds.push(Vec::new());
+        }
+        rounds[*round].push(from);
+        *round += 1;
+    }
+    rounds
+        .iter()
+        .flat_map(|round| round.chunks(MAX_BATCHED))
+        .map(<[_]>::to_vec)
+        .collect()
+}
+
+/// The next record by the batches that a fetch from a position brought; `None` where they end before it.
+fn first_record(fetched: &[u8], from: &UnreadFrom) -> Option<NextRecord> {
+    let (mut at_ms, mut gaps, mut offset) = (None, 0_i64, from.offset);
+    for batch in batches(fetched).map_while(Result::ok) {
+        let (header, end) = (&batch.header, batch.header.next_offset());
+        if end <= offset {
+            continue;
+        }
+        let records = if header.is_control() {
+            0
+        } else {
+            i64::from(header.record_count).max(0)
+        };
+        gaps = gaps.saturating_add(end.saturating_sub(offset).saturating_sub(records).max(0));
+        at_ms = at_ms.or((!header.is_control()).then_some(header.max_timestamp));
+        offset = end;
+        if offset >= from.high_watermark {
+            break;
+        }
+    }
+    match at_ms {
+        Some(at_ms) => Some(NextRecord::Stamped { at_ms, gaps }),
+        None => (offset >= from.high_watermark).then_some(NextRecord::NothingBelow(from.high_watermark)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::Ordering;
+
+    use super::*;
+    use crate::fake_client::{FakeClient, orders};
+
+    fn from(offset: i64) -> UnreadFrom {
+        UnreadFrom {
+            partition: orders(),
+            offset,
+            high_watermark: 10,
+        }
+    }
+
+    #[tokio::test]
+    async fn a_position_is_fetched_from_once() {
+        let client = FakeClient::new((0..10).collect(), Vec::new());
+        let mut known = NextRecords::default();
+        known
+            .fetch(
+                &client,
+                &[from(2), from(5), from(5)],
+                10,
+                &SurveyProgress::default(),
+            )
+            .await;
+        assert_eq!(client.fetches.swap(0, Ordering::SeqCst), 2);
+        assert_eq!(
+            known.get(&from(5)),
+            Some(NextRecord::Stamped { at_ms: 5, gaps: 0 })
+        );
+        known
+            .fetch(&client, &[from(2), from(5)], 10, &SurveyProgress::default())
+            .await;
+        assert_eq!(client.fetches.load(Ordering::SeqCst), 0);
+        assert_eq!(known.get(&from(1)), None);
+    }
+
+    #[tokio::test]
+    async fn an_earlier_record_stands_for_one_that_was_not_fetched() {
+        let client = FakeClient::new((0..10).collect(), Vec::new());
+        let mut known = NextRecords::default();
+        known
+            .fetch(&client, &[from(2), from(5)], 10, &SurveyProgress::default())
+            .await;
+        known
+            .fetch(&client, &[from(3), from(7)], 1, &SurveyProgress::default())
+            .await;
+        assert_eq!(
+            known.get(&from(3)),
+            Some(NextRecord::Stamped { at_ms: 3, gaps: 0 }),
+            "the oldest first"
+        );
+        assert_eq!(
+            known.get(&from(7)),
+            Some(NextRecord::Stamped { at_ms: 5, gaps: 0 })
+        );
+    }
+
+    #[tokio::test]
+    async fn markers_are_read_again_once_the_log_has_grown() {
+        let mut client = FakeClient::new(vec![-1; 10], Vec::new());
+        let mut known = NextRecords::default();
+        known
+            .fetch(&client, &[from(9)], 1, &SurveyProgress::default())
+            .await;
+        assert_eq!(known.get(&from(9)), Some(NextRecord::NothingBelow(10)));
+        client.timestamps.push(-1);
+        let grown = UnreadFrom {
+            high_watermark: 11,
+            ..from(9)
+        };
+        known
+            .fetch(&client, &[grown], 1, &SurveyProgress::default())
+            .await;
+        assert_eq!(client.fetches.load(Ordering::SeqCst), 2);
+    }
+
+    #[tokio::test]
+    async fn markers_between_records_are_gaps() {
+        let client = FakeClient::new(vec![0, 1, -1, 3, 4, -1, 6, 7, 8, -1], Vec::new());
+        let mut known = NextRecords::default();
+        known
+            .fetch(&client, &[from(2)], 1, &SurveyProgress::default())
+            .await;
+        assert_eq!(
+            known.get(&from(2)),
+            Some(NextRecord::Stamped { at_ms: 3, gaps: 3 })
+        );
+    }
+}

@@ -1,0 +1,155 @@
+//! Partitions and readers of a topic, by one poll alone.
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::retention::{CountedPosition, CountedReader, Role, counted_readers};
+use tidemark_core::survey::{
+    NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, Survey, TopicSurvey, UnknownCause,
+};
+
+use crate::client::{ClusterClient, TopicPartition};
+use crate::observe::state::ClusterState;
+
+/// A topic with offsets and positions. Its lags are spans of offsets so far.
+pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> TopicSurvey {
+    let mut topic = TopicSurvey::new(name);
+    let metadata = match state.topics.get(name) {
+        Some(Ok(metadata)) => metadata,
+        Some(Err(error)) => {
+            topic.lowest_safe_ms = Err(NoSafeValue::Unknown(error.to_string()));
+            return topic;
+        }
+        None => return topic,
+    };
+    topic.internal = metadata.internal;
+    topic.replicas = metadata
+        .partitions
+        .values()
+        .map(|one| one.replicas.len())
+        .max()
+        .unwrap_or(0);
+    let partitions = metadata.partitions.iter().map(|(number, partition)| {
+        let key = TopicPartition {
+            topic: Arc::clone(name),
+            partition: *number,
+        };
+        let offsets = match state.logs.get(&key) {
+            Some(Ok(log)) => Ok(OffsetSpan {
+                log_start: log.log_start,
+                high_watermark: log.high_watermark,
+            }),
+            Some(Err(error)) => Err(error.to_string()),
+            None => Err("it was created during the poll".to_owned()),
+        };
+        PartitionSurvey {
+            leader: partition.leader.as_ref().ok().copied(),
+            ..PartitionSurvey::new(*number, offsets)
+        }
+    });
+    topic.partitions = partitions.collect();
+    let nobody_ignored = ReadersPolicy {
+        ignored: Vec::new(),
+        ..policy.clone()
+    };
+    let readers = counted_readers(state.readers(name), &nobody_ignored)
+        .into_iter()
+        .map(|counted| {
+            let reader = &counted.reader;
+            let ignored = match Role::of(reader, policy) {
+                Role::Ignored(pattern) => policy.ignored.get(pattern),
+                Role::Required | Role::Counted => None,
+            };
+            ReaderSurvey {
+                kind: reader.kind,
+                name: reader.name.to_string(),
+                live: reader
+                    .kind
+                    .is_group()
+                    .then(|| state.groups.is_live(&reader.name).unwrap_or(false)),
+                ignored: ignored.map(|ignored| ignored.reason.clone()),
+                positions: topic
+                    .partitions
+                    .iter()
+                    .filter_map(|partition| position(&counted, partition))
+                    .collect(),
+            }
+        });
+    topic.readers = readers.collect();
+    topic
+}
+
+/// The reader on one partition; `None` where it does not read it.
+fn position(reader: &CountedReader, partition: &PartitionSurvey) -> Option<PositionSurvey> {
+    let mut found = PositionSurvey {
+        partition: partition.partition,
+        ..PositionSurvey::default()
+    };
+    let offsets = match &partition.offsets {
+        Ok(offsets) => *offsets,
+        Err(why) => {
+            if let CountedPosition::At(offset) = reader.counted_position(partition.partition, i64::MAX)? {
+                found.position = Some(offset);
+            }
+            found.unknown.push(UnknownCause::Offsets(why.clone()));
+            return Some(found);
+        }
+    };
+    match reader.counted_position(partition.partition, offsets.high_watermark)? {
+        CountedPosition::At(offset) => found.move_to(offset, offsets),
+        CountedPosition::FromStart if reader.reader.kind == ReaderKind::Declared => {
+            found.move_to(offsets.log_start, offsets);
+        }
+        CountedPosition::FromStart if offsets.count() == 0 => found.lag = Some(0),
+        CountedPosition::FromStart => {
+            found.unread = offsets.count();
+            found.unknown.push(UnknownCause::NoCommit);
+        }
+        CountedPosition::Unknown(unknown) => {
+            found.unread = offsets.count();
+            found.unknown.push(UnknownCause::Position(unknown.to_string()));
+        }
+    }
+    Some(found)
+}
+
+/// Reads the offsets of groups below a log start once more. A poll reads positions before logs, so a group that
+/// commits and then deletes what it has read, as Kafka Streams does, may only seem to have lost records.
+pub async fn confirm_losses(client: &impl ClusterClient, survey: &mut Survey) {
+    let is_doubted = |reader: &ReaderSurvey| {
+        reader.kind == ReaderKind::Group && reader.live == Some(true) && reader.lost() > 0
+    };
+    let readers = survey.topics.iter().flat_map(|topic| &topic.readers);
+    let doubted = readers
+        .filter(|reader| is_doubted(reader))
+        .map(|reader| Arc::from(reader.name.as_str()));
+    let doubted: BTreeSet<Arc<str>> = doubted.collect();
+    if doubted.is_empty() {
+        return;
+    }
+    let committed = client.committed_offsets(&doubted).await.into_iter();
+    let committed: BTreeMap<_, _> = committed
+        .filter_map(|(group, found)| Some((group, found.ok()?)))
+        .collect();
+    for topic in &mut survey.topics {
+        let name: Arc<str> = Arc::from(topic.name.as_str());
+        for reader in topic.readers.iter_mut().filter(|reader| is_doubted(reader)) {
+            let Some(committed) = committed.get(reader.name.as_str()) else {
+                continue;
+            };
+            for one in reader.positions.iter_mut().filter(|one| one.lost > 0) {
+                let key = TopicPartition {
+                    topic: Arc::clone(&name),
+                    partition: one.partition,
+                };
+                let log = topic.partitions.iter().find(|log| log.partition == one.partition);
+                if let (Some(Ok(Some(offset))), Some(Ok(offsets))) =
+                    (committed.get(&key), log.map(|log| &log.offsets))
+                    && Some(*offset) > one.position
+                {
+                    one.move_to(offsets.high_watermark.min(*offset), *offsets);
+                }
+            }
+        }
+    }
+}
