@@ -15,6 +15,7 @@ pub mod retention;
 pub mod settings;
 pub mod spec_rules;
 pub mod suggestions;
+pub mod survey;
 pub mod telemetry;
 pub mod units;
 

@@ -10,6 +10,7 @@ pub mod exporter;
 pub mod fake_client;
 pub mod observe;
 pub mod planned;
+pub mod survey;
 
 pub use apply::rollback::lost_since;
 pub use check::bounds::{
@@ -22,10 +23,10 @@ pub use check::plan::{CheckedChange, can_clamp, check, plan};
 pub use check::settings::{CHECK_INTERVAL, DECIDING_KEYS, DELETING_KEYS, LIMIT_KEYS};
 pub use check::support::{as_applied, check_support, partition_decrease};
 pub use exporter::lag::{LagPoller, Lags, ReaderLag};
-pub use exporter::limits::Lowered;
 pub use observe::assumptions::{Assumption, assumptions, foreign_key};
 pub use observe::declared::DeclaredByTopic;
 pub use observe::groups::{ClusterGroups, ReadersIncomplete};
 pub use observe::memory::LogMemory;
 pub use observe::state::{ClusterState, LogOffsets};
 pub use observe::verdict_counts::VerdictCounts;
+pub use survey::limits::Lowered;
