@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use tidemark_core::keys::ConfigType;
+use tidemark_core::newtypes::TopicRef;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::metrics::Metrics;
 pub use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource, ConfigSource, NewTopic};
@@ -13,7 +14,7 @@ use uuid::Uuid;
 
 use crate::api_error::ApiError;
 use crate::authorization::Authorizer;
-use crate::group_coordinator::GroupCoordinator;
+use crate::group_coordinator::{ClientIdentity, GroupCoordinator};
 use crate::partition::Partition;
 
 /// A topic; replaced as a whole when partitions are added.
@@ -193,6 +194,12 @@ pub trait Broker: Send + Sync + 'static {
         partition: i32,
         offset: i64,
     ) -> impl Future<Output = Result<i64, ApiError>> + Send;
+
+    /// Reports a request that was answered with POLICY_VIOLATION. `DeleteRecords`, and `DeleteTopics` before
+    /// version 5, have no field that could carry `message` to the client.
+    fn report_blocked(&self, client: &ClientIdentity, api: &str, topic: TopicRef<'_>, message: &str) {
+        let _ = (client, api, topic, message);
+    }
 
     /// A producer id no one was given before.
     fn next_producer_id(&self) -> impl Future<Output = Result<i64, ApiError>> + Send;

@@ -131,6 +131,8 @@ reasons! {
     PartitionDecrease => Stalled, Error;
     /// The pause annotation is set.
     Paused => Settled, Info;
+    /// The engine may not open a file or directory of its data.
+    PermissionDenied => Stalled, Error;
     /// The topic is being created.
     Progressing => Reconciling, Info;
     /// The volume is read-only.

@@ -7,6 +7,7 @@ use tidemark_log::store::StoreError;
 
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectoryError;
+use crate::state::permissions;
 
 /// Why an engine does not start. Nothing of the data was changed.
 #[derive(Debug, thiserror::Error)]
@@ -76,6 +77,12 @@ impl EngineError {
                  read; until then nothing is served and nothing is deleted",
                 data.join("state.redb").display()
             ),
+            Self::DataDirectory(DataDirectoryError::Io { path, .. })
+            | Self::Log(LogError::Io { path, .. })
+                if self.reason() == Some(Reason::PermissionDenied) =>
+            {
+                format!("{self}; {}", permissions::owner_and_engine(path))
+            }
             _ => self.to_string(),
         }
     }

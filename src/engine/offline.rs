@@ -18,8 +18,8 @@ use tidemark_broker::groups::topics::TopicImage;
 use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, PartitionConfig, ReadersPolicy, Verdict};
 use tidemark_core::names::collide;
 use tidemark_core::retention::{
-    self, CheckPeriod, Decision, PartitionView, ProjectedPartition, Proposed, Rules, SegmentProfile,
-    check_readers,
+    self, CheckPeriod, Decision, PartitionView, PositionState, ProjectedPartition, Proposed, Reader, Rules,
+    SegmentProfile, check_readers,
 };
 use tidemark_core::spec_rules::SpecFacts;
 use tidemark_core::telemetry::clock::{Clock, millis};
@@ -189,7 +189,12 @@ impl AtRest {
             projections.push(with_view(baseline, &proposed, number, &report, project)?);
             reports.insert(number, report);
         }
-        let readers = self.groups.readers(topic, record.id, record.partitions);
+        let mut readers = self.groups.readers(topic, record.id, record.partitions);
+        readers.extend(desired.readers.declared.iter().map(|declared| {
+            let since_ms = declared.unread_since_ms(now_ms).unwrap_or(i64::MIN);
+            let positions = reports.values().map(|report| first_since(report, since_ms));
+            Reader::declared(&declared.name, positions.map(PositionState::At))
+        }));
         let mut last_data = |number: i32, range: Range<i64>| last_data(reports.get(&number)?, &range);
         let guard_verdict = check_readers(&projections, &readers, &desired.readers, &mut last_data).on(topic);
         let mut verdict = guard_verdict.verdict();
@@ -324,6 +329,23 @@ fn last_data(report: &PartitionReport, range: &Range<i64>) -> Option<i64> {
     data.filter(|batch| batch.base_offset < range.end && batch.last_offset >= range.start)
         .map(|batch| batch.last_offset.min(range.end - 1))
         .next()
+}
+
+/// The start of the first batch that may hold a record stamped at or after `since_ms`; the log end without one.
+fn first_since(report: &PartitionReport, since_ms: i64) -> i64 {
+    let mut young = report.segments.iter().flat_map(|segment| {
+        let batches = segment.batches.iter().flatten();
+        batches.filter(move |batch| {
+            let time_ms = if batch.max_timestamp < 0 {
+                segment.modified_ms
+            } else {
+                batch.max_timestamp
+            };
+            time_ms >= since_ms
+        })
+    });
+    let first = young.find(|batch| batch.last_offset >= report.log_start);
+    first.map_or(report.log_end, |batch| batch.base_offset.max(report.log_start))
 }
 
 /// Largest timestamp of the first batch of records at or after `offset`, where it has one.

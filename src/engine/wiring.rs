@@ -239,7 +239,10 @@ impl<'a> Wiring<'a> {
     }
 
     fn readers(&self) -> TopicReaders {
-        TopicReaders(Arc::clone(&self.groups))
+        TopicReaders {
+            groups: Arc::clone(&self.groups),
+            clock_guard: Arc::clone(&self.clock_guard),
+        }
     }
 
     fn topics(&self, scan: &TopicScan) -> TopicRegistry {

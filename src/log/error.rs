@@ -76,8 +76,18 @@ impl LogError {
             Reason::DiskFull
         } else if self.is_read_only() {
             Reason::ReadOnly
+        } else if self.denied_path().is_some() {
+            Reason::PermissionDenied
         } else {
             Reason::Corrupt
+        }
+    }
+
+    /// The file that this process has no permission for (EACCES, EPERM).
+    pub fn denied_path(&self) -> Option<&Path> {
+        match self {
+            Self::Io { path, source, .. } if source.kind() == io::ErrorKind::PermissionDenied => Some(path),
+            _ => None,
         }
     }
 

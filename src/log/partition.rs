@@ -154,6 +154,20 @@ impl PartitionLog {
         self.with_profile(|profile, _| profile.total_bytes())
     }
 
+    /// How fast it has grown in the last minutes; 0 where that is not known.
+    pub fn bytes_per_second(&self) -> i64 {
+        let now_ms = self.clock.wall_ms();
+        self.log.state.lock().arrival_rate.bytes_per_second(now_ms)
+    }
+
+    /// Whether `offset` lies in a closed segment, all of which `isolation` lets a reader see.
+    pub fn is_in_closed_segment(&self, offset: i64, isolation: Isolation) -> bool {
+        self.with_profile(|profile, bounds| {
+            let visible_end = isolation.visible_end(bounds);
+            profile.position_of(offset) < profile.position_of(visible_end)
+        })
+    }
+
     /// All segments, oldest first; the last one is active.
     pub fn segments(&self) -> Vec<SegmentFacts> {
         self.with_profile(|profile, _| profile.iter().copied().collect())

@@ -144,6 +144,7 @@ pub fn deleted(message: &str) -> TopicEvent {
 /// An event of the engine that no reconciliation would report.
 pub fn of_engine(event: &EngineEvent) -> Option<TopicEvent> {
     let (reason, action) = match event.kind {
+        EventKind::Refused if event.client.is_some() => ("RequestBlocked", "Delete"),
         EventKind::Released => ("Released", "Apply"),
         EventKind::HeadroomLow => ("ReaderInDanger", "Watch"),
         EventKind::RecordsLost => ("ReaderLostRecords", "Retain"),

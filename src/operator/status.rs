@@ -56,6 +56,21 @@ impl Facts<'_> {
         by_plan || matches!(self.answer, Some(Err(error)) if !matches!(error, StorageError::Refused(_)))
     }
 
+    /// Whether nothing was applied, for a reason that can end without another edit.
+    fn is_deferred(&self) -> bool {
+        let needs_edit = |reason| {
+            matches!(
+                reason,
+                Reason::Invalid
+                    | Reason::Immutable
+                    | Reason::Conflict
+                    | Reason::NameCollision
+                    | Reason::Unsupported
+            )
+        };
+        self.blocked().is_some_and(|blocked| !needs_edit(blocked.reason))
+    }
+
     fn blocked_by_answer(&self) -> Option<NotApplied> {
         let error = self.answer?.as_ref().err()?;
         let reason = match error.code() {
@@ -100,6 +115,9 @@ pub fn status(facts: &Facts<'_>) -> TopicStatus {
         facts.topic.metadata.generation.unwrap_or(0)
     };
     status.observed_generation = Some(generation);
+    if !unreachable {
+        status.edit_deferred = (facts.topic.is_edited() && facts.is_deferred()).then_some(true);
+    }
     status.conditions = Some(conditions::conditions(
         &before.conditions.unwrap_or_default(),
         &findings(facts),
@@ -140,6 +158,7 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
             .slowest
             .as_ref()
             .map(|slowest| text::name(&slowest.name)),
+        unknown: found.readers.unknown.clone(),
     });
     status.capacity = capacity(found);
     status.last_applied_time = Some(found.last_applied_ms).filter(|ms| *ms >= 0).map(time);
@@ -436,7 +455,8 @@ fn retention_applied(facts: &Facts<'_>) -> (ConditionStatus, Reason, String) {
             }
             Reason::Paused => {}
             // Storage accepts no change, but the settings in force can be read.
-            Reason::DiskFull | Reason::ReadOnly | Reason::Corrupt if facts.after.topic().is_some() => {}
+            Reason::DiskFull | Reason::ReadOnly | Reason::Corrupt | Reason::PermissionDenied
+                if facts.after.topic().is_some() => {}
             _ => return (ConditionStatus::Unknown, reason, message),
         }
     }
@@ -503,6 +523,7 @@ fn storage(facts: &Facts<'_>) -> Finding {
                 | Reason::Recovering
                 | Reason::DiskFull
                 | Reason::ReadOnly
+                | Reason::PermissionDenied
                 | Reason::Corrupt),
             message,
         }) => return found(ConditionStatus::False, reason, message),

@@ -143,9 +143,11 @@ async fn a_topic_has_one_owner_until_it_is_released_or_handed_over() {
 /// happens.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deletion_waits_for_its_readers_over_a_restart() {
-    let mut scene = Scene::new().await;
+    // The engine's delay counts for a deleted topic, not the topic's own.
+    let at_once = ("file.delete.delay.ms".to_owned(), "0".to_owned());
+    let mut scene = Scene::with(|config| config.defaults.extend([at_once])).await;
     scene
-        .apply("t", &Desired::new().set("file.delete.delay.ms", 0))
+        .apply("t", &Desired::new().set("file.delete.delay.ms", 365 * DAY))
         .await;
     scene.ten_days("t", 0).await;
     scene.kafka.commit("g", "t", 0, 40).await.unwrap();

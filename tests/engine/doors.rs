@@ -79,7 +79,7 @@ pub async fn delete_records(scene: &mut Scene, topic: &str, offset: i64) -> (i16
     (answer.error_code, answer.low_watermark)
 }
 
-async fn delete_topic(scene: &mut Scene, topic: &str) -> (i16, String) {
+pub async fn delete_topic(scene: &mut Scene, topic: &str) -> (i16, String) {
     let request = DeleteTopicsRequest::default()
         .with_topic_names(vec![TopicName(text(topic))])
         .with_timeout_ms(30_000);

@@ -17,6 +17,7 @@ mod changes;
 mod clock;
 mod control;
 mod crash;
+mod declared;
 mod disk;
 mod doors;
 mod figures;
@@ -45,6 +46,7 @@ mod scene;
 mod segments;
 mod slow_disk;
 mod state_missing;
+mod truthful;
 mod unsupported;
 
 use tidemark_testkit as support;

@@ -61,7 +61,9 @@ async fn nothing_is_lowered(scene: &mut Scene, lower: &Desired) {
     assert_eq!(delete_records(scene, "t", 50).await.0, POLICY_VIOLATION);
     scene.pass().await;
     assert_eq!(scene.log_start("t", 0).await, 0);
-    assert!(scene.metrics().await.contains(BLOCKED));
+    let metrics = scene.metrics().await;
+    assert!(metrics.contains(BLOCKED));
+    assert!(metrics.contains("tidemark_storage_healthy{reason=\"StateMissing\"} 0"));
     let reported = scene.engine.recent_events(0);
     assert!(
         reported

@@ -3,7 +3,8 @@
 //! The response is encoded by hand and its records are not copied: each partition contributes a range of a
 //! segment file that the connection sends from the page cache. Rules: the batch that contains the offset
 //! comes first even if it starts below; the first batch of the first partition with data is sent even beyond
-//! the limits (KIP-74); an error is answered at once; otherwise a request waits for `min_bytes`, and checks
+//! the limits (KIP-74); an error is answered at once, and so are records of a closed segment, which no
+//! append can add to (Kafka's `DelayedFetch`); otherwise a request waits for `min_bytes`, and checks
 //! again whenever one of its partitions changes. Each response starts with another partition.
 pub(crate) mod fetch_request;
 pub(crate) mod fetch_session;
@@ -134,7 +135,7 @@ impl FetchedPartition {
 struct FetchResult {
     partitions: Vec<FetchedPartition>,
     bytes: usize,
-    /// The response must not wait: it has an error or a diverging epoch.
+    /// The response must not wait: it has an error, a diverging epoch, or records of a closed segment.
     at_once: bool,
 }
 
@@ -344,7 +345,25 @@ fn find(request: &FetchRequest, targets: &[FetchTarget], limit: i32) -> FetchRes
         result.at_once |= found.error.is_some() || found.diverging.is_some();
         result.partitions.push(found);
     }
+    if !result.is_enough(request.min_bytes) {
+        let mut found = targets.iter().zip(&result.partitions);
+        result.at_once =
+            found.any(|(target, found)| found.bytes() > 0 && is_in_closed_segment(request, target));
+    }
     result
+}
+
+fn is_in_closed_segment(request: &FetchRequest, target: &FetchTarget) -> bool {
+    let log = target.partition().and_then(|partition| partition.log());
+    log.is_some_and(|log| log.is_in_closed_segment(target.position.fetch_offset, isolation(request)))
+}
+
+fn isolation(request: &FetchRequest) -> Isolation {
+    if request.read_committed && request.replica_id < 0 {
+        Isolation::ReadCommitted
+    } else {
+        Isolation::ReadUncommitted
+    }
 }
 
 fn find_one(request: &FetchRequest, target: &FetchTarget, left: i32, first: bool) -> FetchedPartition {
@@ -363,10 +382,6 @@ fn find_one(request: &FetchRequest, target: &FetchTarget, left: i32, first: bool
     let Some(log) = partition.log() else {
         return FetchedPartition::failed(ErrorCode::KafkaStorageError);
     };
-    let isolation = match (request.read_committed, request.replica_id < 0) {
-        (true, true) => Isolation::ReadCommitted,
-        _ => Isolation::ReadUncommitted,
-    };
     // Before the offset is looked up: a client that read an end which was lost asks for an offset beyond the
     // new end.
     match diverging(log, position, partition.leader_epoch()) {
@@ -378,7 +393,7 @@ fn find_one(request: &FetchRequest, target: &FetchTarget, left: i32, first: bool
         max_bytes: i64::from(position.max_bytes.min(left).max(0)),
         at_least_one: first,
     };
-    let slice = match log.read(position.fetch_offset, limit, isolation) {
+    let slice = match log.read(position.fetch_offset, limit, isolation(request)) {
         Ok(slice) => slice,
         Err(error) => return failed_read(failure(&error, log), log),
     };

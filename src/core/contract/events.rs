@@ -101,5 +101,8 @@ pub struct EngineEvent {
     pub topic: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
+    /// The Kafka client whose request was blocked: client id, principal and address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
     pub message: String,
 }

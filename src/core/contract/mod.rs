@@ -20,8 +20,8 @@ pub use self::desired::{
 pub use self::events::{EngineEvent, EventKind, EventList};
 pub use self::observed::{
     Health, ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, OwnedTopic, ReaderList,
-    ReaderOverview, ReaderOverviews, ReaderPosition, ReadersSummary, RetentionUsage, SegmentList,
-    SlowestReader, TopicList, Volume,
+    ReaderOverview, ReaderOverviews, ReaderPosition, ReadersSummary, SegmentList, SlowestReader, TopicList,
+    Volume,
 };
 pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews, TopicQuery};
 pub use self::pass::{PartitionPass, PassReport};

@@ -63,22 +63,9 @@ pub struct ReadersSummary {
     /// ms; absent = for ever. Only lists of topics have it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub least_headroom_ms: Option<i64>,
-}
-
-/// How much of what a topic keeps its readers still need.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase", default)]
-pub struct RetentionUsage {
-    /// The lowest `retention.ms` that no reader blocks, at least the headroom of the topic; absent where no reader
-    /// counts, one reads from the start, or a partition or the state of readers cannot be read.
-    pub lowest_safe_retention_ms: Option<i64>,
-    /// Bytes that a pass under that limit would free now, beyond what the settings in force delete.
-    pub bytes_freed: i64,
-    /// Largest timestamp of the oldest segment, ms; absent without records.
-    pub oldest_ms: Option<i64>,
-    /// When a record was last written, ms; absent without records.
-    pub last_write_ms: Option<i64>,
+    /// The first reader whose position is not known, with the partition and the cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unknown: Option<String>,
 }
 
 /// Whether storage serves, and if not, why.
@@ -160,9 +147,6 @@ pub struct ObservedTopic {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replicas: Option<i16>,
     pub readers: ReadersSummary,
-    /// Only the engine's list of topics has it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub usage: Option<RetentionUsage>,
     pub health: Health,
     /// The engine's listeners that other machines can use without authentication, by name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::contract::{ReaderKind, ReadersPolicy};
+use crate::telemetry::text;
 
 /// The state of one reader's position on one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -287,6 +288,13 @@ impl CountedReader {
     /// Its checked position on a partition whose log ends at `log_end`; `None` where it does not read it.
     pub fn counted_position(&self, partition: i32, log_end: i64) -> Option<CountedPosition> {
         CountedPosition::of(self.reader.position(partition).state, self.required, log_end)
+    }
+
+    /// Where its position is unknown on such a partition: `group billing, partition 3: CAUSE`.
+    pub fn unknown_on(&self, partition: i32, log_end: i64) -> Option<String> {
+        let cause = self.counted_position(partition, log_end)?.why_unknown()?;
+        let (kind, name) = (self.reader.kind.noun(), text::name(&self.reader.name));
+        Some(format!("{kind} {name}, partition {partition}: {cause}"))
     }
 }
 

@@ -10,13 +10,16 @@ use tidemark_broker::authorization::Authorizer;
 use tidemark_broker::broker::{
     Broker, ConfigChange, ConfigEntry, CreatedTopic, Endpoint, LogDirectory, ServedTopic,
 };
+use tidemark_broker::group_coordinator::ClientIdentity;
 use tidemark_broker::groups::Groups;
 use tidemark_broker::partition;
 use tidemark_broker::partition::Partition;
+use tidemark_core::newtypes::TopicRef;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::metrics::Metrics;
+use tidemark_core::telemetry::text;
 use tidemark_log::open_log::Durability;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::creator::Creator;
@@ -201,6 +204,21 @@ impl Broker for KafkaBroker {
         let name = topic.to_owned();
         self.blocking(move |broker| broker.guard.delete_records_by_client(&name, partition, offset))
             .await
+    }
+
+    fn report_blocked(
+        &self,
+        client: &ClientIdentity,
+        api: &str,
+        TopicRef(topic): TopicRef<'_>,
+        message: &str,
+    ) {
+        let (id, principal) = (text::name(&client.id), text::name(client.principal.as_str()));
+        let client = format!("{id} ({principal}, {})", client.host.trim_start_matches('/'));
+        let message = format!("{api} of client {client}: {message}");
+        let state = self.topics.catalog.by_name(topic);
+        let owner = state.as_ref().and_then(|state| state.record.owner.as_ref());
+        self.topics.events.blocked_request(client, topic, owner, message);
     }
 
     async fn next_producer_id(&self) -> Result<i64, ApiError> {

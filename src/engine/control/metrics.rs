@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
+use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_core::telemetry::old_names::with_old_names;
 
@@ -41,15 +42,15 @@ impl Collector for Early {
         let Some(shared) = self.0.upgrade() else {
             return Ok(());
         };
-        let health = match shared.backend.get().and_then(Weak::upgrade) {
-            Some(backend) => (*backend.health.now()).clone(),
-            None => shared.waiting(),
+        let reason = match shared.backend.get().and_then(Weak::upgrade) {
+            Some(backend) => backend.observer.worst_health(),
+            None => shared.waiting().reason,
         };
         let help = "1 if storage serves, else 0, with the reason";
         encoder
             .encode_descriptor("tidemark_storage_healthy", help, None, MetricType::Gauge)?
-            .encode_family(&[("reason", health.reason.as_str())])?
-            .encode_gauge(&i64::from(health.is_healthy()))?;
+            .encode_family(&[("reason", reason.as_str())])?
+            .encode_gauge(&i64::from(reason == Reason::Healthy))?;
         let recovery = shared.recovery.figures();
         for (name, help, value) in [
             (

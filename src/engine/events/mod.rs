@@ -22,6 +22,9 @@ const MOST_BEHIND: usize = 1_024;
 /// Free bytes of the volume below which no event is stored.
 const STORED_ABOVE_BYTES: i64 = 64 << 20;
 
+/// How long the same blocked request is not reported again, ms.
+const REPEAT_INTERVAL_MS: i64 = 60_000;
+
 /// The events of the engine.
 #[derive(Debug)]
 pub struct Events {
@@ -73,7 +76,37 @@ impl Events {
     }
 
     pub fn emit(&self, kind: EventKind, topic: &str, owner: Option<&Owner>, message: impl Into<String>) {
-        let message = message.into();
+        self.emit_for(None, kind, topic, owner, message.into());
+    }
+
+    /// Reports that a request of a Kafka client was blocked. A client that retries is reported once a minute: it
+    /// would push all other events out of the history.
+    pub(crate) fn blocked_request(
+        &self,
+        client: String,
+        topic: &str,
+        owner: Option<&Owner>,
+        message: String,
+    ) {
+        let since_ms = self.clock.wall_ms().saturating_sub(REPEAT_INTERVAL_MS);
+        let state = self.state.lock();
+        let is_repeated = (state.kept.after(0).rev())
+            .take_while(|event| event.at_ms > since_ms)
+            .any(|event| event.message == message);
+        drop(state);
+        if !is_repeated {
+            self.emit_for(Some(client), EventKind::Refused, topic, owner, message);
+        }
+    }
+
+    fn emit_for(
+        &self,
+        client: Option<String>,
+        kind: EventKind,
+        topic: &str,
+        owner: Option<&Owner>,
+        message: String,
+    ) {
         if kind.is_warning() && owner.is_some() {
             // The operator reports it too; a terminal shows it from there.
             tracing::warn!(target: "tidemark_engine::events::owned", ?kind, topic, "{message}");
@@ -90,6 +123,7 @@ impl Events {
             kind,
             topic: topic.to_owned(),
             owner: owner.cloned(),
+            client,
             message,
         };
         state.kept.push(event.clone());
@@ -108,6 +142,7 @@ impl Events {
             kind: EventKind::ReadersChanged,
             topic: topic.to_owned(),
             owner: owner.cloned(),
+            client: None,
             message: format!("the readers of topic {topic} changed"),
         });
     }

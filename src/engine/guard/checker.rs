@@ -3,10 +3,12 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::contract::{ClosestReader, ReadersPolicy};
+use tidemark_core::reason::Reason;
 use tidemark_core::retention;
 use tidemark_core::retention::{
-    CheckPeriod, Clamped, Decision, GuardVerdict, ProjectedPartition, Proposed, Rules, Watch, check_readers,
+    CheckPeriod, Clamped, CountedReader, Decision, GuardVerdict, ProjectedPartition, Proposed, Rules, Watch,
+    check_readers, counted_readers,
 };
 use tidemark_core::telemetry::clock::millis;
 
@@ -155,7 +157,7 @@ impl Checker {
                 Err(_) => {}
             }
         }
-        let readers = self.readers.all(topic);
+        let readers = self.readers.under(topic, policy, now_ms);
         let mut last_data = |partition: i32, range: Range<i64>| topic.log(partition)?.last_data(range);
         let guard_verdict =
             check_readers(&projections, &readers, policy, &mut last_data).on(&topic.record.name);
@@ -167,7 +169,10 @@ impl Checker {
             let unread_since = topic.log(risk.partition)?.timestamp_from(risk.lost.start)?;
             Some(now_ms.saturating_sub(unread_since).max(0))
         };
+        let closest = (guard_verdict.reason == Reason::Applied)
+            .then(|| closest_reader(topic, &counted_readers(readers, policy), &proposed, now_ms));
         Evaluation {
+            closest_reader: closest.flatten(),
             watch: match guard_verdict.decision {
                 Decision::Clamp => Watch::until_step(&guard_verdict, &clamped),
                 Decision::Apply | Decision::Refuse => Watch::until_safe(&guard_verdict),
@@ -184,6 +189,41 @@ impl Checker {
             doubt: None,
         }
     }
+}
+
+/// The reader that may stop for the shortest time under what is proposed, on the partitions that it lowers.
+fn closest_reader(
+    topic: &TopicState,
+    readers: &[CountedReader],
+    proposed: &[(i32, Rules, Proposed)],
+    now_ms: i64,
+) -> Option<ClosestReader> {
+    let on = |&(partition, in_force, change): &(i32, Rules, Proposed)| {
+        let rules = match change {
+            Proposed::Rules(rules) if in_force.is_lowered_by(&rules) => rules,
+            _ => return None,
+        };
+        let log = topic.log(partition)?;
+        let bounds = log.bounds();
+        let positions = readers.iter().filter_map(|counted| {
+            let position = counted.counted_position(partition, bounds.log_end)?;
+            Some((position.next_offset(bounds.log_start), &counted.reader))
+        });
+        let (position, slowest) = positions.min_by_key(|(position, _)| *position)?;
+        let headroom = log.with_pass_view(now_ms, |view| view.headroom(&rules, position));
+        let (headroom_ms, limit) = headroom.time_left(log.bytes_per_second())?;
+        Some(ClosestReader {
+            kind: slowest.kind,
+            name: slowest.name.to_string(),
+            partition,
+            headroom_ms,
+            limit: limit.to_owned(),
+        })
+    };
+    proposed
+        .iter()
+        .filter_map(on)
+        .min_by_key(|reader| reader.headroom_ms)
 }
 
 /// A clamp whose reader has stopped is raised once in this time, and not at every pass, ms.

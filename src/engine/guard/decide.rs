@@ -6,7 +6,7 @@ use tidemark_core::contract::{
     DeletionPolicy, EventKind, NotApplied, Outcome, Owner, ReadersPolicy, Verdict,
 };
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::Decision;
+use tidemark_core::retention::{Decision, GuardVerdict};
 
 use crate::guard::accepted_losses::AcceptedLosses;
 use crate::guard::evaluation::Evaluation;
@@ -260,10 +260,9 @@ fn settle(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFacts<'_>) 
             Outcome::Applied | Outcome::Unchanged => !verdict.pending,
         };
         if !verdict_holds {
-            verdict.verdict = Outcome::Refused;
-            verdict.reason = Reason::Paused;
-            "change blocked: the topic is paused; the change is checked again when the pause ends"
-                .clone_into(&mut verdict.message);
+            let message =
+                "change blocked: the topic is paused; the change is checked again when the pause ends";
+            verdict.refuse(Reason::Paused, message);
         }
     } else {
         let decision = facts.evaluation.decision();
@@ -362,9 +361,10 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
 /// accepted.
 fn note_promise(record: &mut TopicRecord, facts: &ChangeFacts<'_>) {
     let baseline = facts.record.baseline();
-    let is_owed = facts.evaluation.decision() == Decision::Apply
-        && facts.evaluation.guard_verdict.reason == Reason::Applied
-        && facts.headroom_ms > 0;
+    let GuardVerdict { reason, lowering, .. } = facts.evaluation.guard_verdict;
+    // A first limit has the reason `NoReadersKnown` also where it deletes nothing yet.
+    let is_safe = reason == Reason::Applied || (reason == Reason::NoReadersKnown && !lowering);
+    let is_owed = facts.evaluation.decision() == Decision::Apply && is_safe && facts.headroom_ms > 0;
     // A lowering that deletes nothing now may do so as soon as more records arrive than the check expected.
     if is_owed && layers::might_lower_any(baseline, &record.layers) {
         let promise = PromiseRecord {
@@ -503,10 +503,8 @@ fn delete(by: &DeletedBy, facts: &ChangeFacts<'_>) -> Transition {
         DeletedBy::Client => Transition::refused(verdict),
         DeletedBy::Pending => {
             if verdict.verdict != Outcome::Refused {
-                verdict.verdict = Outcome::Refused;
-                verdict.reason = Reason::DeletionUnconfirmed;
-                "no reader blocks the deletion any more; it continues when the operator requests it again"
-                    .clone_into(&mut verdict.message);
+                let message = "no reader blocks the deletion any more; it continues when the operator requests it again";
+                verdict.refuse(Reason::DeletionUnconfirmed, message);
             }
             Transition {
                 is_counted: false,

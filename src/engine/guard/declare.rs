@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 
 use tidemark_core::access;
 use tidemark_core::access::AccessRule;
-use tidemark_core::contract::{DesiredTopic, NotApplied, PartitionConfig, Verdict};
+use tidemark_core::contract::{DeclaredReader, DesiredTopic, NotApplied, PartitionConfig, Verdict};
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
 
@@ -16,21 +16,39 @@ use crate::topics::record::TopicRecord;
 /// The settings of a desired state.
 ///
 /// # Errors
-/// An invalid setting, by its field; readers that are declared, which no pass here would respect.
+/// An invalid setting, by its field.
 pub(crate) fn target(desired: &DesiredTopic) -> Result<Target, Refusal> {
-    if !desired.readers.declared.is_empty() {
-        return Err(Refusal::InvalidConfig {
-            field: "readers.declared".to_owned(),
-            message:
-                "applies only to topics of a Kafka cluster; the engine detects every consumer by its fetches"
-                    .to_owned(),
-        });
-    }
+    check_declared(&desired.readers.declared)?;
     check_access(&desired.access)?;
     Ok(Target::Settings {
         config: alter::check(&desired.config, "config")?,
         partition_config: partition_overrides(&desired.partition_config)?,
     })
+}
+
+/// The most declared readers of a topic: each costs a search of every partition.
+const MAX_DECLARED: usize = 16;
+
+fn check_declared(readers: &[DeclaredReader]) -> Result<(), Refusal> {
+    if readers.len() > MAX_DECLARED {
+        return Err(Refusal::InvalidConfig {
+            field: "readers.declared".to_owned(),
+            message: format!(
+                "has {} entries; at most {MAX_DECLARED} are allowed",
+                readers.len()
+            ),
+        });
+    }
+    for (index, reader) in readers.iter().enumerate() {
+        let ms = reader.behind_at_most_ms;
+        if ms < 1 && ms != DeclaredReader::FROM_START {
+            return Err(Refusal::InvalidConfig {
+                field: format!("readers.declared[{index}].behindAtMostMs"),
+                message: format!("is {ms}; allowed is at least 1, or -1 for a reader from the start"),
+            });
+        }
+    }
+    Ok(())
 }
 
 fn check_access(rules: &[AccessRule]) -> Result<(), Refusal> {

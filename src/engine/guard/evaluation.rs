@@ -1,7 +1,7 @@
 //! The check of one change: the guard's verdict, and what only the engine knows about it.
 use std::collections::BTreeMap;
 
-use tidemark_core::contract::{Outcome, Verdict};
+use tidemark_core::contract::{ClosestReader, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Clamped, Decision, GuardVerdict, Rules, Watch};
 
@@ -16,6 +16,8 @@ pub(crate) struct Evaluation {
     pub clamped: Vec<(i32, Clamped)>,
     /// How old the first record is that each of the readers listed has not read, ms.
     pub behind_ms: Vec<Option<i64>>,
+    /// Of a lowering that no reader blocks: the reader with least time left.
+    pub closest_reader: Option<ClosestReader>,
     /// Partitions that cannot be read and that the change might lower.
     pub unreadable: Vec<i32>,
     /// Why what is known of the readers cannot be believed, where the change might lower anything.
@@ -53,6 +55,7 @@ impl Evaluation {
             guard_verdict: worse.guard_verdict.without_clamp(),
             clamped: Vec::new(),
             behind_ms: worse.behind_ms,
+            closest_reader: None,
             unreadable: worse.unreadable,
             doubt: worse.doubt,
             log_ends: worse.log_ends,
@@ -82,23 +85,24 @@ impl Evaluation {
         for (reader, behind_ms) in verdict.readers_at_risk.iter_mut().zip(&self.behind_ms) {
             reader.behind_ms = *behind_ms;
         }
+        if let Some(closest) = &self.closest_reader {
+            verdict.set_closest_reader(closest.clone());
+        }
         if !self.unreadable.is_empty() {
-            verdict.verdict = Outcome::Refused;
-            verdict.reason = Reason::ReaderUnknown;
             let unreadable = format!(
                 "partitions {:?} are offline or have unreadable settings, so the records that would be deleted there are unknown",
                 self.unreadable
             );
-            verdict.message = if self.guard_verdict.decision == Decision::Refuse {
+            let message = if self.guard_verdict.decision == Decision::Refuse {
                 format!("{}; {unreadable}", verdict.message)
             } else {
                 format!("{} blocked: {unreadable}", self.guard_verdict.subject())
             };
+            verdict.refuse(Reason::ReaderUnknown, message);
         }
         if let Some(doubt) = &self.doubt {
-            verdict.verdict = Outcome::Refused;
-            verdict.reason = Reason::ReaderUnknown;
-            verdict.message = format!("{} blocked: {doubt}", self.guard_verdict.subject());
+            let message = format!("{} blocked: {doubt}", self.guard_verdict.subject());
+            verdict.refuse(Reason::ReaderUnknown, message);
         }
         record.describe(&mut verdict);
         verdict

@@ -163,7 +163,8 @@ impl Guard {
     pub fn plan(&self, name: &str, desired: &DesiredTopic, query: PlanQuery) -> Result<Verdict, Refusal> {
         let topics = self.topics.catalog.snapshot();
         let record = topics.by_name(name).map(|topic| &topic.record);
-        let records = topics.iter().map(|topic| &topic.record);
+        let owned = desired.owner.iter().flat_map(|owner| topics.owned_by(owner));
+        let records = owned.map(|topic| &topic.record);
         let facts = SpecFacts {
             owned_instead: planned::owned_instead(records, record, desired.owner.as_ref()),
             collides_with: record.map_or_else(|| topics.colliding(name), |_| None),

@@ -12,17 +12,20 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CountedReader, Role, Rules, counted_readers};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_log::fs::checkpoints::format_id;
+use tidemark_log::phase::Phase;
 
 use crate::clients::credential_store::CredentialStore;
 use crate::config::EngineConfig;
 use crate::guard::pending::{Pending, PendingChanges, Target};
 use crate::observe::overviews::ListedTopic;
+use crate::observe::positions::{position_of, with_age};
 use crate::observe::reader_summaries::ReaderReports;
 use crate::observe::{findings, segment_list};
 use crate::readers::{TopicReaders, headroom_of};
 use crate::refusal::Refusal;
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::{Catalog, Snapshot, TopicState};
+use crate::topics::partitions::offline_reason;
 use crate::upkeep::clock_guard::ClockGuard;
 use crate::upkeep::health::StorageHealth;
 use crate::upkeep::retention_passes::{RetentionPasses, describe_blocked};
@@ -65,6 +68,26 @@ impl Observer {
             partitions.filter_map(|partition| headroom_of(topic, partition, &counted.reader, now_ms)?.ms)
         });
         headroom.min()
+    }
+
+    /// The reason of `StorageHealthy` of the first topic that has another than `Healthy`, or of the engine.
+    pub fn worst_health(&self) -> Reason {
+        let engine = self.health.now().reason;
+        if engine != Reason::Healthy {
+            return engine;
+        }
+        if self.state_check.is_in_doubt() {
+            return Reason::StateMissing;
+        }
+        let topics = self.catalog.snapshot();
+        let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
+        let failed = partitions.find_map(|log| match log {
+            // One that is closed belongs to a topic that was deleted just now.
+            Ok(log) if matches!(log.phase(), Phase::Closed | Phase::Deleted) => None,
+            Ok(log) => findings::failure(log).map(|_| Reason::Corrupt),
+            Err(offline) => Some(offline_reason(offline)),
+        });
+        failed.unwrap_or(Reason::Healthy)
     }
 
     /// The topics that a resource owns.
@@ -138,7 +161,6 @@ impl Observer {
             readers: self.reports.summary(topic),
             partitions,
             replicas: None,
-            usage: None,
             health: self.credentials.annotate(&health),
             exposed_listeners: self.config.exposed_listeners(),
             volume: self.health.volume(),
@@ -166,8 +188,8 @@ impl Observer {
         log: &OpenedLog,
         now_ms: i64,
     ) -> ObservedPartition {
-        let corrupt = |message: &str| Health {
-            reason: Reason::Corrupt,
+        let unhealthy = |reason, message: &str| Health {
+            reason,
             message: format!("partition {partition}: {message}"),
         };
         let log = match log {
@@ -179,13 +201,13 @@ impl Observer {
                     high_watermark: -1,
                     log_end: -1,
                     oldest_segment_ms: -1,
-                    unhealthy: Some(corrupt(&offline.reason)),
+                    unhealthy: Some(unhealthy(offline_reason(offline), &offline.reason)),
                     ..ObservedPartition::default()
                 };
             }
         };
         let rules = Rules::from(&*log.settings());
-        let unhealthy = findings::failure(log).map(|what| corrupt(&what));
+        let unhealthy = findings::failure(log).map(|what| unhealthy(Reason::Corrupt, &what));
         let by_future = findings::blocked_by_future(log, now_ms, &rules);
         let blocked = by_future
             .as_ref()
@@ -232,7 +254,7 @@ impl Observer {
                         .any(|reader| reader.kind == kind && reader.name == name)
             })
         };
-        let groups = self.readers.0.groups_on(name);
+        let groups = self.readers.groups.groups_on(name);
         let policy = &topic.record.readers;
         let all_readers = self.readers.all(&topic);
         let ignored = all_readers
@@ -244,7 +266,7 @@ impl Observer {
         let mut readers: Vec<ObservedReader> = ignored
             .map(|(reader, reason)| {
                 let left_out = CountedReader {
-                    reader,
+                    reader: reader.under(policy).into_owned(),
                     required: false,
                 };
                 ObservedReader {
@@ -259,7 +281,7 @@ impl Observer {
             reader
         }));
         for reader in &mut readers {
-            let mut groups = groups.iter().filter(|_| reader.kind != ReaderKind::Fetcher);
+            let mut groups = groups.iter().filter(|_| reader.kind.is_group());
             if let Some(group) = groups.find(|group| *group.group == *reader.name) {
                 reader.state = Some(group.state.to_owned());
                 reader.members = u32::try_from(group.members).unwrap_or(u32::MAX);
@@ -268,14 +290,23 @@ impl Observer {
         readers.sort_by(|one, other| (one.kind, &one.name).cmp(&(other.kind, &other.name)));
         Ok(ReaderList {
             readers,
-            incomplete: Vec::new(),
+            incomplete: self.incomplete([&topic]),
         })
+    }
+
+    /// Why readers of these topics may be missing.
+    fn incomplete<'a>(&self, topics: impl IntoIterator<Item = &'a Arc<TopicState>>) -> Vec<String> {
+        let mut topics = topics.into_iter();
+        Vec::from_iter(topics.find_map(|topic| self.state_check.doubt(topic.record.id)))
     }
 
     /// The readers of all topics that count, those with least headroom first.
     pub fn observe_all_readers(&self, query: ReaderQuery) -> ReaderOverviews {
         let topics = self.catalog.snapshot();
-        query.select(self.listed(&topics).flat_map(|topic| topic.readers()).collect())
+        ReaderOverviews {
+            incomplete: self.incomplete(topics.iter()),
+            ..query.select(self.listed(&topics).flat_map(|topic| topic.readers()).collect())
+        }
     }
 
     /// One page of the topics. Only those on it are observed in full.
@@ -286,7 +317,7 @@ impl Observer {
         TopicOverviews {
             topics: page.iter().map(overview).collect(),
             unavailable: Vec::new(),
-            incomplete: Vec::new(),
+            incomplete: self.incomplete(topics.iter()),
             total: topics.iter().count(),
             matching,
             pending: self.listed(&topics).filter(TopicFigures::is_pending).count(),
@@ -311,33 +342,14 @@ impl Observer {
         now_ms: i64,
     ) -> ObservedReader {
         let reader = &counted.reader;
-        let positions: Vec<ReaderPosition> = topic
-            .logs()
-            .filter(|(partition, _)| query.partition.is_none_or(|only| only == *partition))
-            .filter_map(|(partition, log)| {
-                let position = reader.position(partition);
-                let bounds = log.bounds();
-                let counted_position = counted.counted_position(partition, bounds.log_end)?;
-                let next = counted_position.position(bounds.log_start);
-                let left = headroom_of(topic, partition, reader, now_ms);
-                let unread = next.filter(|next| *next < bounds.high_watermark);
-                let unread_since = unread.and_then(|next| log.timestamp_from(next));
-                Some(ReaderPosition {
-                    partition,
-                    position: next,
-                    lag: next.map(|next| {
-                        bounds
-                            .high_watermark
-                            .saturating_sub(next.max(bounds.log_start))
-                            .max(0)
-                    }),
-                    behind_ms: unread_since.map(|since| now_ms.saturating_sub(since).max(0)),
-                    headroom_ms: left.and_then(|left| left.ms),
-                    headroom_bytes: left.and_then(|left| left.bytes),
-                    already_lost: next.map_or(0, |next| bounds.log_start.saturating_sub(next).max(0)),
-                    unknown: counted_position.why_unknown(),
-                    updated_ms: position.updated_ms,
-                })
+        let positions: Vec<ReaderPosition> = (0..topic.record.partitions)
+            .filter(|partition| query.partition.is_none_or(|only| only == *partition))
+            .filter_map(|partition| {
+                Some(with_age(
+                    topic,
+                    position_of(topic, partition, counted, now_ms)?,
+                    now_ms,
+                ))
             })
             .collect();
         let soon = positions.iter().any(|position| position.headroom_ms == Some(0));

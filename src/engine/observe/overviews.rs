@@ -1,9 +1,10 @@
-//! Topics and readers in short, for lists over all topics. Nothing is read from files for them.
-use tidemark_core::contract::{ObservedTopic, ReaderOverview, ReaderPosition, TopicFigures, TopicOverview};
+//! Topics and readers in short, for lists over all topics. Files are read for declared readers only.
+use tidemark_core::contract::{ObservedTopic, ReaderOverview, TopicFigures, TopicOverview};
 use tidemark_core::retention::CountedReader;
 
 use crate::guard::pending::PendingChanges;
-use crate::readers::{TopicReaders, headroom_of};
+use crate::observe::positions::position_of;
+use crate::readers::TopicReaders;
 use crate::topics::catalog::TopicState;
 
 /// The most base offsets in the overview of a topic.
@@ -37,26 +38,9 @@ impl ListedTopic<'_> {
     fn reader(&self, counted: &CountedReader) -> ReaderOverview {
         let reader = &counted.reader;
         let mut overview = ReaderOverview::new(self.name(), reader.kind, &reader.name);
-        for (partition, log) in self.topic.logs() {
-            let bounds = log.bounds();
-            let position = counted.counted_position(partition, bounds.log_end);
-            let Some(next) = position.and_then(|position| position.position(bounds.log_start)) else {
-                continue;
-            };
-            let left = headroom_of(self.topic, partition, reader, self.now_ms);
-            let unread = bounds.high_watermark.saturating_sub(next.max(bounds.log_start));
-            overview.add(&ReaderPosition {
-                partition,
-                position: Some(next),
-                lag: Some(unread.max(0)),
-                behind_ms: None,
-                headroom_ms: left.and_then(|left| left.ms),
-                headroom_bytes: left.and_then(|left| left.bytes),
-                already_lost: bounds.log_start.saturating_sub(next).max(0),
-                unknown: None,
-                updated_ms: -1,
-            });
-        }
+        (0..self.topic.record.partitions)
+            .filter_map(|partition| position_of(self.topic, partition, counted, self.now_ms))
+            .for_each(|position| overview.add(&position));
         overview
     }
 }

@@ -53,6 +53,7 @@ struct Summary {
     topic_id: Uuid,
     readers: HashSet<Arc<str>>,
     slowest: Option<(ReaderKind, Arc<str>)>,
+    unknown: Option<String>,
     /// High watermarks by partition at the last sample.
     ends: Vec<i64>,
     /// The same at the sample before it, if the readers were these already.
@@ -187,11 +188,16 @@ impl ReaderSummaries {
             )
             .map(|(_, slowest)| (slowest.reader.kind, Arc::clone(&slowest.reader.name))),
         };
-        let differs = !same_readers || before.as_ref().is_some_and(|before| before.slowest != slowest);
+        let unknown = first_unknown(topic, readers);
+        let differs = !same_readers
+            || before
+                .as_ref()
+                .is_some_and(|before| before.slowest != slowest || before.unknown != unknown);
         let summary = Summary {
             topic_id: topic.record.id,
             readers: names,
             slowest,
+            unknown,
             ends: ends_of(topic),
             earlier: before.map(|before| before.ends.clone()),
             taken: now,
@@ -263,6 +269,7 @@ impl ReaderReports {
         };
         ReadersSummary {
             least_headroom_ms: None,
+            unknown: first_unknown(topic, &readers),
             checked: u32::try_from(readers.len()).unwrap_or(u32::MAX),
             slowest: slowest.map(|(kind, name)| SlowestReader {
                 kind,
@@ -274,6 +281,15 @@ impl ReaderReports {
             }),
         }
     }
+}
+
+fn first_unknown(topic: &TopicState, readers: &[CountedReader]) -> Option<String> {
+    topic.logs().find_map(|(partition, log)| {
+        let log_end = log.log_end();
+        readers
+            .iter()
+            .find_map(|counted| counted.unknown_on(partition, log_end))
+    })
 }
 
 /// The reader with most records before `ends`, or before the high watermarks; `None` where all have read
@@ -296,7 +312,8 @@ fn furthest_behind<'a>(
 fn behind(topic: &TopicState, counted: &CountedReader, ends: Option<&[i64]>) -> i64 {
     let lag = |(partition, log): (i32, &Arc<PartitionLog>)| {
         let bounds = log.bounds();
-        let counted_position = counted.counted_position(partition, bounds.log_end)?;
+        let counted_position = counted.counted_position(partition, bounds.log_end);
+        let counted_position = counted_position.filter(|position| !position.is_unknown())?;
         let end = match ends {
             Some(ends) => usize::try_from(partition)
                 .ok()

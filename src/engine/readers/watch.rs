@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_core::contract::EventKind;
-use tidemark_core::retention::{CountedReader, Rules};
+use tidemark_core::retention::{CountedReader, Headroom, Reader, Rules, counted_readers};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::metrics::{Metrics, TopicReader};
 use tidemark_core::telemetry::text;
@@ -42,10 +42,13 @@ pub(crate) struct ReaderWatch {
 }
 
 impl ReaderWatch {
-    /// Counts, per reader, the records that a pass deleted before they were read.
-    pub fn count_lost(&self, topic: &TopicState, moved: &[MovedStart]) {
+    /// Counts, per reader, the records that a pass deleted before they were read. `declared` are the declared
+    /// readers as they were before it: their positions follow the log.
+    pub fn count_lost(&self, topic: &TopicState, declared: Vec<Reader>, moved: &[MovedStart]) {
         let name = &topic.record.name;
-        for counted in self.readers.counted(topic) {
+        let mut readers = self.readers.observed(topic);
+        readers.extend(declared);
+        for counted in counted_readers(readers, &topic.record.readers) {
             let lost_on = |moved: &MovedStart| {
                 let counted_position = counted.counted_position(moved.partition, i64::MAX)?;
                 let unread_from =
@@ -77,7 +80,12 @@ impl ReaderWatch {
                 continue;
             }
             for (partition, log) in topic.logs() {
-                let Some(limit_ms) = Rules::from(&*log.settings()).age_limit_ms() else {
+                let rules = Rules::from(&*log.settings());
+                let of_new_record = Headroom {
+                    ms: rules.age_limit_ms(),
+                    bytes: rules.size_limit_bytes(),
+                };
+                let Some((limit_ms, _)) = of_new_record.time_left(log.bytes_per_second()) else {
                     continue;
                 };
                 // Under a short retention every reader is always close to the log start: a quarter of it is

@@ -86,6 +86,9 @@ impl DataDirectoryError {
             Self::Unreadable { .. } | Self::Link { .. } => Reason::Corrupt,
             Self::ReadOnly { .. } => Reason::ReadOnly,
             Self::Io { cause, .. } if is_full(cause) => Reason::DiskFull,
+            Self::Io { cause, .. } if cause.kind() == io::ErrorKind::PermissionDenied => {
+                Reason::PermissionDenied
+            }
             Self::Io { .. } => Reason::Corrupt,
         }
     }

@@ -1,18 +1,20 @@
 //! The topics that are served, as one snapshot that stays as it is for as long as it is held.
-use std::collections::{BTreeMap, HashMap};
-use std::ops::Bound;
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::{RwLock, RwLockUpgradableReadGuard};
 use tidemark_broker::broker::ServedTopic;
 use tidemark_broker::groups::ports::LogEnds;
 use tidemark_broker::partition::OpenedLog;
+use tidemark_core::contract::Owner;
 use tidemark_core::names;
-use tidemark_core::reason::Reason;
 use tidemark_log::partition::PartitionLog;
+use tidemark_protocol::creator::Creator;
 use uuid::Uuid;
 
 use crate::refusal::Refusal;
+use crate::topics::partitions::offline_reason;
 use crate::topics::record::TopicRecord;
 
 /// One topic as the engine holds it; replaced as a whole when anything of it changes.
@@ -58,7 +60,7 @@ impl TopicState {
                 count: self.record.partitions,
             })?;
         state.as_ref().map_err(|offline| Refusal::Storage {
-            reason: Reason::Corrupt,
+            reason: offline_reason(offline),
             message: format!(
                 "partition {partition} of topic {name} is offline: {}",
                 offline.reason
@@ -67,12 +69,17 @@ impl TopicState {
     }
 }
 
-/// All topics at one moment.
+/// All topics at one moment, with indexes, so that a request about one topic visits no other.
 #[derive(Debug, Clone, Default)]
 pub struct Snapshot {
     by_name: BTreeMap<Arc<str>, Arc<TopicState>>,
     by_id: HashMap<Uuid, Arc<TopicState>>,
+    by_metric_name: NameIndex,
+    by_owner: NameIndex,
     partitions: usize,
+    /// Partitions of topics without an owner.
+    undeclared: usize,
+    undeclared_by_creator: HashMap<Option<Creator>, usize>,
 }
 
 impl Snapshot {
@@ -96,30 +103,88 @@ impl Snapshot {
 
     /// The name of a topic that [collides](names::collide) with `name`.
     pub fn colliding(&self, name: &str) -> Option<&str> {
-        let (shared, _) = name.split_once(['.', '_'])?;
-        let from = self
-            .by_name
-            .range::<str, _>((Bound::Included(shared), Bound::Unbounded));
-        from.map(|(other, _)| &**other)
-            .take_while(|other| other.starts_with(shared))
-            .find(|other| names::collide(name, other))
+        let mut alike = self.by_metric_name.get(&metric_name(name));
+        alike.find(|other| names::collide(name, other))
+    }
+
+    /// The topics of resources with the namespace and name of `owner`.
+    pub fn owned_by(&self, owner: &Owner) -> impl Iterator<Item = &Arc<TopicState>> {
+        self.by_owner
+            .get(&owner_key(owner))
+            .filter_map(|name| self.by_name(name))
+    }
+
+    /// The partitions of topics without an owner: all, and those that `creator` made.
+    pub(crate) fn undeclared_partitions(&self, creator: Option<&Creator>) -> (usize, usize) {
+        let created = self.undeclared_by_creator.get(&creator.cloned());
+        (self.undeclared, created.copied().unwrap_or(0))
     }
 
     /// Returns the topic that had its name.
     fn insert(&mut self, topic: Arc<TopicState>) -> Option<Arc<TopicState>> {
-        let replaced = self.remove(&topic.topic.name);
-        self.partitions += topic.partitions.len();
+        let (name, count) = (&topic.topic.name, topic.partitions.len());
+        let replaced = self.remove(name);
+        self.partitions += count;
+        self.by_metric_name
+            .0
+            .insert((metric_name(name), Arc::clone(name)));
+        if let Some(owner) = &topic.record.owner {
+            self.by_owner.0.insert((owner_key(owner), Arc::clone(name)));
+        } else {
+            self.undeclared += count;
+            *self
+                .undeclared_by_creator
+                .entry(topic.record.made_by.clone())
+                .or_default() += count;
+        }
         self.by_id.insert(topic.record.id, Arc::clone(&topic));
-        self.by_name.insert(Arc::clone(&topic.topic.name), topic);
+        self.by_name.insert(Arc::clone(name), topic);
         replaced
     }
 
     fn remove(&mut self, name: &str) -> Option<Arc<TopicState>> {
-        let topic = self.by_name.remove(name)?;
+        let (name, topic) = self.by_name.remove_entry(name)?;
+        let count = topic.partitions.len();
         self.by_id.remove(&topic.record.id);
-        self.partitions -= topic.partitions.len();
+        self.partitions -= count;
+        self.by_metric_name
+            .0
+            .remove(&(metric_name(&name), Arc::clone(&name)));
+        if let Some(owner) = &topic.record.owner {
+            self.by_owner.0.remove(&(owner_key(owner), name));
+        } else if let Entry::Occupied(mut created) =
+            self.undeclared_by_creator.entry(topic.record.made_by.clone())
+        {
+            self.undeclared -= count;
+            *created.get_mut() -= count;
+            if *created.get() == 0 {
+                created.remove();
+            }
+        }
         Some(topic)
     }
+}
+
+/// Names of topics by a key that several may share.
+#[derive(Debug, Clone, Default)]
+struct NameIndex(BTreeSet<(Arc<str>, Arc<str>)>);
+
+impl NameIndex {
+    fn get(&self, key: &Arc<str>) -> impl Iterator<Item = &str> + use<'_> {
+        let key = Arc::clone(key);
+        let from = self.0.range((Arc::clone(&key), Arc::from(""))..);
+        from.take_while(move |(other, _)| *other == key)
+            .map(|(_, name)| &**name)
+    }
+}
+
+/// What names that collide have in common.
+fn metric_name(topic: &str) -> Arc<str> {
+    topic.replace('.', "_").into()
+}
+
+fn owner_key(owner: &Owner) -> Arc<str> {
+    format!("{}\0{}", owner.namespace, owner.name).into()
 }
 
 /// The topics that are served. It is modified only under the lock on changes.
@@ -235,6 +300,39 @@ mod tests {
         let address = Arc::as_ptr(&catalog.snapshot());
         catalog.put(topic("orders", 1));
         assert_eq!(Arc::as_ptr(&catalog.snapshot()), address);
+    }
+
+    #[test]
+    fn the_indexes_follow_owners_and_removals() {
+        let owner = |name: &str| Owner {
+            uid: String::new(),
+            namespace: "shop".to_owned(),
+            name: name.to_owned(),
+        };
+        let owned = |name: &str, by: &str| {
+            let mut topic = Arc::into_inner(topic(name, 2)).unwrap();
+            topic.record.owner = Some(owner(by));
+            Arc::new(topic)
+        };
+        let catalog = Catalog::default();
+        let of = |by: &str| {
+            Vec::from_iter(
+                catalog
+                    .snapshot()
+                    .owned_by(&owner(by))
+                    .map(|topic| topic.record.name.clone()),
+            )
+        };
+        catalog.put_all(vec![owned("a.b", "one"), owned("c", "one-more"), topic("d", 3)]);
+        assert_eq!(of("one"), ["a.b"]);
+        assert_eq!(catalog.snapshot().undeclared_partitions(None), (3, 3));
+        catalog.put(topic("a.b", 2));
+        catalog.put(owned("d", "one"));
+        assert_eq!(of("one"), ["d"]);
+        assert_eq!(catalog.snapshot().undeclared_partitions(None), (2, 2));
+        catalog.remove("a.b");
+        assert_eq!(catalog.snapshot().undeclared_partitions(None), (0, 0));
+        assert_eq!(catalog.snapshot().colliding("a_b"), None);
     }
 
     #[test]

@@ -209,9 +209,15 @@ fn open(mut record: TopicRecord, adopted: bool, directories: &[LiveDirectory<'_>
     // Directories of this very topic beyond the recorded count: the record is older than the disk, and data
     // wins.
     record.partitions = record.partitions.max(last.saturating_add(1));
+    // Of two directories of one partition the first stays.
+    let by_partition: BTreeMap<i32, &LiveDirectory<'_>> = directories
+        .iter()
+        .rev()
+        .map(|live| (live.partition, live))
+        .collect();
     let partitions = (0..record.partitions)
         .map(|partition| {
-            let found = directories.iter().find(|live| live.partition == partition);
+            let found = by_partition.get(&partition);
             match found.map(|live| (live, &live.directory.topic_id)) {
                 Some((live, Ok(id))) if id.is_none_or(|id| id == record.id) => PartitionStart::Open {
                     directory: live.directory.name.clone(),

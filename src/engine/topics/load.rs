@@ -17,7 +17,7 @@ use tidemark_log::store::{Batch, Store, Table};
 use crate::topics::catalog::TopicState;
 use crate::topics::inventory;
 use crate::topics::inventory::{FoundDirectory, Inventory, PartitionStart, TopicStart};
-use crate::topics::partitions::{LastStop, PartitionOpener, Term, offline_log};
+use crate::topics::partitions::{LastStop, PartitionOpener, Term, offline_cause, offline_log};
 use crate::topics::record::{DeletionRecord, TopicRecord};
 use crate::topics::registry::TopicRegistry;
 use crate::{EngineError, config, threads};
@@ -134,7 +134,7 @@ fn found_directories(
             match checkpoints::read_topic_id(files, &metadata) {
                 // The ids decide which topics there are, and only a start decides that.
                 Err(error) if error.is_passing() => return Err(EngineError::Log(error)),
-                read => read.map_err(|error| error.to_string()),
+                read => read.map_err(|error| offline_cause(&error)),
             }
         } else {
             Ok(None)

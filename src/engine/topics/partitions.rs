@@ -6,6 +6,7 @@ use tidemark_broker::broker::ServedTopic;
 use tidemark_broker::partition::{OfflineLog, OpenRetry, OpenedLog, Partition};
 use tidemark_core::names as topic_names;
 use tidemark_core::newtypes::PartitionIndex;
+use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_log::error::LogError;
 use tidemark_log::fs::files::Files;
@@ -17,6 +18,7 @@ use tidemark_log::partition::PartitionLog;
 use tidemark_log::recovery::recovery_progress::RecoveryProgress;
 
 use crate::state::log_starts::DurableLogStarts;
+use crate::state::permissions;
 use crate::topics::catalog::TopicState;
 use crate::topics::record::TopicRecord;
 
@@ -51,8 +53,28 @@ pub(crate) fn offline_log(topic: &str, partition: i32, error: &LogError, retry: 
         tracing::error!(topic, partition, %error, "cannot open partition; it stays offline");
     }
     OfflineLog {
-        reason: Arc::from(error.to_string()),
+        reason: Arc::from(offline_cause(error)),
         retry,
+    }
+}
+
+/// Marks the cause of an [`OfflineLog`] that is a missing permission. The type is released, and has no field for
+/// the kind of its cause.
+const DENIED: &str = "no permission to open it: ";
+
+/// Why a partition is offline, in words.
+pub(crate) fn offline_cause(error: &LogError) -> String {
+    match error.denied_path() {
+        Some(path) => format!("{DENIED}{error}; {}", permissions::owner_and_engine(path)),
+        None => error.to_string(),
+    }
+}
+
+pub(crate) fn offline_reason(offline: &OfflineLog) -> Reason {
+    if offline.reason.contains(DENIED) {
+        Reason::PermissionDenied
+    } else {
+        Reason::Corrupt
     }
 }
 

@@ -3,8 +3,8 @@
 //!
 //! A new topic is recorded first, then its directories are created, then the record notes that they all were;
 //! a client is answered after that. A deletion is recorded first too: from then on the topic is never served
-//! again. Its directories are renamed, and removed after `file.delete.delay.ms`; a start continues where a
-//! crash stopped.
+//! again. Its directories are renamed, and removed after the engine's default of `file.delete.delay.ms`; a start
+//! continues where a crash stopped.
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +17,7 @@ use tidemark_broker::partition::{OpenRetry, OpenedLog};
 use tidemark_core::access::AccessRule;
 use tidemark_core::contract::EventKind;
 use tidemark_core::names as topic_names;
+use tidemark_core::settings::TopicSettings;
 use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_log::error::LogError;
 use tidemark_log::fs::files::FileKind;
@@ -128,8 +129,7 @@ impl TopicRegistry {
     /// They do not.
     pub fn check_undeclared(&self, added: i32, made_by: Option<&Creator>) -> Result<(), Refusal> {
         let topics = self.catalog.snapshot();
-        let undeclared = || topics.iter().filter(|topic| topic.record.owner.is_none());
-        let there: usize = undeclared().map(|topic| topic.partitions.len()).sum();
+        let (there, created) = topics.undeclared_partitions(made_by);
         let most = self.config.max_partitions / 4 * 3;
         let more = usize::try_from(added).unwrap_or(0);
         if there.saturating_add(more) > most {
@@ -137,8 +137,6 @@ impl TopicRegistry {
                 "{added} more partitions are too many: topics without a Topic resource have {there} of the {most} that they may have"
             )));
         }
-        let own = undeclared().filter(|topic| topic.record.made_by.as_ref() == made_by);
-        let created: usize = own.map(|topic| topic.partitions.len()).sum();
         if !connection_limit::may_take(created, most - there, more) {
             let client = made_by.map_or_else(|| "this client".to_owned(), Creator::to_string);
             return Err(Refusal::InvalidPartitions(format!(
@@ -353,10 +351,9 @@ impl TopicRegistry {
         mut batch: Batch,
     ) -> Result<(), Refusal> {
         let record = &topic.record;
-        let mut settings = topic.logs().map(|(_, log)| log.settings());
-        let delay_ms = settings
-            .next()
-            .map_or(0, |settings| settings.file_delete_delay_ms);
+        // As in Kafka's `LogManager`, the topic's own value is for segments only.
+        let of_broker = TopicSettings::resolve(&[&self.config.defaults]).unwrap_or_default();
+        let delay_ms = of_broker.file_delete_delay_ms;
         let deletion = DeletionRecord {
             id: record.id,
             name: record.name.clone(),

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use parking_lot::Mutex;
 use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_core::contract::{EventKind, PartitionPass, PassReport};
-use tidemark_core::retention::{Blocked, DeletionReason, FutureTime, Promises};
+use tidemark_core::retention::{Blocked, DeletionReason, FutureTime, Promises, counted_readers};
 use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_log::error::LogError;
 use tidemark_log::partition::PartitionLog;
@@ -21,8 +21,8 @@ use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending::PendingChanges;
 use crate::guard::pending_runner::PendingRunner;
-use crate::readers::TopicReaders;
 use crate::readers::watch::{MovedStart, ReaderWatch};
+use crate::readers::{TopicReaders, declared};
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::upkeep::clock_guard::ClockGuard;
@@ -112,13 +112,15 @@ impl RetentionPasses {
             if self.state_check.doubt(topic.record.id).is_some() {
                 continue;
             }
+            let declared =
+                declared::readers(topic, &topic.record.readers, now_ms.unwrap_or(found.report.at_ms));
             match now_ms {
                 Some(now_ms) => self.pass_over(topic, now_ms, &mut found),
                 None => self.report_skipped(topic, &mut found.report),
             }
             let moved = std::mem::take(&mut found.moved);
             if !moved.is_empty() {
-                self.watch.count_lost(topic, &moved);
+                self.watch.count_lost(topic, declared, &moved);
                 self.pending.wake(&topic.record.name);
             }
         }
@@ -205,7 +207,8 @@ impl RetentionPasses {
         partitions: &[i32],
         now_ms: i64,
     ) -> Vec<(i32, &'a Arc<PartitionLog>, Promises)> {
-        let readers = self.readers.counted(topic);
+        let policy = &topic.record.readers;
+        let readers = counted_readers(self.readers.under(topic, policy, now_ms), policy);
         let on = |partition: &i32| {
             let log = topic.log(*partition)?;
             let bounds = log.bounds();

@@ -84,6 +84,8 @@ pub enum Effect {
     Eintr,
     /// EMFILE; nothing is done.
     Emfile,
+    /// EACCES; nothing is done.
+    Eacces,
     /// EROFS; nothing is done.
     Erofs,
     /// Only so many bytes (at least 1) are read or written, without an error.
@@ -265,6 +267,7 @@ fn error_of(effect: Effect) -> io::Error {
         Effect::Enospc => Errno::NOSPC,
         Effect::Eintr => Errno::INTR,
         Effect::Emfile => Errno::MFILE,
+        Effect::Eacces => Errno::ACCESS,
         Effect::Erofs => Errno::ROFS,
         Effect::Eio | Effect::Short(_) | Effect::Torn(_) | Effect::Crash(_) => Errno::IO,
     };

@@ -284,9 +284,9 @@ fn observed(name: &str, id: &str, desired: &DesiredTopic) -> ObservedTopic {
         pending: None,
         partitions: vec![partition_of(0)],
         replicas: None,
-        usage: None,
         readers: ReadersSummary {
             least_headroom_ms: None,
+            unknown: None,
             checked: 1,
             slowest: None,
         },

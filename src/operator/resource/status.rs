@@ -24,6 +24,9 @@ pub struct TopicStatus {
     /// Generation of the resource that this status is about; -1 before the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
+    /// Whether that generation has not reached storage yet, such as an edit during a pause.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edit_deferred: Option<bool>,
     /// Name of the topic in the engine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic_name: Option<String>,
@@ -189,6 +192,9 @@ pub struct StatusReaders {
     /// The one that is furthest behind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slowest: Option<String>,
+    /// The first one whose position is not known, with the partition and the cause. It counts from the log start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unknown: Option<String>,
 }
 
 /// The most bytes that the topic can take, and the size of the volume.

@@ -302,6 +302,13 @@ impl Topic {
         self.status.as_ref()?.condition(kind)
     }
 
+    /// Whether the spec was edited since it was last sent to storage. What differs is then no drift.
+    pub fn is_edited(&self) -> bool {
+        let status = self.status.as_ref();
+        status.and_then(|status| status.observed_generation) != self.metadata.generation
+            || status.is_some_and(|status| status.edit_deferred == Some(true))
+    }
+
     /// Whether the pause annotation is set.
     pub fn is_paused(&self) -> bool {
         let annotation = self

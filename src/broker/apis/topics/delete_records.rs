@@ -1,11 +1,13 @@
 //! DeleteRecords (21): moves log start offsets, and answers where they are now.
 use std::sync::{Arc, LazyLock};
 
+use kafka_protocol::messages::delete_records_request::DeleteRecordsPartition;
 use kafka_protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
 };
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use tidemark_core::access::Operation;
+use tidemark_core::newtypes::TopicRef;
 use tidemark_core::telemetry::logging::LineLimit;
 use tidemark_core::telemetry::text;
 use tidemark_protocol::error_code;
@@ -24,6 +26,8 @@ pub(in crate::apis) async fn handle<S: Broker>(
     for topic in request.topics {
         let allowed = call.permissions.check_topic(Operation::Delete, &topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
+        // One event for a topic: the first message, and the number of partitions.
+        let mut blocked = None;
         for asked in topic.partitions {
             let result = DeleteRecordsPartitionResult::default().with_partition_index(asked.partition_index);
             if let Err(code) = allowed {
@@ -34,14 +38,21 @@ pub(in crate::apis) async fn handle<S: Broker>(
             partitions.push(match outcome {
                 Ok(log_start) => result.with_low_watermark(log_start),
                 Err(error) => {
-                    static LINES: LazyLock<LineLimit> = LazyLock::new(LineLimit::default);
-if let Some(suppressed) = LINES.pass(broker.clock().monotonic()) {
-let (topic, code) = (text::name(&topic.name), error_code::describe(error.code.code()));
-tracing::info!(%topic, partition = asked.partition_index, offset = asked.offset, code,
-                            message = text::truncated(&error.message, 1_000), suppressed, "DeleteRecords request failed"); }
+                    if error.code == ErrorCode::PolicyViolation {
+                        blocked.get_or_insert((error.message, 0)).1 += 1;
+                    } else {
+                        log_failure(&*broker, &topic.name, &asked, &error);
+                    }
                     result.with_low_watermark(-1).with_error_code(error.code.code())
                 }
             });
+        }
+        if let Some((message, count)) = blocked {
+            let message = match count {
+                1 => message,
+                count => format!("{message}. The request is blocked on {count} partitions"),
+            };
+            broker.report_blocked(&call.client, "DeleteRecords", TopicRef(&topic.name), &message);
         }
         topics.push(
             DeleteRecordsTopicResult::default()
@@ -50,6 +61,21 @@ tracing::info!(%topic, partition = asked.partition_index, offset = asked.offset,
         );
     }
     DeleteRecordsResponse::default().with_topics(topics)
+}
+
+fn log_failure(broker: &impl Broker, topic: &str, asked: &DeleteRecordsPartition, error: &ApiError) {
+    static LINES: LazyLock<LineLimit> = LazyLock::new(LineLimit::default);
+    if let Some(suppressed) = LINES.pass(broker.clock().monotonic()) {
+        tracing::info!(
+            topic = %text::name(topic),
+            partition = asked.partition_index,
+            offset = asked.offset,
+            code = error_code::describe(error.code.code()),
+            message = text::truncated(&error.message, 1_000),
+            suppressed,
+            "DeleteRecords request failed"
+        );
+    }
 }
 
 async fn delete<S: Broker>(broker: &S, name: &str, partition: i32, offset: i64) -> Result<i64, ApiError> {

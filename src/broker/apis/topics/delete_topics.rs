@@ -5,11 +5,11 @@ use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse};
 use tidemark_core::access::Operation;
+use tidemark_core::newtypes::TopicRef;
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::api_error::ApiError;
 use crate::apis::{text, topic_name};
-use crate::authorization::Permissions;
 use crate::broker::Broker;
 use crate::registry::Call;
 
@@ -31,16 +31,13 @@ pub(in crate::apis) async fn handle<S: Broker>(
     };
     let mut results = Vec::with_capacity(asked.len());
     for topic in asked {
-        results.push(delete(&*broker, &call.permissions, topic).await);
+        results.push(delete(&*broker, &call, topic).await);
     }
     DeleteTopicsResponse::default().with_responses(results)
 }
 
-async fn delete<S: Broker>(
-    broker: &S,
-    permissions: &Permissions,
-    asked: DeleteTopicState,
-) -> DeletableTopicResult {
+async fn delete<S: Broker>(broker: &S, call: &Call, asked: DeleteTopicState) -> DeletableTopicResult {
+    let permissions = &call.permissions;
     let authorize =
         |operation, name: &str| permissions.check_topic(operation, name).map_err(ApiError::denied);
     let mut result = DeletableTopicResult::default()
@@ -71,7 +68,20 @@ async fn delete<S: Broker>(
         authorize(Operation::Delete, &topic.name).map(|()| topic)
     });
     let outcome = match known {
-        Ok(topic) => broker.delete_topic(&topic.name).await.map(|()| topic),
+        Ok(topic) => {
+            let deleted = broker.delete_topic(&topic.name).await;
+            if let Err(error) = &deleted
+                && error.code == ErrorCode::PolicyViolation
+            {
+                broker.report_blocked(
+                    &call.client,
+                    "DeleteTopics",
+                    TopicRef(&topic.name),
+                    &error.message,
+                );
+            }
+            deleted.map(|()| topic)
+        }
         Err(error) => Err(error),
     };
     match outcome {

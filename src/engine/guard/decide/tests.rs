@@ -191,6 +191,7 @@ impl Model {
             log_ends: vec![self.log_end()],
             guard_verdict,
             clamped,
+            closest_reader: None,
             unreadable: Vec::new(),
             doubt: None,
         }

@@ -25,8 +25,8 @@ pub(crate) struct ReaderSeries {
     pub next: i64,
     /// The committed offset of a group.
     pub committed: Option<i64>,
-    /// Records that it has not read.
-    pub lag: i64,
+    /// Records that it has not read; `None` where its position is unknown.
+    pub lag: Option<i64>,
     /// How long it may stop; unknown if its position is.
     pub headroom_ms: Option<i64>,
     pub headroom_bytes: Option<i64>,
@@ -60,9 +60,8 @@ impl ReaderSeries {
     ) -> Option<Self> {
         let reader = &counted.reader;
         let bounds = log.bounds();
-        let next = counted
-            .counted_position(partition, bounds.log_end)?
-            .next_offset(bounds.log_start);
+        let position = counted.counted_position(partition, bounds.log_end)?;
+        let next = position.next_offset(bounds.log_start);
         let committed = match reader.position(partition).state {
             PositionState::At(committed) if reader.kind.is_group() => Some(committed),
             _ => None,
@@ -84,7 +83,7 @@ impl ReaderSeries {
             guarded: topic.record.is_guarded(),
             next,
             committed,
-            lag: bounds.high_watermark.saturating_sub(next).max(0),
+            lag: (!position.is_unknown()).then(|| bounds.high_watermark.saturating_sub(next).max(0)),
             headroom_ms: ms,
             headroom_bytes: bytes,
             at_risk,
@@ -98,7 +97,7 @@ impl ReaderSeries {
             Reverse(self.at_risk.unwrap_or(0)),
             never(self.headroom_ms),
             never(self.headroom_bytes),
-            Reverse(self.lag),
+            Reverse(self.lag.unwrap_or(i64::MAX)),
         )
     }
 }
@@ -120,7 +119,8 @@ impl ReadersScraped {
                         .log(one.partition)?
                         .with_pass_view(later_ms, |view| view.lowest_safe_retention_ms(one.next))
                 });
-                if !of_reader.is_empty() {
+                // No limit is safe for a reader from the start.
+                if !of_reader.is_empty() && topic.record.readers.readers_from_start().next().is_none() {
                     let safe_ms = safe_ms.max().unwrap_or(0);
                     let of_topic = all.safe_retention_ms.entry(Arc::clone(&name)).or_default();
                     *of_topic = safe_ms.max(*of_topic);
@@ -182,7 +182,7 @@ mod tests {
             guarded,
             next: 1,
             committed: Some(1),
-            lag: 1,
+            lag: Some(1),
             headroom_ms: Some(headroom_ms),
             headroom_bytes: None,
             at_risk: Some(0),

@@ -30,19 +30,23 @@ pub(super) fn gauges(
     readers: &ReadersScraped,
     times: &mut Lookup<'_>,
     now_ms: i64,
-) -> [Series<GaugeValue>; 7] {
+) -> [Series<GaugeValue>; 8] {
     let mut committed = Series::new(
         "tidemark_reader_committed_offset",
         "The next offset a group will read",
     );
     let mut lag = Series::new("tidemark_reader_lag_records", "Records a reader has not read");
+    let mut unknown = Series::new(
+        "tidemark_reader_position_unknown",
+        "1 if the position of a reader is not known, else 0; it has no lag and no headroom then",
+    );
     let mut behind = Series::new(
         "tidemark_reader_behind_seconds",
         "Age of the next record a reader will read; 0 where it has read all",
     );
     let mut seconds = Series::new(
         "tidemark_reader_headroom_seconds",
-        "How long a reader may stop before it loses a record; absent where time deletes nothing",
+        "How long a reader may stop before it loses a record, by age or by size at the present rate; absent for ever",
     );
     let mut bytes = Series::new(
         "tidemark_reader_headroom_bytes",
@@ -55,7 +59,8 @@ pub(super) fn gauges(
     for one in readers.closest.iter().chain(&readers.others) {
         let labels = on_partition(one);
         committed.put(&labels, one.committed.map(GaugeValue::Whole));
-        lag.put(&labels, Some(GaugeValue::Whole(one.lag)));
+        lag.put(&labels, one.lag.map(GaugeValue::Whole));
+        unknown.put(&labels, Some(GaugeValue::Whole(one.lag.is_none().into())));
         behind.put(
             &labels,
             behind_ms(scrape, one, times, now_ms).map(GaugeValue::Millis),
@@ -71,11 +76,11 @@ pub(super) fn gauges(
     for (topic, ms) in &readers.safe_retention_ms {
         safe.push(vec![("topic", topic.to_string())], GaugeValue::Millis(*ms));
     }
-    [committed, lag, behind, seconds, bytes, at_risk, safe]
+    [committed, lag, unknown, behind, seconds, bytes, at_risk, safe]
 }
 
 fn behind_ms(scrape: &Scrape, one: &ReaderSeries, times: &mut Lookup<'_>, now_ms: i64) -> Option<i64> {
-    if one.lag == 0 {
+    if one.lag? == 0 {
         return Some(0);
     }
     let topic = scrape.topics.catalog.by_name(&one.topic)?;

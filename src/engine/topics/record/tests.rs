@@ -74,6 +74,8 @@ fn only_a_repeated_old_request_is_answered_from_memory() {
         changes: Vec::new(),
         lowest_safe: Vec::new(),
         warnings: Vec::new(),
+        not_checked: Vec::new(),
+        closest_reader: None,
     };
     let mut record = TopicRecord::new("orders", Uuid::new_v4(), 1, Layers::default(), 0);
     record.answered("", &verdict("no id"));
