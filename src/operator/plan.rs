@@ -109,8 +109,7 @@ pub fn decide(
         plan.blocked = Some(blocked);
         return plan;
     }
-    let status = topic.status.as_ref();
-    let new_generation = status.and_then(|status| status.observed_generation) != topic.metadata.generation;
+    let new_generation = topic.is_edited();
     match (desired.deletion_policy, has_finalizer(topic)) {
         // Added once for each generation: a user who removes it again has the last word.
         (DeletionPolicy::Delete, false) if new_generation => plan.actions.push(PlannedAction::AddFinalizer),
@@ -270,9 +269,10 @@ fn blocked_by_storage(problem: &Problem) -> NotApplied {
         (ProblemCode::LockUnsupported, _) => Reason::LockUnsupported,
         (ProblemCode::NotReady, _) => Reason::Recovering,
         (ProblemCode::Policy, Some(reason)) => reason,
-        (ProblemCode::Storage, Some(reason @ (Reason::DiskFull | Reason::ReadOnly | Reason::Corrupt))) => {
-            reason
-        }
+        (
+            ProblemCode::Storage,
+            Some(reason @ (Reason::DiskFull | Reason::ReadOnly | Reason::Corrupt | Reason::PermissionDenied)),
+        ) => reason,
         _ => Reason::EngineUnreachable,
     };
     NotApplied::new(reason, problem.detail.clone())

@@ -86,7 +86,6 @@ pub async fn observed(
         pending: managed.pending.clone(),
         partitions: partitions.collect(),
         replicas: fewest_replicas.and_then(|count| i16::try_from(count).ok()),
-        usage: None,
         readers: readers_summary(state, topic, managed),
         health: Health::healthy(),
         exposed_listeners: Vec::new(),
@@ -159,7 +158,8 @@ pub fn readers_summary(state: &ClusterState, topic: &Arc<str>, managed: &Managed
     let lags = counted.iter().map(|reader| {
         let lags = logs.iter().filter_map(|&(partition, log)| {
             let next = reader
-                .counted_position(partition, log.high_watermark)?
+                .counted_position(partition, log.high_watermark)
+                .filter(|position| !position.is_unknown())?
                 .next_offset(log.log_start);
             Some(log.high_watermark.saturating_sub(next))
         });
@@ -173,6 +173,11 @@ pub fn readers_summary(state: &ClusterState, topic: &Arc<str>, managed: &Managed
         lags.max_by_key(|(_, _, lag)| *lag).filter(|found| found.2 > 0);
     ReadersSummary {
         least_headroom_ms: None,
+        unknown: logs.iter().find_map(|&(partition, log)| {
+            counted
+                .iter()
+                .find_map(|reader| reader.unknown_on(partition, log.high_watermark))
+        }),
         checked: u32::try_from(counted.len()).unwrap_or(u32::MAX),
         slowest: slowest.map(|(kind, name, lag)| SlowestReader {
             kind,

@@ -73,6 +73,7 @@ impl ClusterView {
                 kind,
                 topic,
                 owner: None,
+                client: None,
                 message,
             });
         }

@@ -268,6 +268,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             kind,
             topic: topic.to_owned(),
             owner: managed.owner.clone(),
+            client: None,
             message,
         });
     }

@@ -386,6 +386,7 @@ pub(super) fn every_topic() -> EngineEvent {
         kind: EventKind::StorageChanged,
         topic: String::new(),
         owner: None,
+        client: None,
         message: String::new(),
     }
 }
