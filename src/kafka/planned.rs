@@ -13,7 +13,7 @@ use crate::apply::change::overrides;
 use crate::apply::managed::ManagedTopic;
 use crate::apply::steps::edits;
 use crate::client::{ClusterClient, ClusterError, TopicMetadata};
-use crate::{CheckedChange, ClusterState, PlanError, check};
+use crate::{CheckedChange, ClusterState, PlanError, can_clamp, check};
 
 /// What is known of a topic beside what its cluster stores.
 #[derive(Debug, Clone, Copy)]
@@ -202,7 +202,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             made_by: None,
         };
         let mut verdict = spec_rules::would_be_created(topic, desired.partitions);
-        match std::future::ready(Ok::<_, ClusterError>(drop(new))).await {
+        match self.client.validate_topic(&new, desired.replicas).await {
             Ok(()) => {}
             Err(error) if is_rejection(&error) => {
                 verdict.refuse(Reason::Unsupported, rejected(topic, &error))
@@ -245,7 +245,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         if let (Err(error), Outcome::Applied) = (&validated, verdict.verdict) {
             verdict.add_not_checked(not_validated(error, "AlterConfigs"));
         }
-        if verdict.reason == Reason::SlowReader && policy.clamps() {
+        if policy.clamps() && can_clamp(&verdict) {
             (verdict.verdict, verdict.reason) = (Outcome::Clamped, Reason::Clamped);
             verdict
                 .message

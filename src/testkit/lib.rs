@@ -26,6 +26,7 @@ pub mod node;
 pub mod operator;
 pub mod peer;
 pub mod peers;
+pub mod plan_table;
 pub mod ports;
 pub mod process;
 pub mod random;

@@ -10,6 +10,7 @@ use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::planned::{TopicPlanner, is_missing};
 use tidemark_operator::backend::kafka::manifests::{self, AppliedManifest, EarlierManifest, ManifestVersion};
 use tidemark_operator::preview;
+use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::scan::Key;
 
 use super::manifests::Declared;
@@ -88,6 +89,8 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
 }
 
 impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
+    const TARGET: Target = Target::Kafka;
+
     async fn in_force(&self, topic: &str) -> anyhow::Result<Option<DesiredTopic>> {
         // On a cluster, a setting that a desired state leaves out stays.
         Ok((!is_missing(&self.state, topic)).then(|| DesiredTopic {

@@ -1,11 +1,11 @@
 //! `tidemark plan --topic --set`: a change of single settings of a topic that exists, without a manifest.
 use std::collections::BTreeMap;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use clap::Args;
 use tidemark_core::contract::{DesiredTopic, Verdict};
-use tidemark_core::keys;
 use tidemark_core::telemetry::text;
+use tidemark_operator::resource::target::Target;
 
 use super::planned::Planned;
 use crate::complete::topic_names;
@@ -31,16 +31,14 @@ fn setting(text: &str) -> anyhow::Result<(String, String)> {
 
 /// A storage that checks settings, whoever owns the topic.
 pub trait SettingsPlanner {
+    /// Whose rules its settings follow.
+    const TARGET: Target = Target::Engine;
+
     /// The desired state that leaves a topic as it is; `None` if there is no such topic.
     async fn in_force(&self, topic: &str) -> anyhow::Result<Option<DesiredTopic>>;
 
     /// The verdict on a desired state without an owner.
     async fn settings(&self, topic: &str, desired: &DesiredTopic) -> anyhow::Result<Verdict>;
-
-    /// A value as this storage takes it.
-    fn parse(&self, key: &str, value: &str) -> anyhow::Result<String> {
-        Ok(keys::parse_with_units(key, value)?)
-    }
 }
 
 impl SettingsFlags {
@@ -48,17 +46,18 @@ impl SettingsFlags {
     ///
     /// # Errors
     /// A value is invalid, there is no such topic, or storage cannot be asked.
-    pub async fn plan(
+    pub async fn plan<P: SettingsPlanner>(
         &self,
-        planner: &impl SettingsPlanner,
+        planner: &P,
         readers: &ReaderFlags,
         asked: &str,
     ) -> anyhow::Result<Option<Planned>> {
         let Some(topic) = &self.topic else { return Ok(None) };
         let mut settings = BTreeMap::new();
         for (key, value) in &self.settings {
-            let flag = || format!("--set {}={}", text::name(key), text::shortened(value));
-            let parsed = planner.parse(key, value).with_context(flag)?;
+            let parsed = P::TARGET
+                .setting(key, value)
+                .map_err(|why| anyhow!("--set {why}"))?;
             settings.insert(key.clone(), parsed);
         }
         let mut desired = planner.in_force(topic).await?.with_context(|| {

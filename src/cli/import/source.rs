@@ -1,0 +1,182 @@
+//! The topics to import, as an engine or a Kafka cluster has them.
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use anyhow::{Context, bail, ensure};
+use tidemark_core::contract::{DesiredTopic, ObservedTopic, TopicList};
+use tidemark_core::names;
+use tidemark_core::telemetry::text;
+use tidemark_kafka::apply::change::overrides;
+use tidemark_kafka::client::{ClusterClient, ClusterError, Setting};
+use tidemark_kafka::planned::replicas;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::preview;
+use tidemark_protocol::admin::ConfigResource;
+use tidemark_protocol::error_code::ErrorCode;
+
+use crate::flags::backend::Backend;
+use crate::flags::kafka::with_progress;
+use crate::output;
+use crate::output::progress_line::ProgressLine;
+
+/// Topics whose settings one request asks for; each has about 35.
+const MAX_TOPICS_PER_REQUEST: usize = 200;
+
+/// A topic, and the desired state that leaves it as it is.
+#[derive(Debug)]
+pub struct ExistingTopic {
+    pub name: String,
+    /// Its owner is the resource that has the topic, or had it last.
+    pub state: DesiredTopic,
+}
+
+/// The topics of these names, or all that are not internal.
+///
+/// # Errors
+/// One of them does not exist or cannot be read.
+pub async fn read(backend: Backend<'_>, names: &[String]) -> anyhow::Result<Vec<ExistingTopic>> {
+    for name in names {
+        names::check(name).with_context(|| format!("topic {}", text::name(name)))?;
+        ensure!(
+            !names::is_internal(name),
+            "{name} is an internal topic of Kafka, which no Topic can declare"
+        );
+    }
+    let names: BTreeSet<Arc<str>> = names.iter().map(|name| name.as_str().into()).collect();
+    let topics = match backend {
+        Backend::Engine(engine) => {
+            let topics = of_engine(&engine.client()?, &names).await;
+            topics.map_err(|error| engine.helped(error))?
+        }
+        Backend::Kafka(kafka) => of_kafka(&kafka.client()?, kafka.bootstrap, &names).await?,
+    };
+    let found: BTreeSet<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+    if let Some(missing) = names.iter().find(|name| !found.contains(&***name)) {
+        bail!("{backend} has no topic {missing}; `tidemark topics` lists them");
+    }
+    Ok(topics)
+}
+
+/// Whether a topic is imported. By convention, names that begin with `__` are those of a broker or a service.
+fn is_wanted(name: &str, names: &BTreeSet<Arc<str>>) -> bool {
+    names.contains(name) || (names.is_empty() && !name.starts_with("__"))
+}
+
+async fn of_engine(client: &ControlClient, names: &BTreeSet<Arc<str>>) -> anyhow::Result<Vec<ExistingTopic>> {
+    let list: TopicList = client.get("/v1/topics").await?;
+    let wanted = list
+        .topics
+        .into_iter()
+        .filter(|topic| is_wanted(&topic.name, names));
+    wanted.map(of_observed).collect()
+}
+
+fn of_observed(found: ObservedTopic) -> anyhow::Result<ExistingTopic> {
+    // Its list has managed topics only, and tells the overrides of others from no default.
+    ensure!(
+        found.replicas.is_none(),
+        "--control names a process that manages a Kafka cluster; import from the cluster with --kafka"
+    );
+    if found.pending.is_some() {
+        output::note(&format!(
+            "{}: a change is pending; the manifest has the settings in force",
+            found.name
+        ));
+    }
+    let state = DesiredTopic {
+        partitions: Some(found.partition_count()),
+        owner: found.owner.clone().or_else(|| found.retained_for.clone()),
+        ..preview::in_force(&found)
+    };
+    Ok(ExistingTopic {
+        name: found.name,
+        state,
+    })
+}
+
+async fn of_kafka(
+    client: &impl ClusterClient,
+    bootstrap: &str,
+    names: &BTreeSet<Arc<str>>,
+) -> anyhow::Result<Vec<ExistingTopic>> {
+    let listing = async {
+        let cluster = client.describe_cluster().await?;
+        anyhow::Ok((
+            cluster,
+            client.metadata((!names.is_empty()).then_some(names)).await?,
+        ))
+    };
+    let (cluster, listed) = with_progress(bootstrap, listing).await?;
+    let mut topics = Vec::new();
+    for (name, metadata) in listed.into_iter().filter(|(name, _)| is_wanted(name, names)) {
+        match metadata {
+            Ok(metadata) if metadata.internal => {
+                ensure!(names.is_empty(), "{name} is an internal topic of the cluster")
+            }
+            Ok(metadata) => {
+                // The name becomes that of a file.
+                names::check(&name)
+                    .with_context(|| format!("the cluster lists a topic {}", text::name(&name)))?;
+                let state = DesiredTopic {
+                    partitions: i32::try_from(metadata.partitions.len()).ok(),
+                    replicas: replicas(&metadata),
+                    ..DesiredTopic::default()
+                };
+                topics.push(ExistingTopic {
+                    name: name.to_string(),
+                    state,
+                });
+            }
+            Err(error) if is_unknown(&error) => {}
+            Err(error) => return Err(error).with_context(|| format!("read topic {}", text::name(&name))),
+        }
+    }
+    let (done, total) = (Arc::new(AtomicUsize::new(0)), topics.len());
+    let shown = Arc::clone(&done);
+    let _progress = ProgressLine::show(move || {
+        let done = shown.load(Ordering::Relaxed);
+        (total > MAX_TOPICS_PER_REQUEST).then(|| format!("read the settings of {done} of {total} topics"))
+    });
+    let brokers: Vec<i32> = cluster.brokers.iter().map(|broker| broker.id).collect();
+    for chunk in topics.chunks_mut(MAX_TOPICS_PER_REQUEST) {
+        let answers = settings(client, &brokers, chunk).await?;
+        ensure!(
+            answers.len() == chunk.len(),
+            "the cluster has left out the settings of a topic"
+        );
+        for (topic, settings) in chunk.iter_mut().zip(answers) {
+            let settings = settings.with_context(|| {
+                format!(
+                    "nothing is written, because the settings of {} cannot be read",
+                    topic.name
+                )
+            })?;
+            topic.state.config = overrides(&settings);
+        }
+        done.fetch_add(chunk.len(), Ordering::Relaxed);
+    }
+    Ok(topics)
+}
+
+fn is_unknown(error: &ClusterError) -> bool {
+    error.code() == Some(ErrorCode::UnknownTopicOrPartition)
+}
+
+/// The settings of each topic from the first broker that answers: all have the same overrides.
+async fn settings(
+    client: &impl ClusterClient,
+    brokers: &[i32],
+    topics: &[ExistingTopic],
+) -> Result<Vec<Result<Vec<Setting>, ClusterError>>, ClusterError> {
+    let names = topics.iter().map(|topic| topic.name.clone());
+    let resources: Vec<ConfigResource> = names.map(ConfigResource::Topic).collect();
+    let mut answers = Err(ErrorCode::LeaderNotAvailable.into());
+    for broker in brokers {
+        answers = client.settings(*broker, &resources, &[]).await;
+        if answers.is_ok() {
+            break;
+        }
+    }
+    answers
+}
