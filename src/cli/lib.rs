@@ -20,6 +20,7 @@ pub mod events;
 pub mod explain;
 pub mod exporter;
 pub mod flags;
+mod import;
 pub mod inspect;
 pub mod kubectl;
 mod kubernetes_client;
@@ -69,6 +70,8 @@ enum Command {
     Operator(operator::Operator),
     /// Check which unread records a manifest would delete; changes nothing
     Plan(plan::PlanCommand),
+    /// Write a Topic manifest for each existing topic
+    Import(import::ImportCommand),
     /// Show the lag of readers, and how long they may stop before they lose a record
     Readers(readers::ReadersCommand),
     /// Show what happened to topics: changes, blocked changes, losses
@@ -173,6 +176,7 @@ fn dispatch(cli: Cli) -> anyhow::Result<ExitStatus> {
         Command::Run(command) => command.run(),
         Command::Operator(command) => command.run(),
         Command::Plan(command) => command.run(),
+        Command::Import(command) => command.run(),
         Command::Readers(command) => command.run(),
         Command::Events(command) => command.run(),
         Command::Exporter(command) => command.run(),

@@ -19,6 +19,7 @@ mod interrupted;
 mod manage;
 mod oldest;
 mod orders;
+mod plan_rules;
 mod readers;
 mod releases;
 mod rights;

@@ -21,6 +21,7 @@ mod first_manifests;
 mod gitops;
 mod http_proxy;
 mod image;
+mod import;
 mod kafka_clusters;
 mod kills;
 mod misspelt;
