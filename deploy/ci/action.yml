@@ -1,23 +1,32 @@
-# A step for GitHub Actions that plans the Topics of a pull request. `tidemark` must be on the PATH, and the checkout must hold the base commit:
+# A step for GitHub Actions that plans the Topics and KafkaTopics of a pull request. `tidemark` must be on the PATH, and the checkout must hold the base commit:
 #
 #   - uses: actions/checkout@v4
 #     with: {fetch-depth: 0}
 #   - uses: ./deploy/ci            # or this folder in the repository that you keep it in
 #     with:
 #       path: topics
-#       control: https://tidemark.example.com/api
-#       token: ${{ secrets.TIDEMARK_TOKEN }}
+#       kafka: kafka.example.com:9093
+#       command-config: ${{ secrets.KAFKA_CLIENT_PROPERTIES }}
 #
-# The job needs `pull-requests: write` for the comment.
+# For an engine, give `control` and `token` in place of the last two. The job needs `pull-requests: write` for the comment.
 name: Tidemark plan
 description: Shows what a pull request would delete from Kafka topics, and which readers would lose records
 inputs:
   path:
-    description: Directory of Topic manifests
+    description: Directory of manifests
     required: true
+  render:
+    description: Command that prints the manifests of that directory, such as `kubectl kustomize topics`; it also runs on the base
+    default: ""
+  kafka:
+    description: Bootstrap servers of the Kafka cluster that is asked, separated by commas
+    default: ""
+  command-config:
+    description: Client properties for that cluster, as Kafka's tools take them; their text, or the path of their file
+    default: ""
   control:
-    description: URL of the read-only API, which is that of the console with /api
-    required: true
+    description: URL of the read-only API of an engine, which is that of the console with /api
+    default: ""
   token:
     description: Bearer token of the console, which can read and plan only
     default: ""
@@ -33,7 +42,10 @@ runs:
     - name: Plan
       shell: bash
       env:
-        TIDEMARK_CONTROL: ${{ inputs.control }}
+        CONTROL: ${{ inputs.control }}
+        KAFKA: ${{ inputs.kafka }}
+        COMMAND_CONFIG: ${{ inputs.command-config }}
+        PLAN_RENDER: ${{ inputs.render }}
         TOKEN: ${{ inputs.token }}
         PLAN_BASE: ${{ inputs.base }}
         PLAN_PATH: ${{ inputs.path }}
@@ -46,17 +58,35 @@ runs:
           (umask 077 && printf '%s' "$TOKEN" >"$output/token")
           export TIDEMARK_CONTROL_TOKEN_FILE="$output/token"
         fi
-        code=0
-        "$GITHUB_ACTION_PATH/plan" "$PLAN_BASE" "$PLAN_PATH" "$output" || code=$?
-        rm -f "$output/token"
+        case "$COMMAND_CONFIG" in
+          "") ;;
+          *=*)
+            (umask 077 && printf '%s\n' "$COMMAND_CONFIG" >"$output/client.properties")
+            export TIDEMARK_COMMAND_CONFIG="$output/client.properties"
+            ;;
+          *) export TIDEMARK_COMMAND_CONFIG="$COMMAND_CONFIG" ;;
+        esac
+        unset TOKEN COMMAND_CONFIG
+        if [ -n "$CONTROL" ]; then export TIDEMARK_CONTROL="$CONTROL" TIDEMARK_KAFKA=; fi
+        if [ -n "$KAFKA" ]; then export TIDEMARK_KAFKA="$KAFKA"; fi
+        code=1
+        if [ -n "$KAFKA" ] && [ -n "$CONTROL" ]; then
+          echo "error: the inputs kafka and control both name what is asked; use a step for each" >&2
+        elif [ -z "$TIDEMARK_KAFKA$TIDEMARK_CONTROL" ]; then
+          echo "error: nothing can be asked; give the input kafka for a Kafka cluster, or control for an engine" >&2
+        else
+          code=0
+          "$GITHUB_ACTION_PATH/plan" "$PLAN_BASE" "$PLAN_PATH" "$output" || code=$?
+        fi
+        rm -f "$output/token" "$output/client.properties"
         # An earlier comment must not stay as the verdict on this commit.
         if [ ! -f "$output/plan.md" ]; then
           printf '<!-- tidemark-plan -->\n### Retention plan: failed\n\n❌ Nothing was checked; see the log of the job.\n' >"$output/plan.md"
         fi
         cat "$output/plan.md" >>"$GITHUB_STEP_SUMMARY"
         if [ -n "$PULL_REQUEST" ]; then
-          # One comment for each directory and engine.
-          PLAN_MARK="<!-- $(printf '%s\n' "$PLAN_PATH" "$TIDEMARK_CONTROL" "${TIDEMARK_SELECTOR:-}" | git hash-object --stdin) -->"
+          # One comment for each directory, rendering, and engine or cluster.
+          PLAN_MARK="<!-- $(printf '%s\n' "$PLAN_PATH" "${TIDEMARK_KAFKA:-$TIDEMARK_CONTROL}" "${TIDEMARK_SELECTOR:-}$PLAN_RENDER" | git hash-object --stdin) -->"
           export PLAN_MARK
           printf '\n%s\n' "$PLAN_MARK" >>"$output/plan.md"
           comments="repos/$GITHUB_REPOSITORY/issues/$PULL_REQUEST/comments"

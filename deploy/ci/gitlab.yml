@@ -1,6 +1,12 @@
-# A job for GitLab that plans the Topics of a merge request; the merge request shows its test report. Include this file, set the variables, and
-# give the job an image with `tidemark`, git and bash. TIDEMARK_CONTROL_TOKEN_FILE is a CI/CD variable of type File with the token of the
-# console, which can read and plan only. With `allow_failure: {exit_codes: 2}` a change that would be refused is only a warning.
+# A job for GitLab that plans the Topics and KafkaTopics of a merge request; the merge request shows its test report. Include this file, set
+# the variables, and give the job an image with `tidemark`, git and bash. With `allow_failure: {exit_codes: 2}` a change that would be
+# refused is only a warning.
+#
+#   TIDEMARK_KAFKA                bootstrap servers of a Kafka cluster; where it is set, no engine is asked
+#   TIDEMARK_COMMAND_CONFIG       a CI/CD variable of type File with the client properties for that cluster
+#   TIDEMARK_CONTROL              the read-only API of an engine
+#   TIDEMARK_CONTROL_TOKEN_FILE   a CI/CD variable of type File with the token of its console, which can read and plan only
+#   PLAN_RENDER                   a command that prints the manifests of TOPICS, such as `kubectl kustomize topics`
 tidemark-plan:
   stage: test
   variables:

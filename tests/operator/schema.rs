@@ -231,6 +231,7 @@ fn every_case(kube: &KubeApi) {
 
     accepted(kube);
     refusals(kube);
+    crate::cluster_settings::are_not_held_to_the_rules_of_the_engine(kube);
     numbers_with_an_exponent(kube);
     transitions(kube);
     explains(kube);
@@ -443,7 +444,7 @@ fn upgrade(kube: &KubeApi, file: &str) {
         .expect("keys");
     config.remove("remote.copy.lag.ms");
     let segment = config
-        .get_mut("segment.bytes")
+        .get_mut("segment.ms")
         .and_then(Value::as_object_mut)
         .expect("a key");
     segment.remove("minimum");
@@ -453,7 +454,7 @@ fn upgrade(kube: &KubeApi, file: &str) {
     crate::support::wait::eventually("the old schema", crate::support::wait::TIMEOUT, || {
         let output = kube
             .kubectl(["apply", "-f", "-"])
-            .output_with(manifest("old", "{config: {segment.bytes: 1000, retention.ms: 7d}}").as_bytes());
+            .output_with(manifest("old", "{config: {segment.ms: 0, retention.ms: 7d}}").as_bytes());
         if output.status.success() {
             Ok(())
         } else {
@@ -464,7 +465,7 @@ fn upgrade(kube: &KubeApi, file: &str) {
     crate::support::wait::eventually("the new schema", crate::support::wait::TIMEOUT, || {
         let output = kube
             .kubectl(["create", "--dry-run=server", "-f", "-"])
-            .output_with(manifest("new", "{config: {segment.bytes: 1000}}").as_bytes());
+            .output_with(manifest("new", "{config: {segment.ms: 0}}").as_bytes());
         if output.status.success() {
             Err("still taken")
         } else {
@@ -472,10 +473,7 @@ fn upgrade(kube: &KubeApi, file: &str) {
         }
     });
     kubectl(kube, ["label", "topic", "old", "team=shop"]).run();
-    kube.apply(&manifest(
-        "old",
-        "{config: {segment.bytes: 1000, retention.ms: 8d}}",
-    ));
+    kube.apply(&manifest("old", "{config: {segment.ms: 0, retention.ms: 8d}}"));
     let stored = kube
         .kubectl([
             "get",

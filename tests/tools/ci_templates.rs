@@ -100,6 +100,7 @@ fn jobs(shell: &Shell) -> [Start; 2] {
 fn pipelines_plan_over_https() {
     let (console, ingress, certificates) = (free_port(), free_port(), Certificates::new());
     let shell = Shell::new("pipeline")
+        .with_programs(&peers::folder("kubectl"))
         .replacing("tidemark.example.com", &format!("127.0.0.1:{ingress}"))
         .replacing("ca.pem", certificates.file("ca.pem").to_str().unwrap());
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -135,6 +136,7 @@ fn pipelines_plan_over_https() {
         "there is no 'topcis'",
     )
     .unwrap();
+    what_is_rendered_is_planned(&shell, &control);
     let from_inside = shell.start("cd topics; rm orders.yaml; ../deploy/ci/plan main . ../plan");
     ends_with(
         &from_inside.env("TIDEMARK_CONTROL", control),
@@ -143,6 +145,57 @@ fn pipelines_plan_over_https() {
     )
     .unwrap();
     runtime.block_on(engine.shutdown());
+}
+
+/// The file keeps 30 days, and a patch outside its folder lowers that to an hour.
+fn what_is_rendered_is_planned(shell: &Shell, control: &str) {
+    declare(shell, "30d");
+    shell.run(
+        "git switch -c overlay; mkdir prod; echo 'resources: [orders.yaml]' > topics/kustomization.yaml
+         echo 'resources: [../topics]' > prod/kustomization.yaml
+         git add topics prod; git -c user.name=test -c user.email=test@example.com commit -m overlay",
+    );
+    let [github, gitlab] = jobs(shell).map(|job| job.env("PLAN_RENDER", "kubectl kustomize prod"));
+    let rendered = shell
+        .start("deploy/ci/plan overlay prod plan")
+        .env("TIDEMARK_CONTROL", control);
+    let by = |command: &str| rendered.clone().env("PLAN_RENDER", command);
+    ends_with(&by("kubectl kustomize prod"), 0, "nothing changes").unwrap();
+    ends_with(
+        &by("kubectl kustomize nowhere"),
+        1,
+        "the command that renders failed",
+    )
+    .unwrap();
+    ends_with(&by("true"), 1, "prints no topic").unwrap();
+    let patch = "patches: [{target: {kind: Topic}, patch: '[{op: replace, path: /spec/config/retention.ms, value: 1h}]'}]";
+    std::fs::write(
+        shell.join("prod/kustomization.yaml"),
+        format!("resources: [../topics]\n{patch}\n"),
+    )
+    .unwrap();
+    ends_with(&rendered, 1, "kubectl kustomize prod | tidemark plan -f -").unwrap();
+    ends_with(&by("kubectl kustomize prod"), 2, "retention.ms 30d → 1h").unwrap();
+    shell.run("git branch -f main overlay");
+    ends_with(&gitlab, 2, "SlowReader").unwrap();
+    let log = ends_with(&github, 2, "::error file=").unwrap();
+    let token = log
+        .lines()
+        .find_map(|line| line.strip_prefix("::stop-commands::"))
+        .expect(&log);
+    let (stopped, annotations) = log.split_once(&format!("\n::{token}::\n")).expect(&log);
+    assert!(
+        stopped.contains("billing") && annotations.starts_with("::error"),
+        "{log}"
+    );
+
+    let strimzi = "{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: clicks}}";
+    std::fs::write(shell.join("topics/clicks.yaml"), strimzi).unwrap();
+    shell.run("rm topics/kustomization.yaml");
+    for job in jobs(shell) {
+        ends_with(&job, 1, "no Kafka cluster is given").unwrap();
+    }
+    shell.run("rm topics/clicks.yaml");
 }
 
 fn only_a_trusted_server_is_asked(shell: &Shell, port: u16) {

@@ -12,6 +12,7 @@ mod book;
 mod ci_templates;
 mod embedded;
 mod install;
+mod kubectl_agreement;
 mod questions;
 mod reference;
 mod release;

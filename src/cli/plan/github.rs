@@ -4,11 +4,12 @@ use std::fmt::Write;
 use tidemark_core::contract::Outcome;
 use tidemark_core::reason::Reason;
 
+use super::job_log;
 use super::manifests::ManifestError;
 use super::planned::Planned;
 
-/// One annotation for each validation error, and for each Topic that does not simply apply.
-pub fn commands(planned: &[Planned], errors: &[ManifestError]) -> String {
+/// One annotation for each validation error, each Topic that does not simply apply, and each note.
+pub fn commands(planned: &[Planned], errors: &[ManifestError], notes: &[String]) -> String {
     let mut text = String::new();
     for ManifestError { file, error } in errors {
         let (file, line, message) = (property(file), error.line.max(1), data(&error.to_string()));
@@ -29,12 +30,18 @@ pub fn commands(planned: &[Planned], errors: &[ManifestError]) -> String {
         let message = data(&one.verdict.message);
         let _ = writeln!(text, "::{level} file={file},line={line},title={title}::{message}");
     }
+    for note in notes {
+        let _ = writeln!(text, "::warning title=Not checked::{}", data(note));
+    }
     text
 }
 
 /// The text of a command: its end is a line feed, so that must not be in it.
 fn data(text: &str) -> String {
-    text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+    job_log::inert(text)
+        .replace('%', "%25")
+        .replace('\r', "%0D")
+        .replace('\n', "%0A")
 }
 
 /// The value of a property, which a comma or a colon would end.
@@ -49,7 +56,7 @@ mod tests {
 
     #[test]
     fn a_refusal_is_an_error_at_the_changed_setting_and_one_line() {
-        let text = commands(&examples::three(), &[]);
+        let text = commands(&examples::three(), &[], &[]);
         assert_eq!(text.lines().count(), 1, "{text}");
         let start = "::error file=topics/orders.yaml,line=9,title=orders%3A SlowReader::group <b>billing</b>";
         assert!(

@@ -3,11 +3,11 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::planned::Planned;
 
-/// A test case a Topic; a refusal is a failure, and an invalid manifest an error.
+/// A test case a Topic; a refusal is a failure, an invalid manifest an error, and a note a skipped case.
 ///
 /// # Errors
 /// The report cannot be written as XML.
-pub fn report(planned: &[Planned], errors: &[String]) -> anyhow::Result<String> {
+pub fn report(planned: &[Planned], errors: &[String], notes: &[String]) -> anyhow::Result<String> {
     let mut suite = TestSuite::new("retention plan");
     for one in planned {
         let mut status = TestCaseStatus::success();
@@ -25,10 +25,15 @@ pub fn report(planned: &[Planned], errors: &[String]) -> anyhow::Result<String> 
         let status = TestCaseStatus::non_success(NonSuccessKind::Error);
         suite.add_test_case(TestCase::new(error.as_str(), status));
     }
+    for note in notes {
+        suite.add_test_case(TestCase::new(note.as_str(), TestCaseStatus::skipped()));
+    }
     let mut report = Report::new("tidemark plan");
     report.add_test_suite(suite);
     // The schema of Jenkins (junit-10.xsd) allows `skipped` on a suite, but not on the root element.
-    Ok(report.to_string()?.replacen(" skipped=\"0\"", "", 1))
+    Ok(report
+        .to_string()?
+        .replacen(&format!(" skipped=\"{}\"", notes.len()), "", 1))
 }
 
 #[cfg(test)]
@@ -38,7 +43,7 @@ mod tests {
 
     #[test]
     fn a_refusal_fails_its_test_case() {
-        let report = report(&examples::three(), &[]).unwrap();
+        let report = report(&examples::three(), &[], &[]).unwrap();
         assert!(report.contains("tests=\"3\" failures=\"1\""), "{report}");
         assert!(
             report.contains("type=\"SlowReader\"") && report.contains("group &lt;b&gt;billing"),

@@ -10,7 +10,7 @@ use super::manifests::ManifestError;
 use super::planned::Planned;
 
 /// The log file of one run.
-pub fn log(planned: &[Planned], errors: &[ManifestError]) -> Value {
+pub fn log(planned: &[Planned], errors: &[ManifestError], notes: &[String]) -> Value {
     let found: Vec<&Planned> = planned
         .iter()
         .filter(|one| matches!(one.verdict.verdict, Outcome::Refused | Outcome::Clamped))
@@ -26,7 +26,7 @@ pub fn log(planned: &[Planned], errors: &[ManifestError]) -> Value {
         .map(result)
         .chain(errors.iter().map(invalid))
         .collect();
-    json!({
+    let mut log = json!({
         "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
         "version": "2.1.0",
         "runs": [{
@@ -38,7 +38,25 @@ pub fn log(planned: &[Planned], errors: &[ManifestError]) -> Value {
             }},
             "results": results,
         }],
-    })
+    });
+    if !notes.is_empty() {
+        let notes: Vec<Value> = notes
+            .iter()
+            .map(|note| json!({"level": "warning", "message": message(note)}))
+            .collect();
+        log["runs"][0]["invocations"] =
+            json!([{"executionSuccessful": true, "toolExecutionNotifications": notes}]);
+    }
+    log
+}
+
+/// Text that stays text: in a message `{0}` is a placeholder (SARIF 3.11.5), and `[a](b)` a link (3.11.6).
+fn message(text: &str) -> Value {
+    let mut text = text.replace('{', "{{").replace('}', "}}");
+    if text.contains("](") {
+        text = text.replace('\\', "\\\\").replace('[', "\\[").replace(']', "\\]");
+    }
+    json!({"text": text})
 }
 
 fn rule(reason: Reason) -> Value {
@@ -57,7 +75,7 @@ fn result(one: &Planned) -> Value {
     json!({
         "ruleId": one.verdict.reason.as_str(),
         "level": level,
-        "message": {"text": format!("{}: {}", one.title(), one.verdict.message)},
+        "message": message(&format!("{}: {}", one.title(), one.verdict.message)),
         "locations": locations(&one.file, one.line_of_change()),
         "partialFingerprints": {"topic/v1": one.topic},
     })
@@ -67,7 +85,7 @@ fn invalid(ManifestError { file, error }: &ManifestError) -> Value {
     json!({
         "ruleId": Reason::Invalid.as_str(),
         "level": "error",
-        "message": {"text": error.to_string()},
+        "message": message(&error.to_string()),
         "locations": locations(file, error.line.max(1)),
     })
 }
@@ -93,7 +111,7 @@ mod tests {
 
     #[test]
     fn a_refusal_is_a_result_with_its_rule_and_line() {
-        let log = log(&examples::three(), &[]);
+        let log = log(&examples::three(), &[], &[]);
         let run = &log["runs"][0];
         assert_eq!(run["results"].as_array().map(Vec::len), Some(1));
         assert_eq!(
@@ -103,5 +121,11 @@ mod tests {
         let region = &run["results"][0]["locations"][0]["physicalLocation"]["region"];
         assert_eq!(region["startLine"], 9);
         assert_eq!(uri("./a b/c%.yaml"), "a%20b/c%25.yaml");
+    }
+
+    #[test]
+    fn a_name_is_no_link_and_no_placeholder() {
+        assert_eq!(message(r"group \[a](b) {0}")["text"], r"group \\\[a\](b) {{0}}");
+        assert_eq!(message("spec.access[0].group")["text"], "spec.access[0].group");
     }
 }

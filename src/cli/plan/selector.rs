@@ -1,12 +1,16 @@
 //! Which Topics of a change belong to the engine that is asked. It would take those of another engine for
 //! new.
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use anyhow::bail;
 use kube::ResourceExt as _;
 use kube::core::{Expression, Selector, SelectorExt as _};
+use tidemark_core::keys::shortened;
+use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
 
-use super::manifests::ManifestError;
+use super::job_log;
+use super::manifests::{Declared, ManifestError};
 use super::planner::Question;
 use crate::output;
 
@@ -52,10 +56,19 @@ fn expression(term: &str) -> anyhow::Result<Expression> {
     })
 }
 
+/// The Kafkas of Strimzi that the KafkaTopics among these name.
+pub fn strimzi_clusters<'a>(manifests: impl Iterator<Item = &'a Declared>) -> BTreeSet<String> {
+    let kafka_topics = manifests.filter(|manifest| manifest.removes_others);
+    kafka_topics
+        .filter_map(|manifest| manifest.topic.labels().get(CLUSTER_LABEL).cloned())
+        .collect()
+}
+
 /// The questions about selected Topics; the others are noted. Without a selector, a Topic that names an engine
-/// is added to `errors`.
+/// is added to `errors`, and so is a KafkaTopic if there are also `clusters` other than its own.
 pub fn select(
     selector: Option<&TopicSelector>,
+    clusters: &BTreeSet<String>,
     questions: Vec<Question>,
     errors: &mut Vec<ManifestError>,
 ) -> Vec<Question> {
@@ -63,12 +76,25 @@ pub fn select(
     for question in questions {
         let (topic, file) = (&question.manifest().topic, &question.manifest().file);
         let name = topic.name_any();
+        let own = topic
+            .labels()
+            .get(CLUSTER_LABEL)
+            .filter(|_| question.manifest().removes_others);
+        let other = own.and_then(|own| clusters.iter().find(|other| *other != own));
         match selector {
             Some(selector) if !selector.0.matches(topic.labels()) => {
-                output::note(&format!(
+                let note = format!(
                     "{name} ({file}) is not planned: its labels do not match {}",
                     selector.0
-                ));
+                );
+                output::note(&job_log::inert(&note));
+            }
+            None if other.is_some() => {
+                let [own, other] = [own, other].map(|cluster| shortened(cluster.map_or("", String::as_str)));
+                let why = format!(
+                    "it is for the Kafka {own} and others are for {other}; plan each with --selector {CLUSTER_LABEL}=NAME"
+                );
+                errors.push(question.error(&why));
             }
             None if topic.labels().contains_key(ENGINE_LABEL) && topic.cluster().is_none() => {
                 let why = format!(

@@ -231,7 +231,15 @@ pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
             anchors: HashMap::new(),
         };
         let document = reader.read(&piece).map_err(|invalid| InvalidDocument {
-            fingerprint: fingerprint((piece.text, &invalid.message)),
+            // What follows the limit is not read, so an edit of it is one of this document.
+            fingerprint: fingerprint((
+                if reader.nodes > MOST_NODES {
+                    text
+                } else {
+                    piece.text
+                },
+                &invalid.message,
+            )),
             ..invalid
         });
         nodes = reader.nodes;
