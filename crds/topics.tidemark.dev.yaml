@@ -74,6 +74,67 @@ spec:
         description: "Topic is a Kafka topic. A change that would delete records before their readers have read them is blocked, and `status` lists those readers. The guarantee and its exceptions: docs/explanation/guarantee.md."
         properties:
           spec:
+            anyOf:
+            - properties:
+                config:
+                  properties:
+                    cleanup.policy:
+                      enum:
+                      - ""
+                      - compact
+                      - delete
+                      - compact,delete
+                      - delete,compact
+                    compression.type:
+                      enum:
+                      - uncompressed
+                      - zstd
+                      - lz4
+                      - snappy
+                      - gzip
+                      - producer
+                    errors.deadletterqueue.group.enable:
+                      enum:
+                      - true
+                      - false
+                      - "true"
+                      - "false"
+                    flush.messages:
+                      minimum: 1.0
+                    preallocate:
+                      enum:
+                      - true
+                      - false
+                      - "true"
+                      - "false"
+                    remote.log.copy.disable:
+                      enum:
+                      - true
+                      - false
+                      - "true"
+                      - "false"
+                    remote.log.delete.on.disable:
+                      enum:
+                      - true
+                      - false
+                      - "true"
+                      - "false"
+                    remote.storage.enable:
+                      enum:
+                      - false
+                      - "false"
+                    segment.bytes:
+                      minimum: 1048576.0
+                    segment.index.bytes:
+                      minimum: 12.0
+                    unclean.leader.election.enable:
+                      enum:
+                      - true
+                      - false
+                      - "true"
+                      - "false"
+            - required:
+              - clusterRef
             description: A Kafka topic, and how long and how much each of its partitions keeps.
             properties:
               access:
@@ -166,12 +227,7 @@ spec:
                 properties:
                   cleanup.policy:
                     description: "How old data is removed: `delete` by age and size, `compact` by key, both, or neither when empty. Default: delete."
-                    enum:
-                    - ""
-                    - compact
-                    - delete
-                    - compact,delete
-                    - delete,compact
+                    pattern: ^ *((compact|delete)( *, *(compact|delete))* *)?$
                     type: string
                   cleanupPolicy:
                     description: "Not a topic setting: write cleanup.policy."
@@ -217,13 +273,7 @@ spec:
                         == 1 && self >= '1') && (size(self) < 2 || size(self) == 2 && self <= '17'))
                   compression.type:
                     description: "Codec of the records on disk; `producer` keeps what the producer chose. Default: producer."
-                    enum:
-                    - uncompressed
-                    - zstd
-                    - lz4
-                    - snappy
-                    - gzip
-                    - producer
+                    maxLength: 64
                     type: string
                   compression.zstd.level:
                     description: "Level for compression.type zstd. Default: 3."
@@ -253,6 +303,10 @@ spec:
                     - false
                     - "true"
                     - "false"
+                    - "True"
+                    - "False"
+                    - "TRUE"
+                    - "FALSE"
                     x-kubernetes-preserve-unknown-fields: true
                   file.delete.delay.ms:
                     description: "Time between the removal of a segment from the log and the removal of its files. Default: 60000 (1m). Milliseconds, or with a unit: ms, s, m, h, d, w."
@@ -268,18 +322,17 @@ spec:
                   flush.messages:
                     description: "Flush to disk after this many records. Default: 9223372036854775807. Records."
                     maxLength: 24
-                    minimum: 1.0
+                    minimum: 0.0
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
-                    - message: allowed is a whole number from 1 to 9223372036854775807 (records)
-                      messageExpression: "'\"%s\": allowed is a whole number from 1 to 9223372036854775807 (records)'.format([self])"
+                    - message: allowed is a whole number from 0 to 9223372036854775807 (records)
+                      messageExpression: "'\"%s\": allowed is a whole number from 0 to 9223372036854775807 (records)'.format([self])"
                       rule: >-
                         type(self) in [int] || [0].all(u, [0].all(n, n * u == 0 && size(self) > n + u
                         && (size(self) == n + u + 1 || self.charAt(n) != '0') &&
                         [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u ||
-                        self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && ((size(self) > 1 || size(self)
-                        == 1 && self >= '1') && (size(self) < 19 || size(self) == 19 && self <=
-                        '9223372036854775807'))
+                        self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && ((size(self) < 19 || size(self)
+                        == 19 && self <= '9223372036854775807'))
                   flush.ms:
                     description: "Flush to disk when a record has waited this long. Default: 9223372036854775807. Milliseconds, or with a unit: ms, s, m, h, d, w."
                     maxLength: 24
@@ -545,6 +598,10 @@ spec:
                     - false
                     - "true"
                     - "false"
+                    - "True"
+                    - "False"
+                    - "TRUE"
+                    - "FALSE"
                     x-kubernetes-preserve-unknown-fields: true
                   remote.copy.lag.bytes:
                     description: "With tiered storage: bytes that stay local before they are copied; -1 follows local.retention.bytes. Default: -1. Bytes, or with a unit: k, M, G, T, P, Ki, Mi, Gi, Ti, Pi. Stored and shown; this engine does not act on it."
@@ -575,6 +632,10 @@ spec:
                     - false
                     - "true"
                     - "false"
+                    - "True"
+                    - "False"
+                    - "TRUE"
+                    - "FALSE"
                     x-kubernetes-preserve-unknown-fields: true
                   remote.log.delete.on.disable:
                     description: "With tiered storage: delete the remote data when tiering is switched off. Default: false. Stored and shown; this engine does not act on it."
@@ -583,12 +644,22 @@ spec:
                     - false
                     - "true"
                     - "false"
+                    - "True"
+                    - "False"
+                    - "TRUE"
+                    - "FALSE"
                     x-kubernetes-preserve-unknown-fields: true
                   remote.storage.enable:
                     description: "Tiered storage; not available here, only false is accepted. Default: false. Stored and shown; this engine does not act on it."
                     enum:
+                    - true
                     - false
+                    - "true"
                     - "false"
+                    - "True"
+                    - "False"
+                    - "TRUE"
+                    - "FALSE"
                     x-kubernetes-preserve-unknown-fields: true
                   retention.bytes:
                     description: "Size limit of each partition: the oldest segments are deleted while at least this much remains; -1 is no limit. The active segment comes on top. Default: -1. Bytes, or with a unit: k, M, G, T, P, Ki, Mi, Gi, Ti, Pi."
@@ -628,26 +699,26 @@ spec:
                     description: "Size at which a segment is closed and the next one begins; retention deletes whole segments. Default: 1073741824 (1Gi). Bytes, or with a unit: k, M, G, T, P, Ki, Mi, Gi, Ti, Pi."
                     maxLength: 24
                     maximum: 2147483647.0
-                    minimum: 1048576.0
+                    minimum: 1.0
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: >-
-                        allowed is a whole number from 1048576 to 2147483647 (bytes), or one with a
-                        unit of k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi
-                      messageExpression: "'\"%s\": allowed is a whole number from 1048576 to 2147483647 (bytes), or one with a unit of k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi'.format([self])"
-                      rule: "type(self) in [int] || [self.endsWith('Ki') || self.endsWith('Mi') || self.endsWith('Gi') || self.endsWith('Ti') || self.endsWith('Pi') ? 2 : self.endsWith('k') || self.endsWith('M') || self.endsWith('G') || self.endsWith('T') || self.endsWith('P') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('Ki') ? (size(self) > 6 || size(self) == 6 && self >= '1024Ki') && (size(self) < 9 || size(self) == 9 && self <= '2097151Ki') : self.endsWith('Mi') ? (size(self) > 3 || size(self) == 3 && self >= '1Mi') && (size(self) < 6 || size(self) == 6 && self <= '2047Mi') : self.endsWith('Gi') ? (size(self) > 3 || size(self) == 3 && self >= '1Gi') && (size(self) < 3 || size(self) == 3 && self <= '1Gi') : self.endsWith('Ti') ? (size(self) > 3 || size(self) == 3 && self >= '1Ti') && (size(self) < 3 || size(self) == 3 && self <= '0Ti') : self.endsWith('Pi') ? (size(self) > 3 || size(self) == 3 && self >= '1Pi') && (size(self) < 3 || size(self) == 3 && self <= '0Pi') : self.endsWith('k') ? (size(self) > 5 || size(self) == 5 && self >= '1049k') && (size(self) < 8 || size(self) == 8 && self <= '2147483k') : self.endsWith('M') ? (size(self) > 2 || size(self) == 2 && self >= '2M') && (size(self) < 5 || size(self) == 5 && self <= '2147M') : self.endsWith('G') ? (size(self) > 2 || size(self) == 2 && self >= '1G') && (size(self) < 2 || size(self) == 2 && self <= '2G') : self.endsWith('T') ? (size(self) > 2 || size(self) == 2 && self >= '1T') && (size(self) < 2 || size(self) == 2 && self <= '0T') : self.endsWith('P') ? (size(self) > 2 || size(self) == 2 && self >= '1P') && (size(self) < 2 || size(self) == 2 && self <= '0P') : (size(self) > 7 || size(self) == 7 && self >= '1048576') && (size(self) < 10 || size(self) == 10 && self <= '2147483647'))"
+                        allowed is a whole number from 1 to 2147483647 (bytes), or one with a unit of
+                        k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi
+                      messageExpression: "'\"%s\": allowed is a whole number from 1 to 2147483647 (bytes), or one with a unit of k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi'.format([self])"
+                      rule: "type(self) in [int] || [self.endsWith('Ki') || self.endsWith('Mi') || self.endsWith('Gi') || self.endsWith('Ti') || self.endsWith('Pi') ? 2 : self.endsWith('k') || self.endsWith('M') || self.endsWith('G') || self.endsWith('T') || self.endsWith('P') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('Ki') ? (size(self) > 3 || size(self) == 3 && self >= '1Ki') && (size(self) < 9 || size(self) == 9 && self <= '2097151Ki') : self.endsWith('Mi') ? (size(self) > 3 || size(self) == 3 && self >= '1Mi') && (size(self) < 6 || size(self) == 6 && self <= '2047Mi') : self.endsWith('Gi') ? (size(self) > 3 || size(self) == 3 && self >= '1Gi') && (size(self) < 3 || size(self) == 3 && self <= '1Gi') : self.endsWith('Ti') ? (size(self) > 3 || size(self) == 3 && self >= '1Ti') && (size(self) < 3 || size(self) == 3 && self <= '0Ti') : self.endsWith('Pi') ? (size(self) > 3 || size(self) == 3 && self >= '1Pi') && (size(self) < 3 || size(self) == 3 && self <= '0Pi') : self.endsWith('k') ? (size(self) > 2 || size(self) == 2 && self >= '1k') && (size(self) < 8 || size(self) == 8 && self <= '2147483k') : self.endsWith('M') ? (size(self) > 2 || size(self) == 2 && self >= '1M') && (size(self) < 5 || size(self) == 5 && self <= '2147M') : self.endsWith('G') ? (size(self) > 2 || size(self) == 2 && self >= '1G') && (size(self) < 2 || size(self) == 2 && self <= '2G') : self.endsWith('T') ? (size(self) > 2 || size(self) == 2 && self >= '1T') && (size(self) < 2 || size(self) == 2 && self <= '0T') : self.endsWith('P') ? (size(self) > 2 || size(self) == 2 && self >= '1P') && (size(self) < 2 || size(self) == 2 && self <= '0P') : (size(self) > 1 || size(self) == 1 && self >= '1') && (size(self) < 10 || size(self) == 10 && self <= '2147483647'))"
                   segment.index.bytes:
                     description: "Largest size of a segment's index; a full index closes the segment. Default: 10485760 (10Mi). Bytes, or with a unit: k, M, G, T, P, Ki, Mi, Gi, Ti, Pi."
                     maxLength: 24
                     maximum: 2147483647.0
-                    minimum: 12.0
+                    minimum: 0.0
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: >-
-                        allowed is a whole number from 12 to 2147483647 (bytes), or one with a unit of
+                        allowed is a whole number from 0 to 2147483647 (bytes), or one with a unit of
                         k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi
-                      messageExpression: "'\"%s\": allowed is a whole number from 12 to 2147483647 (bytes), or one with a unit of k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi'.format([self])"
-                      rule: "type(self) in [int] || [self.endsWith('Ki') || self.endsWith('Mi') || self.endsWith('Gi') || self.endsWith('Ti') || self.endsWith('Pi') ? 2 : self.endsWith('k') || self.endsWith('M') || self.endsWith('G') || self.endsWith('T') || self.endsWith('P') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('Ki') ? (size(self) > 3 || size(self) == 3 && self >= '1Ki') && (size(self) < 9 || size(self) == 9 && self <= '2097151Ki') : self.endsWith('Mi') ? (size(self) > 3 || size(self) == 3 && self >= '1Mi') && (size(self) < 6 || size(self) == 6 && self <= '2047Mi') : self.endsWith('Gi') ? (size(self) > 3 || size(self) == 3 && self >= '1Gi') && (size(self) < 3 || size(self) == 3 && self <= '1Gi') : self.endsWith('Ti') ? (size(self) > 3 || size(self) == 3 && self >= '1Ti') && (size(self) < 3 || size(self) == 3 && self <= '0Ti') : self.endsWith('Pi') ? (size(self) > 3 || size(self) == 3 && self >= '1Pi') && (size(self) < 3 || size(self) == 3 && self <= '0Pi') : self.endsWith('k') ? (size(self) > 2 || size(self) == 2 && self >= '1k') && (size(self) < 8 || size(self) == 8 && self <= '2147483k') : self.endsWith('M') ? (size(self) > 2 || size(self) == 2 && self >= '1M') && (size(self) < 5 || size(self) == 5 && self <= '2147M') : self.endsWith('G') ? (size(self) > 2 || size(self) == 2 && self >= '1G') && (size(self) < 2 || size(self) == 2 && self <= '2G') : self.endsWith('T') ? (size(self) > 2 || size(self) == 2 && self >= '1T') && (size(self) < 2 || size(self) == 2 && self <= '0T') : self.endsWith('P') ? (size(self) > 2 || size(self) == 2 && self >= '1P') && (size(self) < 2 || size(self) == 2 && self <= '0P') : (size(self) > 2 || size(self) == 2 && self >= '12') && (size(self) < 10 || size(self) == 10 && self <= '2147483647'))"
+                      messageExpression: "'\"%s\": allowed is a whole number from 0 to 2147483647 (bytes), or one with a unit of k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi'.format([self])"
+                      rule: "type(self) in [int] || [self.endsWith('Ki') || self.endsWith('Mi') || self.endsWith('Gi') || self.endsWith('Ti') || self.endsWith('Pi') ? 2 : self.endsWith('k') || self.endsWith('M') || self.endsWith('G') || self.endsWith('T') || self.endsWith('P') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('Ki') ? (size(self) < 9 || size(self) == 9 && self <= '2097151Ki') : self.endsWith('Mi') ? (size(self) < 6 || size(self) == 6 && self <= '2047Mi') : self.endsWith('Gi') ? (size(self) < 3 || size(self) == 3 && self <= '1Gi') : self.endsWith('Ti') ? (size(self) < 3 || size(self) == 3 && self <= '0Ti') : self.endsWith('Pi') ? (size(self) < 3 || size(self) == 3 && self <= '0Pi') : self.endsWith('k') ? (size(self) < 8 || size(self) == 8 && self <= '2147483k') : self.endsWith('M') ? (size(self) < 5 || size(self) == 5 && self <= '2147M') : self.endsWith('G') ? (size(self) < 2 || size(self) == 2 && self <= '2G') : self.endsWith('T') ? (size(self) < 2 || size(self) == 2 && self <= '0T') : self.endsWith('P') ? (size(self) < 2 || size(self) == 2 && self <= '0P') : (size(self) < 10 || size(self) == 10 && self <= '2147483647'))"
                   segment.jitter.ms:
                     description: "Largest random time taken off segment.ms, so that segments do not close all at once. Default: 0. Milliseconds, or with a unit: ms, s, m, h, d, w."
                     maxLength: 24
@@ -694,6 +765,10 @@ spec:
                     - false
                     - "true"
                     - "false"
+                    - "True"
+                    - "False"
+                    - "TRUE"
+                    - "FALSE"
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -1506,8 +1581,8 @@ spec:
                 type: object
               replicas:
                 description: |-
-                  Number of replicas of each partition, on a Kafka cluster, when the topic is created; later edits have
-                  no effect. Absent, the cluster has a default.
+                  Number of replicas of each partition, on a Kafka cluster, when the topic is created. If the topic has
+                  another number, Ready is False: replicas are not moved. Absent, the cluster has a default.
                 format: int32
                 maximum: 1000.0
                 minimum: 1.0
@@ -1544,6 +1619,33 @@ spec:
               optionalOldSelf: true
               reason: FieldValueForbidden
               rule: "has(self.clusterRef) || !has(self.config) || [dyn(self.config)].map(c, size(c) - (c[?'cleanup.policy'].hasValue() ? 1 : 0) - (c[?'compression.gzip.level'].hasValue() ? 1 : 0) - (c[?'compression.lz4.level'].hasValue() ? 1 : 0) - (c[?'compression.type'].hasValue() ? 1 : 0) - (c[?'compression.zstd.level'].hasValue() ? 1 : 0) - (c[?'delete.retention.ms'].hasValue() ? 1 : 0) - (c[?'errors.deadletterqueue.group.enable'].hasValue() ? 1 : 0) - (c[?'file.delete.delay.ms'].hasValue() ? 1 : 0) - (c[?'flush.messages'].hasValue() ? 1 : 0) - (c[?'flush.ms'].hasValue() ? 1 : 0) - (c[?'follower.replication.throttled.replicas'].hasValue() ? 1 : 0) - (c[?'index.interval.bytes'].hasValue() ? 1 : 0) - (c[?'internal.segment.bytes'].hasValue() ? 1 : 0) - (c[?'leader.replication.throttled.replicas'].hasValue() ? 1 : 0) - (c[?'local.retention.bytes'].hasValue() ? 1 : 0) - (c[?'local.retention.ms'].hasValue() ? 1 : 0) - (c[?'max.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'max.decompressed.message.bytes'].hasValue() ? 1 : 0) - (c[?'max.message.bytes'].hasValue() ? 1 : 0) - (c[?'message.timestamp.after.max.ms'].hasValue() ? 1 : 0) - (c[?'message.timestamp.before.max.ms'].hasValue() ? 1 : 0) - (c[?'message.timestamp.type'].hasValue() ? 1 : 0) - (c[?'min.cleanable.dirty.ratio'].hasValue() ? 1 : 0) - (c[?'min.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'min.insync.replicas'].hasValue() ? 1 : 0) - (c[?'preallocate'].hasValue() ? 1 : 0) - (c[?'remote.copy.lag.bytes'].hasValue() ? 1 : 0) - (c[?'remote.copy.lag.ms'].hasValue() ? 1 : 0) - (c[?'remote.log.copy.disable'].hasValue() ? 1 : 0) - (c[?'remote.log.delete.on.disable'].hasValue() ? 1 : 0) - (c[?'remote.storage.enable'].hasValue() ? 1 : 0) - (c[?'retention.bytes'].hasValue() ? 1 : 0) - (c[?'retention.ms'].hasValue() ? 1 : 0) - (c[?'segment.bytes'].hasValue() ? 1 : 0) - (c[?'segment.index.bytes'].hasValue() ? 1 : 0) - (c[?'segment.jitter.ms'].hasValue() ? 1 : 0) - (c[?'segment.ms'].hasValue() ? 1 : 0) - (c[?'tidemark.ignore.timestamps.ahead.ms'].hasValue() ? 1 : 0) - (c[?'unclean.leader.election.enable'].hasValue() ? 1 : 0) - (c[?'cleanupPolicy'].hasValue() ? 1 : 0) - (c[?'log.cleaner.delete.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.cleaner.enable'].hasValue() ? 1 : 0) - (c[?'log.cleaner.max.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.cleaner.min.cleanable.ratio'].hasValue() ? 1 : 0) - (c[?'log.cleaner.min.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.cleanup.policy'].hasValue() ? 1 : 0) - (c[?'log.flush.interval.messages'].hasValue() ? 1 : 0) - (c[?'log.flush.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.flush.scheduler.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.index.interval.bytes'].hasValue() ? 1 : 0) - (c[?'log.index.size.max.bytes'].hasValue() ? 1 : 0) - (c[?'log.local.retention.bytes'].hasValue() ? 1 : 0) - (c[?'log.local.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.after.max.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.before.max.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.type'].hasValue() ? 1 : 0) - (c[?'log.preallocate'].hasValue() ? 1 : 0) - (c[?'log.remote.copy.lag.bytes'].hasValue() ? 1 : 0) - (c[?'log.remote.copy.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.retention.bytes'].hasValue() ? 1 : 0) - (c[?'log.retention.check.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.retention.hours'].hasValue() ? 1 : 0) - (c[?'log.retention.minutes'].hasValue() ? 1 : 0) - (c[?'log.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.roll.hours'].hasValue() ? 1 : 0) - (c[?'log.roll.jitter.hours'].hasValue() ? 1 : 0) - (c[?'log.roll.jitter.ms'].hasValue() ? 1 : 0) - (c[?'log.roll.ms'].hasValue() ? 1 : 0) - (c[?'log.segment.bytes'].hasValue() ? 1 : 0) - (c[?'log.segment.delete.delay.ms'].hasValue() ? 1 : 0) - (c[?'message.max.bytes'].hasValue() ? 1 : 0) - (c[?'retention.hours'].hasValue() ? 1 : 0) - (c[?'retention.minutes'].hasValue() ? 1 : 0) - (c[?'retentionBytes'].hasValue() ? 1 : 0) - (c[?'retentionMs'].hasValue() ? 1 : 0) - (c[?'segmentBytes'].hasValue() ? 1 : 0) - (c[?'segmentMs'].hasValue() ? 1 : 0)).all(n, n == 0 || oldSelf.hasValue() && has(oldSelf.value().config) && n <= [dyn(oldSelf.value().config)].map(c, size(c) - (c[?'cleanup.policy'].hasValue() ? 1 : 0) - (c[?'compression.gzip.level'].hasValue() ? 1 : 0) - (c[?'compression.lz4.level'].hasValue() ? 1 : 0) - (c[?'compression.type'].hasValue() ? 1 : 0) - (c[?'compression.zstd.level'].hasValue() ? 1 : 0) - (c[?'delete.retention.ms'].hasValue() ? 1 : 0) - (c[?'errors.deadletterqueue.group.enable'].hasValue() ? 1 : 0) - (c[?'file.delete.delay.ms'].hasValue() ? 1 : 0) - (c[?'flush.messages'].hasValue() ? 1 : 0) - (c[?'flush.ms'].hasValue() ? 1 : 0) - (c[?'follower.replication.throttled.replicas'].hasValue() ? 1 : 0) - (c[?'index.interval.bytes'].hasValue() ? 1 : 0) - (c[?'internal.segment.bytes'].hasValue() ? 1 : 0) - (c[?'leader.replication.throttled.replicas'].hasValue() ? 1 : 0) - (c[?'local.retention.bytes'].hasValue() ? 1 : 0) - (c[?'local.retention.ms'].hasValue() ? 1 : 0) - (c[?'max.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'max.decompressed.message.bytes'].hasValue() ? 1 : 0) - (c[?'max.message.bytes'].hasValue() ? 1 : 0) - (c[?'message.timestamp.after.max.ms'].hasValue() ? 1 : 0) - (c[?'message.timestamp.before.max.ms'].hasValue() ? 1 : 0) - (c[?'message.timestamp.type'].hasValue() ? 1 : 0) - (c[?'min.cleanable.dirty.ratio'].hasValue() ? 1 : 0) - (c[?'min.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'min.insync.replicas'].hasValue() ? 1 : 0) - (c[?'preallocate'].hasValue() ? 1 : 0) - (c[?'remote.copy.lag.bytes'].hasValue() ? 1 : 0) - (c[?'remote.copy.lag.ms'].hasValue() ? 1 : 0) - (c[?'remote.log.copy.disable'].hasValue() ? 1 : 0) - (c[?'remote.log.delete.on.disable'].hasValue() ? 1 : 0) - (c[?'remote.storage.enable'].hasValue() ? 1 : 0) - (c[?'retention.bytes'].hasValue() ? 1 : 0) - (c[?'retention.ms'].hasValue() ? 1 : 0) - (c[?'segment.bytes'].hasValue() ? 1 : 0) - (c[?'segment.index.bytes'].hasValue() ? 1 : 0) - (c[?'segment.jitter.ms'].hasValue() ? 1 : 0) - (c[?'segment.ms'].hasValue() ? 1 : 0) - (c[?'tidemark.ignore.timestamps.ahead.ms'].hasValue() ? 1 : 0) - (c[?'unclean.leader.election.enable'].hasValue() ? 1 : 0) - (c[?'cleanupPolicy'].hasValue() ? 1 : 0) - (c[?'log.cleaner.delete.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.cleaner.enable'].hasValue() ? 1 : 0) - (c[?'log.cleaner.max.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.cleaner.min.cleanable.ratio'].hasValue() ? 1 : 0) - (c[?'log.cleaner.min.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.cleanup.policy'].hasValue() ? 1 : 0) - (c[?'log.flush.interval.messages'].hasValue() ? 1 : 0) - (c[?'log.flush.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.flush.scheduler.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.index.interval.bytes'].hasValue() ? 1 : 0) - (c[?'log.index.size.max.bytes'].hasValue() ? 1 : 0) - (c[?'log.local.retention.bytes'].hasValue() ? 1 : 0) - (c[?'log.local.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.after.max.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.before.max.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.type'].hasValue() ? 1 : 0) - (c[?'log.preallocate'].hasValue() ? 1 : 0) - (c[?'log.remote.copy.lag.bytes'].hasValue() ? 1 : 0) - (c[?'log.remote.copy.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.retention.bytes'].hasValue() ? 1 : 0) - (c[?'log.retention.check.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.retention.hours'].hasValue() ? 1 : 0) - (c[?'log.retention.minutes'].hasValue() ? 1 : 0) - (c[?'log.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.roll.hours'].hasValue() ? 1 : 0) - (c[?'log.roll.jitter.hours'].hasValue() ? 1 : 0) - (c[?'log.roll.jitter.ms'].hasValue() ? 1 : 0) - (c[?'log.roll.ms'].hasValue() ? 1 : 0) - (c[?'log.segment.bytes'].hasValue() ? 1 : 0) - (c[?'log.segment.delete.delay.ms'].hasValue() ? 1 : 0) - (c[?'message.max.bytes'].hasValue() ? 1 : 0) - (c[?'retention.hours'].hasValue() ? 1 : 0) - (c[?'retention.minutes'].hasValue() ? 1 : 0) - (c[?'retentionBytes'].hasValue() ? 1 : 0) - (c[?'retentionMs'].hasValue() ? 1 : 0) - (c[?'segmentBytes'].hasValue() ? 1 : 0) - (c[?'segmentMs'].hasValue() ? 1 : 0))[0])"
+            - fieldPath: .config['flush.messages']
+              message: allowed is a whole number from 1 to 9223372036854775807 (records)
+              messageExpression: "'\"%s\": allowed is a whole number from 1 to 9223372036854775807 (records)'.format([self.config.flush__dot__messages])"
+              rule: >-
+                has(self.clusterRef) || !has(self.config) ||
+                !has(self.config.flush__dot__messages) || type(self.config.flush__dot__messages) in [int] || [0].all(u, [0].all(n,
+                n * u == 0 && size(self.config.flush__dot__messages) > n + u &&
+                (size(self.config.flush__dot__messages) == n + u + 1 || self.config.flush__dot__messages.charAt(n)
+                != '0') &&
+                [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self.config.flush__dot__messages) - u ||
+                self.config.flush__dot__messages.charAt(i) >= '0' && self.config.flush__dot__messages.charAt(i) <=
+                '9'))) && ((size(self.config.flush__dot__messages) > 1 ||
+                size(self.config.flush__dot__messages) == 1 && self.config.flush__dot__messages >= '1') &&
+                (size(self.config.flush__dot__messages) < 19 || size(self.config.flush__dot__messages) == 19 &&
+                self.config.flush__dot__messages <= '9223372036854775807'))
+            - fieldPath: .config['segment.bytes']
+              message: >-
+                allowed is a whole number from 1048576 to 2147483647 (bytes), or one with a
+                unit of k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi
+              messageExpression: "'\"%s\": allowed is a whole number from 1048576 to 2147483647 (bytes), or one with a unit of k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi'.format([self.config.segment__dot__bytes])"
+              rule: "has(self.clusterRef) || !has(self.config) || !has(self.config.segment__dot__bytes) || type(self.config.segment__dot__bytes) in [int] || [self.config.segment__dot__bytes.endsWith('Ki') || self.config.segment__dot__bytes.endsWith('Mi') || self.config.segment__dot__bytes.endsWith('Gi') || self.config.segment__dot__bytes.endsWith('Ti') || self.config.segment__dot__bytes.endsWith('Pi') ? 2 : self.config.segment__dot__bytes.endsWith('k') || self.config.segment__dot__bytes.endsWith('M') || self.config.segment__dot__bytes.endsWith('G') || self.config.segment__dot__bytes.endsWith('T') || self.config.segment__dot__bytes.endsWith('P') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self.config.segment__dot__bytes) > n + u && (size(self.config.segment__dot__bytes) == n + u + 1 || self.config.segment__dot__bytes.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self.config.segment__dot__bytes) - u || self.config.segment__dot__bytes.charAt(i) >= '0' && self.config.segment__dot__bytes.charAt(i) <= '9'))) && (self.config.segment__dot__bytes.endsWith('Ki') ? (size(self.config.segment__dot__bytes) > 6 || size(self.config.segment__dot__bytes) == 6 && self.config.segment__dot__bytes >= '1024Ki') && (size(self.config.segment__dot__bytes) < 9 || size(self.config.segment__dot__bytes) == 9 && self.config.segment__dot__bytes <= '2097151Ki') : self.config.segment__dot__bytes.endsWith('Mi') ? (size(self.config.segment__dot__bytes) > 3 || size(self.config.segment__dot__bytes) == 3 && self.config.segment__dot__bytes >= '1Mi') && (size(self.config.segment__dot__bytes) < 6 || size(self.config.segment__dot__bytes) == 6 && self.config.segment__dot__bytes <= '2047Mi') : self.config.segment__dot__bytes.endsWith('Gi') ? (size(self.config.segment__dot__bytes) > 3 || size(self.config.segment__dot__bytes) == 3 && self.config.segment__dot__bytes >= '1Gi') && (size(self.config.segment__dot__bytes) < 3 || size(self.config.segment__dot__bytes) == 3 && self.config.segment__dot__bytes <= '1Gi') : self.config.segment__dot__bytes.endsWith('Ti') ? (size(self.config.segment__dot__bytes) > 3 || size(self.config.segment__dot__bytes) == 3 && self.config.segment__dot__bytes >= '1Ti') && (size(self.config.segment__dot__bytes) < 3 || size(self.config.segment__dot__bytes) == 3 && self.config.segment__dot__bytes <= '0Ti') : self.config.segment__dot__bytes.endsWith('Pi') ? (size(self.config.segment__dot__bytes) > 3 || size(self.config.segment__dot__bytes) == 3 && self.config.segment__dot__bytes >= '1Pi') && (size(self.config.segment__dot__bytes) < 3 || size(self.config.segment__dot__bytes) == 3 && self.config.segment__dot__bytes <= '0Pi') : self.config.segment__dot__bytes.endsWith('k') ? (size(self.config.segment__dot__bytes) > 5 || size(self.config.segment__dot__bytes) == 5 && self.config.segment__dot__bytes >= '1049k') && (size(self.config.segment__dot__bytes) < 8 || size(self.config.segment__dot__bytes) == 8 && self.config.segment__dot__bytes <= '2147483k') : self.config.segment__dot__bytes.endsWith('M') ? (size(self.config.segment__dot__bytes) > 2 || size(self.config.segment__dot__bytes) == 2 && self.config.segment__dot__bytes >= '2M') && (size(self.config.segment__dot__bytes) < 5 || size(self.config.segment__dot__bytes) == 5 && self.config.segment__dot__bytes <= '2147M') : self.config.segment__dot__bytes.endsWith('G') ? (size(self.config.segment__dot__bytes) > 2 || size(self.config.segment__dot__bytes) == 2 && self.config.segment__dot__bytes >= '1G') && (size(self.config.segment__dot__bytes) < 2 || size(self.config.segment__dot__bytes) == 2 && self.config.segment__dot__bytes <= '2G') : self.config.segment__dot__bytes.endsWith('T') ? (size(self.config.segment__dot__bytes) > 2 || size(self.config.segment__dot__bytes) == 2 && self.config.segment__dot__bytes >= '1T') && (size(self.config.segment__dot__bytes) < 2 || size(self.config.segment__dot__bytes) == 2 && self.config.segment__dot__bytes <= '0T') : self.config.segment__dot__bytes.endsWith('P') ? (size(self.config.segment__dot__bytes) > 2 || size(self.config.segment__dot__bytes) == 2 && self.config.segment__dot__bytes >= '1P') && (size(self.config.segment__dot__bytes) < 2 || size(self.config.segment__dot__bytes) == 2 && self.config.segment__dot__bytes <= '0P') : (size(self.config.segment__dot__bytes) > 7 || size(self.config.segment__dot__bytes) == 7 && self.config.segment__dot__bytes >= '1048576') && (size(self.config.segment__dot__bytes) < 10 || size(self.config.segment__dot__bytes) == 10 && self.config.segment__dot__bytes <= '2147483647'))"
+            - fieldPath: .config['segment.index.bytes']
+              message: >-
+                allowed is a whole number from 12 to 2147483647 (bytes), or one with a unit of
+                k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi
+              messageExpression: "'\"%s\": allowed is a whole number from 12 to 2147483647 (bytes), or one with a unit of k, M, G, T, P, Ki, Mi, Gi, Ti, Pi, such as 256Mi'.format([self.config.segment__dot__index__dot__bytes])"
+              rule: "has(self.clusterRef) || !has(self.config) || !has(self.config.segment__dot__index__dot__bytes) || type(self.config.segment__dot__index__dot__bytes) in [int] || [self.config.segment__dot__index__dot__bytes.endsWith('Ki') || self.config.segment__dot__index__dot__bytes.endsWith('Mi') || self.config.segment__dot__index__dot__bytes.endsWith('Gi') || self.config.segment__dot__index__dot__bytes.endsWith('Ti') || self.config.segment__dot__index__dot__bytes.endsWith('Pi') ? 2 : self.config.segment__dot__index__dot__bytes.endsWith('k') || self.config.segment__dot__index__dot__bytes.endsWith('M') || self.config.segment__dot__index__dot__bytes.endsWith('G') || self.config.segment__dot__index__dot__bytes.endsWith('T') || self.config.segment__dot__index__dot__bytes.endsWith('P') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self.config.segment__dot__index__dot__bytes) > n + u && (size(self.config.segment__dot__index__dot__bytes) == n + u + 1 || self.config.segment__dot__index__dot__bytes.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self.config.segment__dot__index__dot__bytes) - u || self.config.segment__dot__index__dot__bytes.charAt(i) >= '0' && self.config.segment__dot__index__dot__bytes.charAt(i) <= '9'))) && (self.config.segment__dot__index__dot__bytes.endsWith('Ki') ? (size(self.config.segment__dot__index__dot__bytes) > 3 || size(self.config.segment__dot__index__dot__bytes) == 3 && self.config.segment__dot__index__dot__bytes >= '1Ki') && (size(self.config.segment__dot__index__dot__bytes) < 9 || size(self.config.segment__dot__index__dot__bytes) == 9 && self.config.segment__dot__index__dot__bytes <= '2097151Ki') : self.config.segment__dot__index__dot__bytes.endsWith('Mi') ? (size(self.config.segment__dot__index__dot__bytes) > 3 || size(self.config.segment__dot__index__dot__bytes) == 3 && self.config.segment__dot__index__dot__bytes >= '1Mi') && (size(self.config.segment__dot__index__dot__bytes) < 6 || size(self.config.segment__dot__index__dot__bytes) == 6 && self.config.segment__dot__index__dot__bytes <= '2047Mi') : self.config.segment__dot__index__dot__bytes.endsWith('Gi') ? (size(self.config.segment__dot__index__dot__bytes) > 3 || size(self.config.segment__dot__index__dot__bytes) == 3 && self.config.segment__dot__index__dot__bytes >= '1Gi') && (size(self.config.segment__dot__index__dot__bytes) < 3 || size(self.config.segment__dot__index__dot__bytes) == 3 && self.config.segment__dot__index__dot__bytes <= '1Gi') : self.config.segment__dot__index__dot__bytes.endsWith('Ti') ? (size(self.config.segment__dot__index__dot__bytes) > 3 || size(self.config.segment__dot__index__dot__bytes) == 3 && self.config.segment__dot__index__dot__bytes >= '1Ti') && (size(self.config.segment__dot__index__dot__bytes) < 3 || size(self.config.segment__dot__index__dot__bytes) == 3 && self.config.segment__dot__index__dot__bytes <= '0Ti') : self.config.segment__dot__index__dot__bytes.endsWith('Pi') ? (size(self.config.segment__dot__index__dot__bytes) > 3 || size(self.config.segment__dot__index__dot__bytes) == 3 && self.config.segment__dot__index__dot__bytes >= '1Pi') && (size(self.config.segment__dot__index__dot__bytes) < 3 || size(self.config.segment__dot__index__dot__bytes) == 3 && self.config.segment__dot__index__dot__bytes <= '0Pi') : self.config.segment__dot__index__dot__bytes.endsWith('k') ? (size(self.config.segment__dot__index__dot__bytes) > 2 || size(self.config.segment__dot__index__dot__bytes) == 2 && self.config.segment__dot__index__dot__bytes >= '1k') && (size(self.config.segment__dot__index__dot__bytes) < 8 || size(self.config.segment__dot__index__dot__bytes) == 8 && self.config.segment__dot__index__dot__bytes <= '2147483k') : self.config.segment__dot__index__dot__bytes.endsWith('M') ? (size(self.config.segment__dot__index__dot__bytes) > 2 || size(self.config.segment__dot__index__dot__bytes) == 2 && self.config.segment__dot__index__dot__bytes >= '1M') && (size(self.config.segment__dot__index__dot__bytes) < 5 || size(self.config.segment__dot__index__dot__bytes) == 5 && self.config.segment__dot__index__dot__bytes <= '2147M') : self.config.segment__dot__index__dot__bytes.endsWith('G') ? (size(self.config.segment__dot__index__dot__bytes) > 2 || size(self.config.segment__dot__index__dot__bytes) == 2 && self.config.segment__dot__index__dot__bytes >= '1G') && (size(self.config.segment__dot__index__dot__bytes) < 2 || size(self.config.segment__dot__index__dot__bytes) == 2 && self.config.segment__dot__index__dot__bytes <= '2G') : self.config.segment__dot__index__dot__bytes.endsWith('T') ? (size(self.config.segment__dot__index__dot__bytes) > 2 || size(self.config.segment__dot__index__dot__bytes) == 2 && self.config.segment__dot__index__dot__bytes >= '1T') && (size(self.config.segment__dot__index__dot__bytes) < 2 || size(self.config.segment__dot__index__dot__bytes) == 2 && self.config.segment__dot__index__dot__bytes <= '0T') : self.config.segment__dot__index__dot__bytes.endsWith('P') ? (size(self.config.segment__dot__index__dot__bytes) > 2 || size(self.config.segment__dot__index__dot__bytes) == 2 && self.config.segment__dot__index__dot__bytes >= '1P') && (size(self.config.segment__dot__index__dot__bytes) < 2 || size(self.config.segment__dot__index__dot__bytes) == 2 && self.config.segment__dot__index__dot__bytes <= '0P') : (size(self.config.segment__dot__index__dot__bytes) > 2 || size(self.config.segment__dot__index__dot__bytes) == 2 && self.config.segment__dot__index__dot__bytes >= '12') && (size(self.config.segment__dot__index__dot__bytes) < 10 || size(self.config.segment__dot__index__dot__bytes) == 10 && self.config.segment__dot__index__dot__bytes <= '2147483647'))"
           status:
             default:
               observedGeneration: -1

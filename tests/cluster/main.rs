@@ -24,6 +24,7 @@ mod readers;
 mod releases;
 mod rights;
 mod security;
+mod strimzi_files;
 mod three_brokers;
 
 use tidemark_testkit as support;

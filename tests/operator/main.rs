@@ -15,6 +15,7 @@ mod cases;
 mod chart;
 mod chart_values;
 mod clock;
+mod cluster_settings;
 mod documented;
 mod faults;
 mod first_manifests;

@@ -17,6 +17,7 @@ mod plan_against_apply;
 mod plan_at_rest;
 mod plan_changes;
 mod plan_rules;
+mod plan_files;
 mod readme;
 mod reasons;
 mod runner;

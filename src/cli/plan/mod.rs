@@ -17,6 +17,7 @@ use crate::flags::shared::runtime;
 
 mod engine;
 mod github;
+mod job_log;
 mod junit;
 mod kafka;
 mod manifests;

@@ -11,7 +11,7 @@ use tidemark_core::telemetry::text;
 use super::manifests::ManifestError;
 use super::planned::{self, Planned};
 use super::subject::Subject;
-use super::{PlanFormat, github, junit, markdown, render, sarif};
+use super::{PlanFormat, github, job_log, junit, markdown, render, sarif};
 use crate::ExitStatus;
 use crate::flags::backend::announce;
 use crate::output::{self, PARTLY, painted, show};
@@ -78,7 +78,7 @@ impl Report {
         for Output { format, file } in outputs {
             let text = self.text(*format, file.is_none().then(output::columns).flatten())?;
             match file {
-                None => _ = show(&text)?,
+                None => _ = show(&job_log::inert_output(*format, text))?,
                 Some(file) => {
                     let plain = anstream::adapter::strip_str(&text).to_string();
                     std::fs::write(file, plain).with_context(|| format!("write {}", file.display()))?;
@@ -92,7 +92,7 @@ impl Report {
         if !outputs.iter().any(shows_all) {
             self.notes
                 .iter()
-                .for_each(|note| output::note(&text::escaped(note)));
+                .for_each(|note| output::note(&job_log::inert(&text::escaped(note))));
             self.asked
                 .iter()
                 .for_each(|asked| announce(&format!("asked {asked}")));
@@ -100,7 +100,7 @@ impl Report {
         if !self.errors.is_empty() {
             anyhow::bail!(
                 "manifests that cannot be planned:\n  {}",
-                self.error_lines().join("\n  ")
+                job_log::inert(&self.error_lines().join("\n  "))
             );
         }
         if self.planned.iter().any(Planned::is_refused) {
@@ -126,9 +126,11 @@ impl Report {
                 text::escaped_json(&serde_json::to_string_pretty(&list)?) + "\n"
             }
             PlanFormat::Markdown => markdown::document(self),
-            PlanFormat::Github => github::commands(planned, errors),
-            PlanFormat::Sarif => serde_json::to_string_pretty(&sarif::log(planned, errors))? + "\n",
-            PlanFormat::Junit => junit::report(planned, &self.error_lines())?,
+            PlanFormat::Github => github::commands(planned, errors, &self.notes),
+            PlanFormat::Sarif => {
+                serde_json::to_string_pretty(&sarif::log(planned, errors, &self.notes))? + "\n"
+            }
+            PlanFormat::Junit => junit::report(planned, &self.error_lines(), &self.notes)?,
         })
     }
 

@@ -45,17 +45,23 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          KafkaCluster is an Apache Kafka cluster, version 3.9 to 4.4. Topics that name
+          KafkaCluster is an Apache Kafka cluster, version 2.8 to 4.4. Topics that name
           it in spec.clusterRef declare topics of it.
         properties:
           spec:
             description: An Apache Kafka cluster, and how to connect to it.
             properties:
+              assumeApacheKafka:
+                description: |-
+                  Manage a cluster whose brokers are not Apache Kafka, or hide __consumer_offsets or sizes. The guard
+                  then assumes Apache Kafka's retention rules. Without it such a cluster is only observed.
+                nullable: true
+                type: boolean
               bootstrapServers:
                 description: Brokers to begin with, as HOST:PORT. They name the others.
                 items:
                   maxLength: 300
-                  pattern: ^(\[[0-9a-fA-F:.]+\]|[a-zA-Z0-9._-]+):[0-9]{1,5}$
+                  pattern: ^([a-zA-Z0-9._-]*://)?(\[[0-9a-fA-F:.]+\]|[a-zA-Z0-9._-]+):[0-9]{1,5}$
                   type: string
                 maxItems: 64
                 minItems: 1
@@ -83,22 +89,242 @@ spec:
                     s, m, h, d, w, such as 36h
                   messageExpression: "'\"%s\": allowed is a whole number from 1000 to 3600000 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
                   rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 9 || size(self) == 9 && self <= '3600000ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 5 || size(self) == 5 && self <= '3600s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 3 || size(self) == 3 && self <= '60m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 2 || size(self) == 2 && self <= '1h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 2 || size(self) == 2 && self <= '0d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 2 || size(self) == 2 && self <= '0w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 7 || size(self) == 7 && self <= '3600000'))"
+              readers:
+                description: |-
+                  Defaults for spec.readers of the Topics of this cluster. A field that a Topic sets replaces the one
+                  here.
+                nullable: true
+                properties:
+                  commitLastRead:
+                    description: |-
+                      Consumer groups that commit the offset of the last record they processed instead of the next one, as
+                      Mimir and brod do; * stands for any characters. Their position is their committed offset plus one.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: set
+                  declared:
+                    description: |-
+                      Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the
+                      topic from the start at each restart, such as a schema registry, has behindAtMost: -1.
+                    items:
+                      properties:
+                        behindAtMost:
+                          description: "It has read every record that is older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering and the deletion."
+                          maxLength: 24
+                          minimum: -1.0
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: >-
+                              allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a
+                              unit of ms, s, m, h, d, w, such as 36h
+                            messageExpression: "'\"%s\": allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
+                            rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [self.startsWith('-') ? 1 : 0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : self.startsWith('-') ? (size(self) < 2 || size(self) == 2 && self <= '-1') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
+                          - message: "cannot be 0: allowed is a time such as 2d, or -1 for a reader from the start"
+                            rule: "type(self) in [int] ? self != 0 : !self.startsWith('0') && !self.startsWith('-0')"
+                        name:
+                          description: Name of the reader in messages.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                      required:
+                      - behindAtMost
+                      - name
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  headroom:
+                    description: |-
+                      No record that is unread when a change is checked is deleted within this time after it; in
+                      milliseconds or with a unit: 10m. The default is the engine's check interval.
+                    maxLength: 24
+                    minimum: 0.0
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: >-
+                        allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a
+                        unit of ms, s, m, h, d, w, such as 36h
+                      messageExpression: "'\"%s\": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
+                      rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
+                  ignored:
+                    description: Consumer groups that do not count, by name.
+                    items:
+                      properties:
+                        group:
+                          description: Name of a consumer group; * stands for any characters.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                        reason:
+                          description: Why, for those who read it later.
+                          maxLength: 1024
+                          type: string
+                      required:
+                      - group
+                      type: object
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - group
+                    x-kubernetes-list-type: map
+                  onLoss:
+                    description: |-
+                      What happens to a change by which a reader would lose records. Refuse (the default) blocks it until no
+                      reader would; Clamp applies the lowest safe settings, and lower ones as readers advance; Allow applies
+                      it and reports the records that readers lose.
+                    enum:
+                    - Refuse
+                    - Clamp
+                    - Allow
+                    nullable: true
+                    type: string
+                  required:
+                    description: |-
+                      Consumer groups that must have a known position on every partition with data. Until they do, every
+                      lowering is blocked.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: set
+                  whenNone:
+                    description: |-
+                      What happens to a lowering when no reader is known at all. Allow applies it, with reason
+                      NoReadersKnown; Refuse blocks it. The default is Allow, and Refuse on a Kafka cluster, where readers
+                      can be invisible.
+                    enum:
+                    - Allow
+                    - Refuse
+                    nullable: true
+                    type: string
+                type: object
               sasl:
                 description: |-
                   The user that the operator connects as. Absent, the listener must accept anybody, or take the TLS
                   certificate.
                 nullable: true
                 properties:
+                  aws:
+                    description: Region and credentials for AWS_MSK_IAM.
+                    nullable: true
+                    properties:
+                      credentialsSecretRef:
+                        description: |-
+                          A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. Absent, the
+                          operator uses its own AWS identity, but only towards brokers of MSK, with the CAs of the system.
+                        nullable: true
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      region:
+                        description: The cluster's region. The default is the one in the brokers' names.
+                        maxLength: 64
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    type: object
+                  delegationToken:
+                    description: >-
+                      Whether username and password are the id and HMAC of a delegation token. Only
+                      with SCRAM.
+                    nullable: true
+                    type: boolean
+                  extensions:
+                    additionalProperties:
+                      type: string
+                    description: >-
+                      SASL extensions that are sent with an OAUTHBEARER token, such as logicalCluster
+                      and identityPoolId.
+                    maxProperties: 16
+                    type: object
                   mechanism:
                     description: |-
                       How the user is authenticated. PLAIN sends the password in clear text, and needs TLS; SCRAM-SHA-256
-                      and SCRAM-SHA-512 prove it without sending it; OAUTHBEARER sends the token of tokenFile.
+                      and SCRAM-SHA-512 prove it without sending it; OAUTHBEARER sends the token of tokenFile or of oauth;
+                      AWS_MSK_IAM signs a token with AWS credentials.
                     enum:
                     - PLAIN
                     - SCRAM-SHA-256
                     - SCRAM-SHA-512
                     - OAUTHBEARER
+                    - AWS_MSK_IAM
                     type: string
+                  oauth:
+                    description: "Instead of tokenFile: tokens come from an OAuth 2 server, for a client id and secret."
+                    nullable: true
+                    properties:
+                      caSecretRef:
+                        description: >-
+                          The CAs of the endpoint, as PEM; absent, those of the system. The key is ca.crt
+                          unless it is set.
+                        nullable: true
+                        properties:
+                          key:
+                            description: The key in it.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      clientId:
+                        description: The client's id.
+                        maxLength: 1024
+                        minLength: 1
+                        type: string
+                      clientSecretRef:
+                        description: The client's secret. The key is clientSecret unless it is set.
+                        properties:
+                          key:
+                            description: The key in it.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      scope:
+                        description: The scope to request.
+                        maxLength: 1024
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      tokenEndpoint:
+                        description: "URL of the token endpoint: https, or http on loopback."
+                        maxLength: 2048
+                        minLength: 1
+                        type: string
+                    required:
+                    - clientId
+                    - clientSecretRef
+                    - tokenEndpoint
+                    type: object
                   passwordSecretRef:
                     description: The user's password. The key is password unless it is set.
                     nullable: true
@@ -139,10 +365,30 @@ spec:
                   system.
                 nullable: true
                 properties:
+                  caPasswordSecretRef:
+                    description: >-
+                      The password of a PKCS12 or JKS store in caSecretRef. The key is password
+                      unless it is set.
+                    nullable: true
+                    properties:
+                      key:
+                        description: The key in it.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
                   caSecretRef:
                     description: |-
-                      The certificate authorities that sign the brokers' certificates, as PEM. The key is ca.crt unless it
-                      is set.
+                      The certificate authorities that sign the brokers' certificates, as PEM, PKCS12 or JKS. The key is
+                      ca.crt unless it is set.
                     nullable: true
                     properties:
                       key:
@@ -165,6 +411,66 @@ spec:
                       and user.key.
                     nullable: true
                     properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  keyPasswordSecretRef:
+                    description: |-
+                      The password of an encrypted private key, if it is not that of the store. The key is password unless it
+                      is set.
+                    nullable: true
+                    properties:
+                      key:
+                        description: The key in it.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  keystorePasswordSecretRef:
+                    description: >-
+                      The password of the store in keystoreSecretRef. The key is password unless it
+                      is set.
+                    nullable: true
+                    properties:
+                      key:
+                        description: The key in it.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  keystoreSecretRef:
+                    description: |-
+                      Instead of clientSecretRef: the operator's certificate and key in one PKCS12, JKS or PEM store. The key
+                      is keystore.p12 unless it is set.
+                    nullable: true
+                    properties:
+                      key:
+                        description: The key in it.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
                       name:
                         description: Name of the Secret.
                         maxLength: 253
@@ -277,9 +583,9 @@ spec:
         type: object
         x-kubernetes-validations:
         - message: >-
-            spec.sasl needs tokenFile with OAUTHBEARER, username and passwordSecretRef with
-            the other mechanisms
-          rule: "!has(self.spec.sasl) || (self.spec.sasl.mechanism == 'OAUTHBEARER' ? has(self.spec.sasl.tokenFile) : has(self.spec.sasl.username) && has(self.spec.sasl.passwordSecretRef))"
+            spec.sasl needs tokenFile with OAUTHBEARER, or else oauth, and username and
+            passwordSecretRef with PLAIN and SCRAM
+          rule: "!has(self.spec.sasl) || self.spec.sasl.mechanism == 'AWS_MSK_IAM' || (self.spec.sasl.mechanism == 'OAUTHBEARER' ? has(self.spec.sasl.tokenFile) != has(self.spec.sasl.oauth) : has(self.spec.sasl.username) && has(self.spec.sasl.passwordSecretRef))"
     served: true
     storage: true
     subresources:
