@@ -2,7 +2,8 @@
 //! default 1,000 Topics.
 //!
 //! Three real brokers, 12 partitions a topic, a group for every second topic that reads two of them. Requests
-//! are checked; times and memory are printed.
+//! are checked; times and memory are printed. At the end a directory of Topics adopts them and lowers them all,
+//! as under `tidemark run --kafka`.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -12,32 +13,38 @@
 )]
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt, stream};
 use kafka_protocol::messages::FindCoordinatorRequest;
 use kafka_protocol::protocol::StrBytes;
-use tidemark_core::contract::{DesiredTopic, Owner};
+use tidemark_core::contract::{DesiredTopic, Owner, WhenNone};
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_core::telemetry::exposition::Exposition;
+use tidemark_kafka::apply::change::overrides;
 use tidemark_kafka::apply::managed::{ManagedTopic, ManagedTopics};
+use tidemark_kafka::apply::steps::edits;
 use tidemark_kafka::client::{ClusterClient, ConnectOptions, KafkaClient, Traffic};
 use tidemark_kafka::exporter::Exporter;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::{ClusterState, plan};
 use tidemark_operator::backend::kafka::ClusterStorage;
-use tidemark_protocol::admin::NewTopic;
+use tidemark_operator::source::SourceReport;
+use tidemark_operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
+use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
+
+use tokio_util::sync::CancellationToken;
 
 use tidemark_testkit as support;
 
-use support::kafka::Kafka;
+use support::kafka::{Kafka, NODE_ID};
 use support::temp::TempDir;
 
 const PARTITIONS: i32 = 12;
 /// Requests of a poll besides fetches.
-const MOST_REQUESTS: u64 = 20;
+const MOST_REQUESTS: u64 = 30;
 const POLLS: usize = 5;
 const VERDICTS: usize = 20;
 
@@ -85,6 +92,129 @@ async fn measure(topics: usize) {
         times[VERDICTS / 2].as_millis(),
         times[VERDICTS - 1].as_millis()
     );
+    adopt_and_lower(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
+}
+
+/// The time from a directory of manifests to a status `Ready` for each: unchanged, then all lowered at once.
+/// Amid the lowerings `other` lowers one more topic behind its reader.
+async fn adopt_and_lower(other: &KafkaClient, client: KafkaClient, names: &[String]) {
+    const REPAIRED: &str = "repaired";
+    let repaired = [REPAIRED.to_owned()];
+    create(other, &repaired).await;
+    read(other, &repaired).await;
+    let home = TempDir::new("directory");
+    std::fs::create_dir(home.join("topics")).unwrap();
+    let declare = |file: &str, names: &[String], config: &str| {
+        let head = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic";
+        let manifest =
+            |name| format!("---\n{head}\nmetadata: {{name: {name}}}\nspec: {{config: {{{config}}}}}\n");
+        std::fs::write(home.join("next"), names.iter().map(manifest).collect::<String>()).unwrap();
+        std::fs::rename(home.join("next"), home.join(format!("topics/{file}.yaml"))).unwrap();
+    };
+    declare(REPAIRED, &repaired, "");
+    declare("all", names, "");
+
+    // The retention of each Topic that is ready.
+    let ready: Arc<Mutex<BTreeMap<String, String>>> = Arc::default();
+    let statuses = Arc::clone(&ready);
+    let reporter: Reporter = Arc::new(move |report| {
+        if let SourceReport::Status { topic, status } = report
+            && status
+                .condition("Ready")
+                .is_some_and(|ready| ready.status == "True")
+        {
+            statuses
+                .lock()
+                .unwrap()
+                .insert(topic, status.retention.unwrap_or_default());
+        }
+    });
+    let until_ready = async |retention: &str, count: usize, began: Instant| {
+        while ready
+            .lock()
+            .unwrap()
+            .values()
+            .filter(|found| *found == retention)
+            .count()
+            < count
+        {
+            assert!(
+                began.elapsed() < Duration::from_secs(900),
+                "not all have {retention}"
+            );
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        began.elapsed().as_secs_f64()
+    };
+    let (traffic, clock, stop) = (
+        client.traffic(),
+        Arc::new(SystemClock::new()),
+        CancellationToken::new(),
+    );
+    let topics = ManagedTopics::open(&home.join("cluster.store")).unwrap();
+    let metrics = ClusterMetrics::new("bench", Arc::clone(&traffic));
+    let storage = Arc::new(ClusterStorage::new(client, topics, clock.clone()).with_metrics(metrics));
+    let mut settings = DirectorySettings::new(home.join("topics"), home.join("status"));
+    settings.when_none = Some(WhenNone::Refuse);
+    let source = DirectorySource::new(settings, Arc::clone(&storage), clock, reporter);
+    let (began, cpu, until) = (Instant::now(), cpu_seconds(), stop.clone());
+    let running = [
+        tokio::spawn(async move { storage.run(until).await }),
+        tokio::spawn(source.run(stop.clone())),
+    ];
+    let took = until_ready("7d", names.len() + 1, began).await;
+    let (count, requests, used) = (names.len(), traffic.requests(), cpu_seconds() - cpu);
+    println!(
+        "{count} unchanged Topics adopted: {took:.1} s (goal for 1,000: 20 s), {used:.1} s of CPU, {requests} requests"
+    );
+
+    let (began, cpu) = (Instant::now(), cpu_seconds());
+    declare("all", names, "retention.ms: 1d");
+    let repair = async {
+        until_ready("1d", 1, began).await;
+        let a_second = [("retention.ms".to_owned(), "1000".to_owned())].into();
+        let lowering = edits(&BTreeMap::new(), &a_second);
+        other.alter_topic(REPAIRED, &lowering, false).await.unwrap();
+        let (lowered, resource) = (Instant::now(), [ConfigResource::Topic(REPAIRED.to_owned())]);
+        for is_in_force in [true, false] {
+            loop {
+                let settings = other
+                    .settings(NODE_ID, &resource, &[])
+                    .await
+                    .unwrap()
+                    .remove(0)
+                    .unwrap();
+                if (overrides(&settings) == a_second) == is_in_force
+                    || (is_in_force && lowered.elapsed().as_secs() > 1)
+                {
+                    break;
+                }
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        }
+        lowered.elapsed().as_secs_f64()
+    };
+    let (took, repair) = tokio::join!(until_ready("1d", count, began), repair);
+    let (requests, used) = (traffic.requests() - requests, cpu_seconds() - cpu);
+    println!(
+        "{count} lowerings: {took:.1} s (goal for 1,000: 30 s), {used:.1} s of CPU, {requests} requests"
+    );
+    println!("a lowering by another client, amid them: set back after {repair:.1} s (goal: one poll, 10 s)");
+    stop.cancel();
+    for task in running {
+        task.await.unwrap();
+    }
+}
+
+/// Of this process, without the brokers.
+fn cpu_seconds() -> f64 {
+    let stat = std::fs::read_to_string("/proc/self/stat").unwrap();
+    let fields = stat.rsplit(')').next().unwrap().split_whitespace();
+    fields
+        .skip(11)
+        .take(2)
+        .map(|ticks| ticks.parse::<f64>().unwrap() / 100.0)
+        .sum()
 }
 
 /// Polls with a Topic for every topic.

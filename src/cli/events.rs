@@ -1,4 +1,4 @@
-//! `tidemark events`: what happened to topics, as the engine reports it.
+//! `tidemark events`: what happened to topics, as the engine or `tidemark run --kafka` reports it.
 use anyhow::{Context, bail};
 use clap::{Args, ValueEnum};
 use futures::StreamExt as _;
@@ -10,6 +10,7 @@ use tidemark_operator::backend::storage::Storage as _;
 use super::ExitStatus;
 use super::complete::topic_names;
 use super::output::{self, BAD, GOOD, painted, show};
+use crate::flags::backend::Backend;
 use crate::flags::shared::{EngineAddress, runtime};
 
 const EXAMPLES: &str = "\
@@ -58,6 +59,7 @@ impl EventsCommand {
     /// When the engine does not answer.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         let client = self.engine.client()?;
+        Backend::Engine(&self.engine).announce();
         runtime()?
             .block_on(self.view.show(&client))
             .map_err(|error| self.engine.helped(error))

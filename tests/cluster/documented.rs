@@ -48,6 +48,12 @@ fn ask_watch_and_apply(kafka: &Kafka) {
     shell.run("mkdir topics; echo '{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {name: new}, spec: {}}' > topics/new.yaml");
     let _run = shell.serve(&script("tidemark run --kafka localhost:9092"));
     shell.until("tidemark status", "True");
+    let asked = script("localhost:9097/readyz").replace("localhost:9097", "\"$TIDEMARK_CONTROL\"");
+    let answers = shell.run(&asked);
+    assert!(
+        answers.contains("Healthy") && answers.contains("TopicCreated"),
+        "{answers}"
+    );
 }
 
 fn grant_permissions(kafka: &Kafka) {

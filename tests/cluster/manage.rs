@@ -33,6 +33,8 @@ impl Managed {
             "topics",
             "--data",
             "data",
+            "--control",
+            "127.0.0.1:0",
             "--kafka",
             self.kafka.bootstrap(),
         ])
@@ -210,4 +212,5 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
         Some((12 * HOUR).to_string())
     );
     assert!(running.stop().success());
+    crate::run_api::an_observer_reports_and_changes_nothing(&managed.kafka).await;
 }

@@ -11,6 +11,7 @@ use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::Outcome;
 use tidemark_kafka::client::{ClusterClient, TopicPartition};
 use tidemark_operator::backend::storage::Storage as _;
+use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::Client;
 use tokio::task::JoinHandle;
 
@@ -183,6 +184,7 @@ async fn another_replica_leads(orders: &Orders, brokers: &Brokers) {
         .await;
     orders.until_in_sync().await;
     let (leader, _) = orders.leader_of("orders").await.unwrap();
+    let inheriting = inheriting_topics(orders, leader).await;
     with_id(brokers, leader).lock().unwrap().kill();
     orders
         .until("another leader", async || {
@@ -210,4 +212,48 @@ async fn another_replica_leads(orders: &Orders, brokers: &Brokers) {
         .await;
     assert!(lowered.is_err(), "{lowered:?}");
     assert_eq!(orders.retention_ms().await, 168 * HOUR);
+
+    // Also from the default, which the dead broker cannot be asked for.
+    let fortnight = declared(&[("retention.ms", 336 * HOUR)]);
+    for topic in inheriting {
+        let verdict = orders
+            .until("a raise from the default", async || {
+                let answer = storage.apply(&topic, &fortnight).await;
+                answer.inspect_err(|error| println!("{topic}: {error}")).ok()
+            })
+            .await;
+        assert_ne!(verdict.verdict, Outcome::Refused, "{}", verdict.message);
+        let found = orders
+            .until("its status", async || storage.observe(&topic).await.ok()?)
+            .await;
+        assert_eq!(
+            found.in_force.config["retention.ms"].value,
+            (336 * HOUR).to_string()
+        );
+    }
+}
+
+/// Two topics without overrides: one on all brokers, and one on this broker alone.
+async fn inheriting_topics(orders: &Orders, broker: i32) -> [String; 2] {
+    let create = async |name: String, replicas| {
+        let topic = NewTopic {
+            name,
+            partitions: Some(1),
+            config: Vec::new(),
+            made_by: None,
+        };
+        orders.client.create_topic(&topic, Some(replicas)).await.unwrap();
+        topic.name
+    };
+    let everywhere = create("everywhere".to_owned(), 3).await;
+    for number in 0.. {
+        let alone = create(format!("alone-{number}"), 1).await;
+        let (leader, _) = orders
+            .until("a leader", async || orders.leader_of(&alone).await)
+            .await;
+        if leader == broker {
+            return [everywhere, alone];
+        }
+    }
+    unreachable!()
 }

@@ -1,68 +1,237 @@
 //! `tidemark run --kafka`: the reconcile loop over topics of an Apache Kafka cluster, without an engine.
-use std::path::Path;
+use std::fs::{self, File};
+use std::io::IsTerminal as _;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
+use clap::{Args, ValueEnum};
+use rustix::fs::FlockOperation;
 use tidemark_console::serve::ConsoleContent;
 use tidemark_core::contract::WhenNone;
 use tidemark_core::telemetry::clock::SystemClock;
+use tidemark_core::telemetry::text;
+use tidemark_engine::config::EngineConfig;
+use tidemark_engine::events::event_file::EventFile;
 use tidemark_kafka::apply::change::confirm_cluster;
 use tidemark_kafka::apply::managed::ManagedTopics;
 use tidemark_kafka::client::{ClusterClient, KafkaClient};
+use tidemark_kafka::exporter::metrics::{ClusterMetrics, ClustersCollector};
+use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::kafka::ClusterStorage;
+use tidemark_operator::read_api;
+use tidemark_operator::source::directory::status_files::StatusFiles;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 use tokio_util::sync::CancellationToken;
 
-use super::reporter;
+use super::kafka_api::ApiListener;
+use super::screen::{self, KafkaOpening};
+use super::{reachable, reporter};
 use crate::ExitStatus;
 use crate::console::BoundConsole;
+use crate::flags::kafka::with_progress;
 use crate::flags::shared::stop_signal;
-use crate::output::show;
+use crate::output::{Tip, show};
 
-/// Keeps the topics of a cluster as the manifests in `topics` declare them, until it is stopped.
-///
-/// # Errors
-/// When the cluster does not answer at the start, or what is known of its topics cannot be read from `data`.
-pub(super) async fn serve(
-    client: KafkaClient,
-    topics: &Path,
-    data: &Path,
-    console: Option<BoundConsole>,
-) -> anyhow::Result<ExitStatus> {
-    let cluster = client.describe_cluster().await?;
-    std::fs::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
-    let managed = ManagedTopics::open(&data.join("cluster.store"))?;
-    confirm_cluster(&managed, &cluster.id)
-        .await
-        .with_context(|| format!("--data {}", data.display()))?;
-    let clock = Arc::new(SystemClock::new());
-    let storage = Arc::new(ClusterStorage::new(client, managed, clock.clone()));
-    let mut settings = DirectorySettings::new(topics.to_owned(), data.join("status"));
-    // Readers of a cluster can be invisible, so there may be some although none is known.
-    settings.when_none = Some(WhenNone::Refuse);
-    let source = DirectorySource::new(settings, Arc::clone(&storage), clock, reporter());
-    let (id, manifests) = (&cluster.id, topics.display());
-    let _ = show(&format!(
-        "Kafka cluster {id}, {} brokers; topics as in {manifests}, for as long as this runs\n",
-        cluster.brokers.len()
-    ));
-    let stop = CancellationToken::new();
-    if let Some(console) = console {
-        let _ = show(&format!("console: http://{}\n", console.address));
-        let content = ConsoleContent::default();
-        content.storages.insert("", &storage, &stop);
-        console.spawn(content, &stop);
+/// How often new events are stored.
+const EVENT_STORE_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) type KafkaStorage = ClusterStorage<KafkaClient>;
+
+/// Whether a Kafka cluster is changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum RunMode {
+    /// Apply the manifests
+    Manage,
+    /// Change nothing: report what would be applied or blocked, and what others lower
+    Observe,
+}
+
+/// What may be done to a Kafka cluster.
+#[derive(Debug, Clone, Args)]
+pub(super) struct ManagingFlags {
+    /// With --kafka: whether the cluster is changed
+    #[arg(
+        long,
+        env = "TIDEMARK_MODE",
+        value_enum,
+        ignore_case = true,
+        default_value = "manage"
+    )]
+    mode: RunMode,
+    /// With --kafka: also manage brokers that are not Apache Kafka, or that hide __consumer_offsets or the
+    /// sizes of logs. The guard then assumes Apache Kafka's retention rules
+    #[arg(long, env = "TIDEMARK_ASSUME_APACHE_KAFKA")]
+    assume_apache_kafka: bool,
+}
+
+impl ManagingFlags {
+    pub fn observes(&self) -> bool {
+        self.mode == RunMode::Observe
     }
-    let polling = {
-        let stop = stop.clone();
-        tokio::spawn(async move { storage.run(stop).await })
+}
+
+/// A run that is ready to start.
+#[derive(Debug)]
+pub(super) struct KafkaRun<'a> {
+    pub bootstrap: &'a str,
+    pub flags: &'a ManagingFlags,
+    /// The directory of manifests.
+    pub topics: &'a Path,
+    /// Of which the data directory and the headroom alert count.
+    pub config: &'a EngineConfig,
+    pub api: ApiListener,
+    pub console: Option<BoundConsole>,
+}
+
+impl KafkaRun<'_> {
+    /// Keeps the topics of a cluster as the manifests declare them, until it is stopped.
+    ///
+    /// # Errors
+    /// When the cluster does not answer at the start or may not be managed, or the data directory cannot be used.
+    pub async fn serve(self, client: KafkaClient) -> anyhow::Result<ExitStatus> {
+        let data = &self.config.data;
+        let cluster = with_progress(self.bootstrap, client.describe_cluster()).await?;
+        fs::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
+        let managed = ManagedTopics::open(&data.join("cluster.store"))?;
+        let _in_use = lock(data).with_context(|| format!("--data {}", data.display()))?;
+        confirm_cluster(&managed, &cluster.id)
+            .await
+            .with_context(|| format!("--data {}", data.display()))?;
+
+        let mut settings = DirectorySettings::new(self.topics.to_owned(), data.join("status"));
+        // Readers of a cluster can be invisible, so there may be some although none is known.
+        settings.when_none = Some(WhenNone::Refuse);
+        let metrics = ClusterMetrics::new(self.bootstrap, client.traffic());
+        let collector = ClustersCollector::default();
+        collector.add(&metrics);
+        collector.register(&mut settings.metrics.registry().lock());
+        let clock = Arc::new(SystemClock::new());
+        let (event_file, history) = EventFile::load(data);
+        let storage = ClusterStorage::new(client, managed, clock.clone())
+            .with_metrics(metrics)
+            .with_headroom_alert(self.config.headroom_alert)
+            .with_event_history(history);
+        let storage = Arc::new(storage);
+        self.first_poll(&storage).await?;
+
+        let opening = KafkaOpening {
+            cluster: format!("{} at {}", text::escaped(&cluster.id), self.bootstrap),
+            brokers: cluster.brokers.len(),
+            observes: self.flags.observes(),
+            control: self.api.address,
+            console: self.console.as_ref().map(|console| console.address),
+            topics: self.topics,
+            data,
+        };
+        announce(&opening);
+        if let Err(error) = note_process(&opening) {
+            tracing::warn!(%error, "cannot write the control address; `tidemark status` will not detect that this process hangs");
+        }
+        let stop = CancellationToken::new();
+        if let Some(console) = self.console {
+            let content = ConsoleContent::default();
+            content.storages.insert("", &storage, &stop);
+            let console = console.with_api(read_api::routes_of(Arc::clone(&storage)));
+            console.with_manifests(self.topics).spawn(content, &stop);
+        }
+        self.api
+            .spawn(Arc::clone(&storage), settings.metrics.clone(), &stop);
+        let ended = CancellationToken::new();
+        let storing = tokio::spawn(store_events(Arc::clone(&storage), event_file, ended.clone()));
+        let source = DirectorySource::new(settings, Arc::clone(&storage), clock, reporter());
+        let polling = {
+            let stop = stop.clone();
+            tokio::spawn(async move { storage.run(stop).await })
+        };
+        let reconciling = tokio::spawn(source.run(stop.clone()));
+        stop_signal().await?;
+        stop.cancel();
+        reconciling.await.context("the operator stopped unexpectedly")?;
+        polling
+            .await
+            .context("polling of the cluster stopped unexpectedly")?;
+        ended.cancel();
+        storing.await.context("storing events stopped unexpectedly")?;
+        Ok(ExitStatus::Done)
+    }
+
+    /// Finds out whether the cluster may be managed, and what its readers lost while nothing was running.
+    async fn first_poll(&self, storage: &KafkaStorage) -> anyhow::Result<()> {
+        storage.set_manages(!self.flags.observes());
+        storage.set_assumes_apache_kafka(self.flags.assume_apache_kafka);
+        let known = storage.read_event_history(|history| history.last());
+        if let Err(error) = with_progress(self.bootstrap, storage.first_poll()).await {
+            tracing::warn!(%error, "cannot poll the cluster");
+        }
+        if let Some(why) = storage.why_unchanged().filter(|_| !self.flags.observes()) {
+            let tip = Tip("--mode observe changes nothing, and works on any cluster".to_owned());
+            return Err(anyhow!("{why}").context(tip));
+        }
+        // No Topic is read yet that they could be reported with.
+        storage.read_event_history(|history| {
+            for event in history.after(known) {
+                tracing::warn!(kind = ?event.kind, topic = event.topic, "{}", event.message);
+            }
+        });
+        Ok(())
+    }
+}
+
+/// The file that tells `tidemark status` of which cluster the statuses are.
+pub(super) fn cluster_file(data: &Path) -> PathBuf {
+    data.join("status/kafka")
+}
+
+/// Takes the lock by which other commands see that a data directory is in use, and an engine is kept out of it.
+/// None on a file system without locks, where the store has its own.
+fn lock(data: &Path) -> anyhow::Result<Option<File>> {
+    fs::create_dir_all(data.join("logs"))?;
+    let file = File::options()
+        .create(true)
+        .append(true)
+        .open(data.join("logs/.lock"))?;
+    match rustix::fs::fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive) {
+        Ok(()) => Ok(Some(file)),
+        Err(rustix::io::Errno::WOULDBLOCK | rustix::io::Errno::ACCESS) => Err(anyhow!(
+            "another process uses this directory; stop it, or choose another directory"
+        )),
+        Err(_) => Ok(None),
+    }
+}
+
+/// Leaves for `tidemark status` where this process answers, and what it asks.
+fn note_process(opening: &KafkaOpening<'_>) -> anyhow::Result<()> {
+    let control = ControlClient::new(&reachable(opening.control).to_string(), None)?;
+    StatusFiles::new(opening.data.join("status")).write_control(&control)?;
+    // Not through a link that was left in its place.
+    let _absent = fs::remove_file(cluster_file(opening.data));
+    Ok(fs::write(cluster_file(opening.data), &opening.cluster)?)
+}
+
+fn announce(opening: &KafkaOpening<'_>) {
+    let text = if std::io::stdout().is_terminal() {
+        screen::kafka_opening(opening)
+    } else {
+        screen::kafka_lines(opening)
     };
-    let reconciling = tokio::spawn(source.run(stop.clone()));
-    stop_signal().await?;
-    stop.cancel();
-    reconciling.await.context("the operator stopped unexpectedly")?;
-    polling
-        .await
-        .context("polling of the cluster stopped unexpectedly")?;
-    Ok(ExitStatus::Done)
+    let _ = show(&text);
+}
+
+/// Keeps the history of events in the data directory, as an engine does.
+async fn store_events(storage: Arc<KafkaStorage>, mut file: EventFile, ended: CancellationToken) {
+    loop {
+        let slept = ended
+            .run_until_cancelled(tokio::time::sleep(EVENT_STORE_INTERVAL))
+            .await;
+        let events = storage.read_event_history(|history| file.unwritten(history));
+        // It is never synced, so it takes no longer than a line of the log.
+        if let Err(error) = file.write(&events) {
+            tracing::debug!(%error, "cannot store the history of events");
+        }
+        if slept.is_none() {
+            return;
+        }
+    }
 }

@@ -19,19 +19,37 @@ use tidemark_operator::source::directory::status_files::StatusFiles;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
 use tokio_util::sync::CancellationToken;
 
+use self::kafka::{KafkaRun, ManagingFlags};
+use self::kafka_api::ApiListener;
 use super::ExitStatus;
 use super::console::ConsoleFlags;
 use super::output::{self, Tip, show};
 use crate::flags::engine_flags::EngineFlags;
+use crate::flags::given::GivenFlags;
 use crate::flags::kafka::KafkaConnection;
 use crate::flags::shared::{runtime, stop_signal};
 use crate::output::progress_line::ProgressLine;
 
 mod kafka;
+mod kafka_api;
 mod screen;
 
 /// An engine that takes longer reads its logs again.
 const STARTS_WITHIN: Duration = Duration::from_secs(2);
+
+/// The fields of [`EngineFlags`] that count with `--kafka` too.
+const SHARED_FLAGS: &[&str] = &[
+    "data",
+    "control",
+    "control_token_file",
+    "control_plaintext",
+    "create_control_token",
+    "headroom_alert",
+    "tls_cert",
+    "tls_key",
+];
+/// The default of `--control`.
+const USUAL_CONTROL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9097);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -39,6 +57,7 @@ Examples:
   tidemark run --topics ./topics --data /var/lib/tidemark --listen 127.0.0.1:19092
   tidemark run --default retention.ms=3d --check-interval 30s
   tidemark run --kafka broker:9092 --topics ./topics     topics of an Apache Kafka cluster; no engine is started
+  tidemark run --kafka broker:9092 --mode observe        the same statuses, events and metrics; nothing is changed
 
 Beside the first example, in another terminal:
   echo hello | kcat -b 127.0.0.1:9092 -t clicks -P
@@ -50,14 +69,18 @@ Beside the first example, in another terminal:
 #[command(after_help = EXAMPLES)]
 pub struct Run {
     #[command(flatten)]
+    given: GivenFlags,
+    #[command(flatten)]
     engine: EngineFlags,
     /// The directory of Topic manifests, or one file of them, watched for changes
     #[arg(long, env = "TIDEMARK_TOPICS", default_value = "./topics", value_name = "DIR")]
     topics: PathBuf,
     /// Apply the manifests to an Apache Kafka cluster instead of running an engine: its bootstrap servers,
     /// separated by commas
-    #[arg(long, value_name = "HOST:PORT")]
+    #[arg(long, visible_alias = "bootstrap-server", value_name = "HOST:PORT")]
     kafka: Option<String>,
+    #[command(flatten)]
+    managing: ManagingFlags,
     #[command(flatten)]
     console: ConsoleFlags,
     #[command(flatten)]
@@ -85,11 +108,36 @@ impl Run {
     async fn serve(self) -> anyhow::Result<ExitStatus> {
         StatusFiles::new(self.engine.data().join("status")).check_format()?;
         if let Some(bootstrap) = &self.kafka {
-            let client = self.connection.client(bootstrap)?;
-            let console = self.console.bind().await?;
-            return kafka::serve(client, &self.topics, self.engine.data(), console).await;
+            return self.serve_kafka(bootstrap).await;
         }
+        if self.managing.observes() {
+            let tip = Tip(
+                "name the cluster with --kafka; `tidemark plan` shows what an engine would do".to_owned(),
+            );
+            return Err(anyhow!("--mode observe needs a Kafka cluster").context(tip));
+        }
+        self.given
+            .note_ignored::<ManagingFlags>(&["mode"], "without --kafka");
+        self.given.note_ignored::<KafkaConnection>(&[], "without --kafka");
         self.serve_engine().await
+    }
+
+    async fn serve_kafka(&self, bootstrap: &str) -> anyhow::Result<ExitStatus> {
+        self.given
+            .note_ignored::<EngineFlags>(SHARED_FLAGS, "with --kafka");
+        let client = self.connection.client(bootstrap)?;
+        let config = self.engine.config()?;
+        // Several processes on one machine, each for a cluster, need not all be given an address.
+        let is_chosen = self.given.has("control") || self.engine.control != USUAL_CONTROL;
+        let run = KafkaRun {
+            bootstrap,
+            flags: &self.managing,
+            topics: &self.topics,
+            config: &config,
+            api: ApiListener::bind(self.engine.control, is_chosen, &config).await?,
+            console: self.console.bind().await?,
+        };
+        run.serve(client).await
     }
 
     async fn serve_engine(self) -> anyhow::Result<ExitStatus> {
@@ -111,6 +159,7 @@ impl Run {
         let asked = Arc::clone(&client);
         // Only where statuses follow: a start that fails leaves none, and `tidemark status` reports that.
         let note_control = || {
+            let _absent = std::fs::remove_file(kafka::cluster_file(&data));
             if let Err(error) = records.write_control(&asked) {
                 tracing::warn!(%error, "cannot write the control address; `tidemark status` will not detect that this process hangs");
             }

@@ -40,6 +40,76 @@ pub fn opening([kafka, control, console]: [Option<SocketAddr>; 3], topics: &Path
     text
 }
 
+/// What `tidemark run --kafka` works on.
+#[derive(Debug)]
+pub struct KafkaOpening<'a> {
+    /// Its id and address.
+    pub cluster: String,
+    pub brokers: usize,
+    pub observes: bool,
+    pub control: SocketAddr,
+    pub console: Option<SocketAddr>,
+    pub topics: &'a Path,
+    pub data: &'a Path,
+}
+
+impl KafkaOpening<'_> {
+    fn cluster(&self) -> String {
+        let plural = if self.brokers == 1 { "" } else { "s" };
+        format!("{}, {} broker{plural}", self.cluster, self.brokers)
+    }
+
+    fn mode(&self) -> &'static str {
+        if self.observes {
+            "observe: nothing is changed"
+        } else {
+            "manage: manifests are applied for as long as this runs"
+        }
+    }
+}
+
+/// The first lines of `tidemark run --kafka` on a terminal.
+pub fn kafka_opening(opening: &KafkaOpening<'_>) -> String {
+    let control = super::reachable(opening.control);
+    let mut text = String::new();
+    let _ = writeln!(text, "tidemark {}", env!("CARGO_PKG_VERSION"));
+    let _ = writeln!(text, "  Kafka cluster   {}", opening.cluster());
+    let _ = writeln!(text, "  mode            {}", opening.mode());
+    let _ = writeln!(text, "  API, metrics    http://{} (read-only)", opening.control);
+    if let Some(console) = opening.console {
+        let _ = writeln!(text, "  console         http://{console}");
+    }
+    let _ = writeln!(text, "  manifests       {} (watched)", opening.topics.display());
+    let _ = writeln!(text, "  data            {}", opening.data.display());
+    let _ = writeln!(text, "\nTry, in another terminal:");
+    let _ = writeln!(
+        text,
+        "  tidemark status --data {}",
+        shell_word(&opening.data.to_string_lossy())
+    );
+    let _ = writeln!(
+        text,
+        "  tidemark events --control {} --watch\n",
+        shell_word(&control.to_string())
+    );
+    text
+}
+
+/// The same for a pipe or a file.
+pub fn kafka_lines(opening: &KafkaOpening<'_>) -> String {
+    let console = opening
+        .console
+        .map(|console| format!("console: http://{console}\n"));
+    format!(
+        "Kafka cluster {}; topics as in {}; mode {}\ncontrol: http://{}\n{}",
+        opening.cluster(),
+        opening.topics.display(),
+        opening.mode(),
+        opening.control,
+        console.unwrap_or_default()
+    )
+}
+
 /// The first topic that the manifests declare.
 fn declared(topics: &Path) -> Option<String> {
     let files = scan::list(topics).ok()?.files;

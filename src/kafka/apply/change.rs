@@ -14,14 +14,15 @@ use tidemark_protocol::admin::{ConfigEdit, ConfigResource, ConfigSource};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
+use super::batcher::Batcher;
 use super::managed::{ManagedTopic, ManagedTopics, NotDurable};
 use super::rollback::{lost_since, noted_logs};
 use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification, edits};
+use crate::DECIDING_KEYS;
 use crate::check::error::PlanError;
-use crate::check::lowering::Lowering;
 use crate::check::plan::{CheckedChange, check};
-use crate::check::settings::{DELETING_KEYS, SettingsChange, lowers_on_no_broker};
-use crate::client::{ClusterClient, ClusterError, Setting};
+use crate::check::settings::{SettingsChange, lowers_on_no_broker};
+use crate::client::{ClusterClient, ClusterError, DEFAULTS_IN_OTHER_UNITS, Setting};
 use crate::observe::state::ClusterState;
 use crate::observe::verdict_counts::VerdictCounts;
 
@@ -64,6 +65,10 @@ pub struct Changed {
     pub cause: Option<String>,
 }
 
+/// Polls of a cluster that the changes under way share. Each check gets one that began after it asked.
+#[derive(Debug, Default)]
+pub struct SharedPolls(Batcher<Arc<str>, Result<Arc<ClusterState>, ClusterError>>);
+
 /// A topic whose settings change.
 #[derive(Debug)]
 pub struct Changing<'a, C> {
@@ -85,7 +90,20 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// # Errors
     /// When the cluster does not take the change, or a step gets no answer for 15 s. If the change was noted
     /// by then, it still is, and [`Apply::resume`] goes on with it.
-    pub async fn run(&self, mut change: Apply, managed: &mut ManagedTopic) -> Result<Changed, ChangeError> {
+    pub async fn run(&self, change: Apply, managed: &mut ManagedTopic) -> Result<Changed, ChangeError> {
+        self.run_sharing(&SharedPolls::default(), change, managed).await
+    }
+
+    /// As [`run`](Self::run), side by side with the other changes that use `polls`.
+    ///
+    /// # Errors
+    /// As [`run`](Self::run).
+    pub async fn run_sharing(
+        &self,
+        polls: &SharedPolls,
+        mut change: Apply,
+        managed: &mut ManagedTopic,
+    ) -> Result<Changed, ChangeError> {
         let mut changed = Changed {
             outcome: ApplyOutcome::NotApplied,
             verdict: None,
@@ -110,7 +128,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             if matches!(step, Step::RollBack(_) | Step::DropNote) {
                 until.get_or_insert_with(|| Instant::now() + RETRY_FOR);
             }
-            let result = match self.take(&change, managed, &mut changed).await {
+            let result = match self.take(polls, &change, managed, &mut changed).await {
                 Ok(result) => result,
                 Err(error) => match failure.insert(error) {
                     ChangeError::Cluster(error) if error.is_refusal() => StepResult::Refused,
@@ -131,6 +149,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// Takes the next step of `change`.
     async fn take(
         &self,
+        polls: &SharedPolls,
         change: &Apply,
         managed: &mut ManagedTopic,
         changed: &mut Changed,
@@ -141,7 +160,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             Step::Ask(edits) => self.client.alter_topic(self.topic, &edits, true).await?,
             Step::Check => {
                 let (verdict, state) = self
-                    .verdict(CheckedChange::Proposed(&change.edits()), managed)
+                    .verdict_sharing(polls, CheckedChange::Proposed(&change.edits()), managed)
                     .await?;
                 changed.logs = noted_logs(&state, self.topic, &verdict);
                 return Ok(StepResult::Checked(is_safe(changed.verdict.insert(verdict))));
@@ -160,7 +179,11 @@ impl<C: ClusterClient> Changing<'_, C> {
                 fail_point("cluster::altered");
                 altered?;
             }
-            Step::Verify => return Ok(StepResult::Verified(self.verify(change, managed, changed).await)),
+            Step::Verify => {
+                return Ok(StepResult::Verified(
+                    self.verify(polls, change, managed, changed).await,
+                ));
+            }
             Step::RollBack(edits) => {
                 self.alter(&edits).await?;
                 let since_ms = managed.note.as_ref().map(|note| note.at_ms);
@@ -195,17 +218,47 @@ impl<C: ClusterClient> Changing<'_, C> {
         confirm_cluster(self.topics, &self.client.describe_cluster().await?.id).await
     }
 
-    /// Whether a change of overrides can delete anything sooner on a broker with a replica.
+    /// Whether a change of overrides can delete anything sooner on a broker with a replica. A value that is
+    /// set is compared with the defaults of the brokers that are up: an outage is when limits are raised.
     ///
     /// # Errors
-    /// When that depends on the defaults of a broker that does not answer.
+    /// When a key is reset to the default of a broker that does not answer.
     pub async fn lowers(&self, before: &Overrides, after: &Overrides) -> Result<bool, PlanError> {
         if lowers_on_no_broker(before, after) {
             return Ok(false);
         }
-        let (brokers, _) = self.brokers().await?;
-        let change = SettingsChange::read(self.client, self.topic, &brokers, &edits(before, after)).await?;
+        let (all, up) = self.brokers().await?;
+        let change =
+            SettingsChange::read(self.client, self.topic, &(&all | &up), &edits(before, after)).await?;
         Ok(change.lowering()?.is_some())
+    }
+
+    /// The least `retention.ms` that the topic has without an override on the brokers that are up, -1 for no
+    /// limit; `None` where an override hides a default that cannot be read.
+    ///
+    /// # Errors
+    /// When one of these does not answer.
+    pub async fn inherited_retention_ms(&self) -> Result<Option<i64>, ClusterError> {
+        const KEY: &str = "retention.ms";
+        let resources = [
+            ConfigResource::Topic(self.topic.to_string()),
+            ConfigResource::Broker,
+        ];
+        let mut keys = DEFAULTS_IN_OTHER_UNITS.map(|(key, _)| key).to_vec();
+        keys.push(KEY);
+        let mut limits = Vec::new();
+        for broker in self.brokers().await?.1 {
+            let mut found = self.client.settings(broker, &resources, &keys).await?.into_iter();
+            let of_topic = found.next().ok_or(ErrorCode::UnknownTopicOrPartition)??;
+            let of_broker = found.next().and_then(Result::ok).unwrap_or_default();
+            let limit = of_topic.into_iter().find(|setting| setting.name == KEY);
+            limits.push(limit.and_then(|mut setting| {
+                setting.inherit(&of_broker);
+                setting.inherited?.trim().parse::<i64>().ok()
+            }));
+        }
+        let limits: Option<Vec<i64>> = limits.into_iter().collect();
+        Ok(limits.map(|limits| limits.into_iter().filter(|limit| *limit >= 0).min().unwrap_or(-1)))
     }
 
     /// The `present` overrides, with those of `wanted` that keep records longer on the brokers that are up.
@@ -215,13 +268,13 @@ impl<C: ClusterClient> Changing<'_, C> {
     pub async fn raised(&self, present: &Overrides, wanted: &Overrides) -> Result<Overrides, PlanError> {
         let mut raised = present.clone();
         for edit in edits(present, wanted) {
-            if !DELETING_KEYS.contains(&edit.name.as_str()) {
+            if !DECIDING_KEYS.contains(&edit.name.as_str()) {
                 continue;
             }
             let (_, up) = self.brokers().await?;
             let change =
                 SettingsChange::read(self.client, self.topic, &up, std::slice::from_ref(&edit)).await?;
-            if matches!(change.lowering(), Ok(None)) && Lowering::of(&change.reversed()).is_some() {
+            if matches!(change.lowering(), Ok(None)) && change.raises() {
                 match edit.value {
                     Some(value) => raised.insert(edit.name, value),
                     None => raised.remove(&edit.name),
@@ -240,20 +293,57 @@ impl<C: ClusterClient> Changing<'_, C> {
         change: CheckedChange<'_>,
         managed: &ManagedTopic,
     ) -> Result<(Verdict, ClusterState), PlanError> {
-        let topics = BTreeSet::from([Arc::clone(self.topic)]);
-        let mut state = ClusterState::observe(self.client, Some(&topics)).await?;
-        state.verdicts = Arc::clone(self.verdicts);
-        let (asked, now_ms) = ((self.topic, change), self.clock.wall_ms());
-        Ok((
-            check(self.client, &state, asked, &managed.readers, now_ms).await?,
-            state,
-        ))
+        let (verdict, state) = self
+            .verdict_sharing(&SharedPolls::default(), change, managed)
+            .await?;
+        Ok((verdict, Arc::unwrap_or_clone(state)))
     }
 
-    async fn verify(&self, change: &Apply, managed: &ManagedTopic, changed: &mut Changed) -> Verification {
+    /// As [`verdict`](Self::verdict), with a poll that other topics may share.
+    ///
+    /// # Errors
+    /// When there is no verdict.
+    pub async fn verdict_sharing(
+        &self,
+        polls: &SharedPolls,
+        change: CheckedChange<'_>,
+        managed: &ManagedTopic,
+    ) -> Result<(Verdict, Arc<ClusterState>), PlanError> {
+        let state = polls
+            .0
+            .call(Arc::clone(self.topic), |topics| self.observe(topics))
+            .await?;
+        let (asked, now_ms) = ((self.topic, change), self.clock.wall_ms());
+        let verdict = check(self.client, &state, asked, &managed.readers, now_ms).await?;
+        Ok((verdict, state))
+    }
+
+    /// One poll, for each of these topics.
+    async fn observe(&self, topics: Vec<Arc<str>>) -> Vec<Result<Arc<ClusterState>, ClusterError>> {
+        let count = topics.len();
+        let topics: BTreeSet<Arc<str>> = topics.into_iter().collect();
+        let state = ClusterState::observe(self.client, Some(&topics))
+            .await
+            .map(|mut state| {
+                state.verdicts = Arc::clone(self.verdicts);
+                Arc::new(state)
+            });
+        vec![state; count]
+    }
+
+    async fn verify(
+        &self,
+        polls: &SharedPolls,
+        change: &Apply,
+        managed: &ManagedTopic,
+        changed: &mut Changed,
+    ) -> Verification {
         let overrides = self.overrides().await;
         let checked = match &overrides {
-            Ok(_) => self.verdict(CheckedChange::Made(&change.undo()), managed).await,
+            Ok(_) => {
+                self.verdict_sharing(polls, CheckedChange::Made(&change.undo()), managed)
+                    .await
+            }
             Err(error) => Err(error.clone().into()),
         };
         let mut readers_are_safe = false;
@@ -290,13 +380,15 @@ impl<C: ClusterClient> Changing<'_, C> {
         self.overrides_with(&[]).await
     }
 
+    /// All overrides; with `edits` only those of their keys, once they are in force.
     async fn overrides_with(&self, edits: &[ConfigEdit]) -> Result<Overrides, ClusterError> {
         let until = Instant::now() + BROKERS_AGREE_WITHIN;
         let (_, up) = self.brokers().await?;
         let resource = [ConfigResource::Topic(self.topic.to_string())];
+        let keys: Vec<&str> = edits.iter().map(|edit| edit.name.as_str()).collect();
         loop {
             let answers = up.iter().map(async |broker| {
-                let answer = self.client.settings(*broker, &resource, &[]).await?.pop();
+                let answer = self.client.settings(*broker, &resource, &keys).await?.pop();
                 Ok::<_, ClusterError>(overrides(&answer.ok_or(ErrorCode::UnknownTopicOrPartition)??))
             });
             let mut found = try_join_all(answers).await?;
@@ -315,7 +407,8 @@ impl<C: ClusterClient> Changing<'_, C> {
         }
     }
 
-    /// The brokers with a replica: all, and those that are up.
+    /// The brokers with a replica: all, and those that are up. Where none is, the others stand in: every
+    /// broker has the settings of every topic.
     async fn brokers(&self) -> Result<(BTreeSet<i32>, BTreeSet<i32>), ClusterError> {
         let asked = BTreeSet::from([Arc::clone(self.topic)]);
         let metadata = self.client.metadata(Some(&asked)).await?.remove(self.topic);
@@ -324,7 +417,12 @@ impl<C: ClusterClient> Changing<'_, C> {
             let replicas = partition.replicas.iter().copied();
             replicas.filter(|broker| !partition.offline.contains(broker))
         });
-        Ok((metadata.brokers(), up.collect()))
+        let mut up: BTreeSet<i32> = up.collect();
+        if up.is_empty() {
+            let cluster = self.client.describe_cluster().await?;
+            up.extend(cluster.brokers.into_iter().map(|broker| broker.id));
+        }
+        Ok((metadata.brokers(), up))
     }
 }
 

@@ -64,6 +64,11 @@ pub trait Storage: Debug + Send + Sync + 'static {
         desired: &DesiredTopic,
     ) -> impl Future<Output = Result<Verdict, StorageError>> + Send;
 
+    /// The verdict on a change that an apply answered with `Progressing`, once, when the change has ended.
+    fn take_verdict(&self, _topic: &str) -> Option<Verdict> {
+        None
+    }
+
     /// Whether the Topic that owns the topic is paused, for a storage that repairs drift by itself.
     fn set_paused(&self, _topic: &str, _paused: bool) {}
 

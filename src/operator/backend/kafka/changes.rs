@@ -1,29 +1,39 @@
-//! Changes topics of a cluster, past the guard.
+//! Changes the settings of a topic: observes, has [`decide_change`] decide, and acts.
 use std::sync::Arc;
 
-use tidemark_core::contract::{DesiredTopic, EventKind, NotApplied, OnLoss, Outcome, PendingChange, Verdict};
+use tidemark_core::contract::{EventKind, Outcome, ProblemCode, Verdict};
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
-use tidemark_core::settings::Overrides;
 use tidemark_core::units::about_duration_ms;
+use tidemark_kafka::apply::batching_client::BatchingClient;
 use tidemark_kafka::apply::change::{Changed, Changing};
 use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_kafka::apply::steps::{Apply, ApplyOutcome, edits};
-use tidemark_kafka::client::{ClusterClient, TopicMetadata};
-use tidemark_kafka::{CheckedChange, ClusterState, check, lost_since, partition_decrease};
-use tidemark_protocol::admin::NewTopic;
+use tidemark_kafka::client::ClusterClient;
+use tidemark_kafka::{CheckedChange, ClusterState, check, lost_since};
 
-use super::errors::refused_for;
-use super::other_writers::Rival;
+use super::decide::{
+    ChangeAction, ChangeFacts, DeclaredSettings, decide_change, is_clamped, recognise_clamp, settle,
+};
 use super::{ClusterStorage, describe};
 use crate::backend::storage::StorageError;
+use crate::plan::blocked_by_error;
 
-/// How long every reader must have read everything before a topic is deleted, ms: a deletion cannot be taken
-/// back.
-const READ_TO_END_FOR_MS: i64 = 60_000;
+/// How a change is run if it is a lowering.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum LoweringRun<'a> {
+    /// By the queue.
+    Queued,
+    /// Not now: it is pending already with this verdict, and the next poll tries it.
+    Pending(&'a Verdict),
+    /// Now.
+    Now,
+    /// Now, unless it is blocked by this state of the cluster, which costs little to find out.
+    UnlessBlocked(&'a ClusterState),
+}
 
 impl<C: ClusterClient> ClusterStorage<C> {
-    pub(super) fn changing<'a>(&'a self, topic: &'a Arc<str>) -> Changing<'a, C> {
+    pub(super) fn changing<'a>(&'a self, topic: &'a Arc<str>) -> Changing<'a, BatchingClient<C>> {
         Changing {
             client: &self.client,
             topics: &self.topics,
@@ -33,27 +43,54 @@ impl<C: ClusterClient> ClusterStorage<C> {
         }
     }
 
-    /// Ends a change that was noted, then tries the pending one. With a fresh `state` that costs little while
-    /// a reader blocks it.
-    pub(super) async fn resume(
+    /// Ends a change that was interrupted, then tries the pending one, and has the Topic reconciled.
+    /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
+    pub(super) async fn resume(&self, topic: &str, retried_at: Option<&ClusterState>) {
+        let _lock = self.locks.lock(topic).await;
+        let (topic, mut managed) = (&Arc::from(topic), self.topics.get(topic));
+        let was_queued =
+            managed.pending.as_ref().map(|pending| pending.verdict.reason) == Some(Reason::Progressing);
+        let run = retried_at.map_or(LoweringRun::Now, LoweringRun::UnlessBlocked);
+        let event = match self.try_pending(topic, &mut managed, run).await {
+            Ok(Some((verdict, event))) => {
+                let event = event.map(|kind| (kind, verdict.message.clone()));
+                if was_queued {
+                    self.queue.keep_verdict(topic, verdict);
+                }
+                event
+            }
+            Ok(None) => None,
+            Err(error) => {
+                tracing::warn!(%topic, %error, "a pending change cannot be applied");
+                // The reader that blocked it may have caught up.
+                let reason = match error.code() {
+                    Some(ProblemCode::Invalid) => Reason::Invalid,
+                    _ => blocked_by_error(&error).reason,
+                };
+                let verdict = Verdict::of(Outcome::Refused, reason, error.to_string());
+                self.topics.set_pending_verdict(topic, verdict);
+                None
+            }
+        };
+        let (kind, message) = event.unwrap_or((EventKind::ReadersChanged, String::new()));
+        self.emit(kind, topic, &managed, message);
+    }
+
+    async fn try_pending(
         &self,
-        topic: &str,
-        state: Option<&ClusterState>,
-    ) -> Result<Option<Verdict>, StorageError> {
-        let _one_at_a_time = self.changing.lock().await;
-        let topic = &Arc::from(topic);
-        let mut managed = self.topics.get(topic);
-        self.end_noted(topic, &mut managed).await?;
-        let Some(pending) = managed
-            .pending
-            .clone()
-            .filter(|pending| !pending.deletion && !managed.paused)
-        else {
+        topic: &Arc<str>,
+        managed: &mut ManagedTopic,
+        run: LoweringRun<'_>,
+    ) -> Result<Option<(Verdict, Option<EventKind>)>, StorageError> {
+        self.end_noted(topic, managed).await?;
+        let Some(pending) = managed.pending.clone().filter(|_| managed.is_unfinished()) else {
             return Ok(None);
         };
-        self.change(topic, &mut managed, (&pending.config, &pending.request_id), state)
-            .await
-            .map(Some)
+        let declared = DeclaredSettings {
+            config: &pending.config,
+            request_id: &pending.request_id,
+        };
+        self.change(topic, managed, declared, run).await.map(Some)
     }
 
     /// After a crash in the middle of a change: it may be in force, and its readers were not checked since.
@@ -69,88 +106,155 @@ impl<C: ClusterClient> ClusterStorage<C> {
         Ok(())
     }
 
-    /// Makes the declared settings those of the topic, unless a reader would lose records.
+    /// Makes the declared settings those of the topic, unless a reader would lose records. Returns the verdict,
+    /// and the event that is to report it.
     pub(super) async fn change(
         &self,
         topic: &Arc<str>,
         managed: &mut ManagedTopic,
-        (declared, request_id): (&Overrides, &str),
-        state: Option<&ClusterState>,
-    ) -> Result<Verdict, StorageError> {
+        declared: DeclaredSettings<'_>,
+        run: LoweringRun<'_>,
+    ) -> Result<(Verdict, Option<EventKind>), StorageError> {
         let before = self.check_drift(topic, managed).await?;
+        if recognise_clamp(managed, &before, declared.config) {
+            let message = format!(
+                "{topic}: retention.ms was set by onLoss: Clamp, and the record of that is lost; the limit from before \
+                 is unknown, so none is assumed"
+            );
+            tracing::warn!("{message}");
+            self.emit(EventKind::TopicChanged, topic, managed, message);
+        }
         let note = Note {
-            request_id: request_id.to_owned(),
-            after: managed.overrides_after(&before, declared),
+            request_id: declared.request_id.to_owned(),
+            after: managed.overrides_after(&before, declared.config),
             before,
             ..Note::default()
         };
-        let mut verdict = if let Some(rival) = self.rival(topic) {
-            self.raise_only(topic, managed, &note, &rival).await?;
-            rival.verdict(topic)
-        } else if note.before == note.after {
-            let message = format!("{topic} is as declared");
-            Verdict::of(Outcome::Unchanged, Reason::Applied, message)
-        } else {
-            self.change_overrides(topic, managed, &note, state).await?
-        };
-        if verdict.reason == Reason::SlowReader && managed.readers.on_loss == OnLoss::Clamp && self.manages()
-        {
-            if state.is_none() {
-                // Records and readers may have come since the last poll.
-                self.outdate(topic);
-            }
-            verdict = self.clamp(topic, managed, &note, verdict).await?;
-        }
-        if matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped) {
-            verdict.pending = true;
-            let since_ms = managed.pending.as_ref().map(|pending| pending.since_ms);
-            managed.pending = Some(PendingChange {
-                request_id: request_id.to_owned(),
-                since_ms: since_ms.unwrap_or_else(|| self.clock.wall_ms()),
-                deletion: false,
-                config: declared.clone(),
-                partition_config: Vec::new(),
-                verdict: verdict.clone(),
-            });
-        } else {
-            (managed.pending, managed.clamped) = (None, None);
-            managed.owned_keys = declared.keys().cloned().collect();
-        }
+        let (manages, rival) = (self.mode.manages(), self.rival(topic));
+        let action = decide_change(ChangeFacts {
+            differs: note.before != note.after,
+            lowers: manages
+                && rival.is_none()
+                && self.changing(topic).lowers(&note.before, &note.after).await?,
+            manages,
+            rival: rival.as_ref(),
+            queues: matches!(run, LoweringRun::Queued | LoweringRun::Pending(_)),
+        });
+        let mut verdict = self.act(topic, managed, &note, action, run).await?;
+        let event = settle(managed, declared, &mut verdict, self.clock.wall_ms());
         self.topics.put(topic, managed).await?;
-        Ok(verdict)
+        if action == ChangeAction::Queue && matches!(run, LoweringRun::Queued) {
+            self.queue.push(topic, None, managed.clamped.is_some());
+        }
+        Ok((verdict, event))
     }
 
-    pub(super) async fn change_overrides(
+    async fn act(
+        &self,
+        topic: &Arc<str>,
+        managed: &mut ManagedTopic,
+        note: &Note,
+        action: ChangeAction<'_>,
+        run: LoweringRun<'_>,
+    ) -> Result<Verdict, StorageError> {
+        match (action, run) {
+            (ChangeAction::Nothing, _) => {
+                let message = format!("{topic} is as declared");
+                Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message))
+            }
+            (ChangeAction::Yield(rival), _) => Ok(rival.verdict(topic)),
+            (ChangeAction::RaiseOnly(rival), _) => {
+                let after = self.changing(topic).raised(&note.before, &note.after).await?;
+                if after != note.before {
+                    self.alter(
+                        topic,
+                        managed,
+                        &Note {
+                            after,
+                            ..note.clone()
+                        },
+                    )
+                    .await?;
+                }
+                Ok(rival.verdict(topic))
+            }
+            (ChangeAction::CheckOnly, _) => self.would_be(topic, managed, note).await,
+            (ChangeAction::Alter, _) => self.alter(topic, managed, note).await,
+            (ChangeAction::Queue, LoweringRun::Pending(verdict)) => Ok(verdict.clone()),
+            (ChangeAction::Queue, _) => {
+                let change = describe(&note.before, &note.after);
+                let message = format!("{topic}: {change} is being checked against the readers");
+                Ok(Verdict::of(Outcome::Refused, Reason::Progressing, message))
+            }
+            (ChangeAction::Lower, LoweringRun::UnlessBlocked(state)) => {
+                self.lower_or_clamp(topic, managed, note, Some(state)).await
+            }
+            (ChangeAction::Lower, _) => self.lower_or_clamp(topic, managed, note, None).await,
+        }
+    }
+
+    /// Applies a change that deletes nothing sooner.
+    pub(super) async fn alter(
+        &self,
+        topic: &Arc<str>,
+        managed: &mut ManagedTopic,
+        note: &Note,
+    ) -> Result<Verdict, StorageError> {
+        self.changing(topic)
+            .alter(&edits(&note.before, &note.after))
+            .await?;
+        self.applied(topic, managed, note);
+        let change = describe(&note.before, &note.after);
+        let message = format!("{topic}: {change} applied: retention is not lowered");
+        Ok(Verdict::of(Outcome::Applied, Reason::Applied, message))
+    }
+
+    async fn lower_or_clamp(
         &self,
         topic: &Arc<str>,
         managed: &mut ManagedTopic,
         note: &Note,
         state: Option<&ClusterState>,
     ) -> Result<Verdict, StorageError> {
-        if !self.manages() {
-            return self.would_be(topic, managed, note).await;
+        let verdict = self.lower(topic, managed, note, state).await?;
+        if !is_clamped(&verdict, &managed.readers, self.mode.manages()) {
+            return Ok(verdict);
         }
-        let edits = edits(&note.before, &note.after);
-        if !self.changing(topic).lowers(&note.before, &note.after).await? {
-            // Never rolled back: that would be a lowering without a check.
-            self.changing(topic).alter(&edits).await?;
-            self.applied(topic, managed, note);
-            let message = format!(
-                "{topic}: {} applied: retention is not lowered",
-                describe(&note.before, &note.after)
-            );
-            return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
+        if state.is_none() {
+            // Records and readers may have come since the last poll.
+            self.states.outdate(topic);
         }
+        self.clamp(topic, managed, note, verdict).await
+    }
+
+    /// Applies a lowering unless a reader would lose records, by `state` or by a new poll.
+    pub(super) async fn lower(
+        &self,
+        topic: &Arc<str>,
+        managed: &mut ManagedTopic,
+        note: &Note,
+        state: Option<&ClusterState>,
+    ) -> Result<Verdict, StorageError> {
         if let Some(state) = state {
-            let question = (topic, CheckedChange::Proposed(&edits));
-            let now_ms = self.clock.wall_ms();
-            let verdict = check(&self.client, state, question, &managed.readers, now_ms).await?;
+            let verdict = self.check_change(topic, managed, note, state).await?;
             if verdict.verdict == Outcome::Refused {
                 return Ok(verdict);
             }
         }
         let changed = self.run_change(topic, managed, note, Apply::new).await?;
         Ok(verdict_after(topic, changed))
+    }
+
+    async fn check_change(
+        &self,
+        topic: &Arc<str>,
+        managed: &ManagedTopic,
+        note: &Note,
+        state: &ClusterState,
+    ) -> Result<Verdict, StorageError> {
+        let edits = edits(&note.before, &note.after);
+        let (change, now_ms) = ((topic, CheckedChange::Proposed(&edits)), self.clock.wall_ms());
+        Ok(check(&self.client, state, change, &managed.readers, now_ms).await?)
     }
 
     /// Runs a lowering to completion, starting at `begin`.
@@ -162,7 +266,10 @@ impl<C: ClusterClient> ClusterStorage<C> {
         begin: fn(Note) -> Apply,
     ) -> Result<Changed, StorageError> {
         self.writers.expect(topic, &note.before);
-        let changed = self.changing(topic).run(begin(note.clone()), managed).await?;
+        let changed = self
+            .changing(topic)
+            .run_sharing(&self.checks, begin(note.clone()), managed)
+            .await?;
         match changed.outcome {
             ApplyOutcome::Applied => self.applied(topic, managed, note),
             ApplyOutcome::RolledBack => self.report_rollback(topic, managed, note, &changed).await,
@@ -184,19 +291,16 @@ impl<C: ClusterClient> ClusterStorage<C> {
         note: &Note,
     ) -> Result<Verdict, StorageError> {
         let state = self.state(Some(topic)).await?;
-        let edits = edits(&note.before, &note.after);
-        let question = (topic, CheckedChange::Proposed(&edits));
-        let now_ms = self.clock.wall_ms();
-        let mut verdict = check(&self.client, &state, question, &managed.readers, now_ms).await?;
+        let mut verdict = self.check_change(topic, managed, note, &state).await?;
         if verdict.verdict != Outcome::Refused {
-            verdict.reason = Reason::ObserveOnly;
-            verdict.message = format!(
-                "{topic}: {} would be applied, but {OBSERVED}. {}",
-                describe(&note.before, &note.after),
+            let change = describe(&note.before, &note.after);
+            let why = self.mode.why_unchanged().unwrap_or_default();
+            let message = format!(
+                "{topic}: {change} would be applied, but {why}. {}",
                 verdict.message
             );
+            verdict.refuse(Reason::ObserveOnly, message);
         }
-        verdict.verdict = Outcome::Refused;
         Ok(verdict)
     }
 
@@ -209,7 +313,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         note: &Note,
         changed: &Changed,
     ) {
-        self.outdate(topic);
+        self.states.outdate(topic);
         let state = self.state(Some(topic)).await.ok();
         let lost = state.and_then(|state| lost_since(&changed.logs, &state, topic, &managed.readers));
         self.metrics
@@ -231,102 +335,6 @@ impl<C: ClusterClient> ClusterStorage<C> {
         );
         tracing::warn!(%topic, "{message}");
         self.emit(EventKind::RolledBack, topic, managed, message);
-    }
-
-    pub(super) async fn create(
-        &self,
-        topic: &Arc<str>,
-        managed: &mut ManagedTopic,
-        desired: &DesiredTopic,
-    ) -> Result<Verdict, StorageError> {
-        if !self.manages() {
-            let message = format!("topic {topic} does not exist and is not created: {OBSERVED}");
-            return Err(refused_for(Reason::ObserveOnly, message));
-        }
-        if let Some(rival @ Rival::KafkaTopic(_)) = self.rival(topic) {
-            return Err(refused_for(Reason::Conflict, rival.verdict(topic).message));
-        }
-        self.changing(topic).confirm_cluster().await?;
-        managed.owned_keys = desired.config.keys().cloned().collect();
-        (managed.pending, managed.note, managed.clamped) = (None, None, None);
-        managed.last_applied_ms = Some(self.clock.wall_ms());
-        // First, so that a topic that is created is ours also after a crash.
-        self.topics.put(topic, managed).await?;
-        let config = desired
-            .config
-            .iter()
-            .map(|(key, value)| (key.clone(), Some(value.clone())));
-        let new = NewTopic {
-            name: topic.to_string(),
-            partitions: desired.partitions,
-            config: config.collect(),
-            made_by: None,
-        };
-        self.client.create_topic(&new, desired.replicas).await?;
-        self.writers.expect(topic, &desired.config);
-        self.outdate(topic);
-        let mut verdict = Verdict::of(
-            Outcome::Applied,
-            Reason::Applied,
-            format!("topic {topic} was created"),
-        );
-        verdict.created = true;
-        Ok(verdict)
-    }
-
-    /// Raises the number of partitions; reports if fewer are declared than there are.
-    pub(super) async fn set_partitions(
-        &self,
-        topic: &Arc<str>,
-        metadata: &TopicMetadata,
-        declared: Option<i32>,
-    ) -> Result<Option<NotApplied>, StorageError> {
-        let count = i32::try_from(metadata.partitions.len()).unwrap_or(i32::MAX);
-        let Some(declared) = declared.filter(|declared| *declared != count) else {
-            return Ok(None);
-        };
-        if let Some(decrease) = partition_decrease(declared, count) {
-            return Ok(Some(decrease));
-        }
-        if !self.manages() {
-            let message = format!("{declared} partitions are declared, the topic has {count}: {OBSERVED}");
-            return Ok(Some(NotApplied::new(Reason::ObserveOnly, message)));
-        }
-        if let Some(rival) = self.rival(topic) {
-            return Ok(Some(NotApplied::new(
-                Reason::Conflict,
-                rival.verdict(topic).message,
-            )));
-        }
-        self.changing(topic).confirm_cluster().await?;
-        self.client.create_partitions(topic, declared).await?;
-        self.outdate(topic);
-        Ok(None)
-    }
-
-    /// Whether every reader has read everything, and had a minute ago.
-    pub(super) async fn deletion(
-        &self,
-        topic: &Arc<str>,
-        managed: &mut ManagedTopic,
-        state: &ClusterState,
-    ) -> Result<Verdict, StorageError> {
-        let now_ms = self.clock.wall_ms();
-        let question = (topic, CheckedChange::Deletion);
-        let mut verdict = check(&self.client, state, question, &managed.readers, now_ms).await?;
-        if verdict.verdict == Outcome::Refused {
-            managed.read_to_end_since_ms = None;
-            return Ok(verdict);
-        }
-        let since_ms = *managed.read_to_end_since_ms.get_or_insert(now_ms);
-        if now_ms.saturating_sub(since_ms) < READ_TO_END_FOR_MS {
-            verdict.verdict = Outcome::Refused;
-            verdict.reason = Reason::DeletionUnconfirmed;
-            verdict.message = format!(
-                "{topic}: deletion pending: no reader has unread records; the topic is deleted if that is still true after a minute."
-            );
-        }
-        Ok(verdict)
     }
 }
 
@@ -352,6 +360,3 @@ fn verdict_after(topic: &str, changed: Changed) -> Verdict {
         }
     }
 }
-
-/// Why nothing is changed on a cluster that is only observed.
-pub(super) const OBSERVED: &str = "the mode of the KafkaCluster is Observe, which changes nothing";

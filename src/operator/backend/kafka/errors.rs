@@ -1,5 +1,5 @@
 //! What goes wrong on a cluster, as errors of a storage.
-use tidemark_core::contract::{Problem, ProblemCode};
+use tidemark_core::contract::{NotApplied, Problem, ProblemCode};
 use tidemark_core::reason::Reason;
 use tidemark_kafka::PlanError;
 use tidemark_kafka::apply::change::ChangeError;
@@ -50,6 +50,16 @@ impl From<ClusterError> for StorageError {
         match reason(&error) {
             Reason::ClusterUnreachable => Self::ClusterUnreachable(error.to_string()),
             reason => refused_for(reason, error.to_string()),
+        }
+    }
+}
+
+impl From<NotApplied> for StorageError {
+    fn from(NotApplied { reason, message }: NotApplied) -> Self {
+        match reason {
+            Reason::Conflict => refused(ProblemCode::Conflict, message),
+            Reason::Invalid => refused(ProblemCode::Invalid, message),
+            reason => refused_for(reason, message),
         }
     }
 }

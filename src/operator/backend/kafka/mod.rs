@@ -1,81 +1,97 @@
 //! Topics of an Apache Kafka cluster as a [`Storage`].
 //!
 //! The cluster is the truth about topics, settings and positions. Who declares a topic, and what is pending,
-//! is kept in [`ManagedTopics`]. One change is made at a time.
+//! is kept in [`ManagedTopics`]. As on the engine, each call observes, decides in `decide`, which is pure, and
+//! then acts. A topic has one change at a time; those of different topics run side by side and share their
+//! requests.
 mod changes;
 mod clamp;
+mod decide;
+mod defaults;
 mod drift;
 mod errors;
+mod events;
 mod inspect;
+mod locks;
 pub mod manifests;
+mod mode;
 mod other_writers;
 mod poller;
+mod queue;
+mod reader_events;
+mod states;
+mod topics;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use futures::stream::{self, BoxStream, StreamExt as _};
+use parking_lot::Mutex;
 use tidemark_core::contract::{
-    DeleteTopic, DeletionPolicy, DesiredTopic, EngineEvent, ObservedTopic, Outcome, Owner, PendingChange,
-    ProblemCode, Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, EventKind, ObservedTopic, Outcome, PendingChange, ReadersPolicy,
+    Verdict,
 };
+use tidemark_core::event_history::EventHistory;
 use tidemark_core::keys;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_kafka::apply::change::confirm_cluster;
+use tidemark_kafka::ClusterState;
+use tidemark_kafka::apply::batching_client::BatchingClient;
+use tidemark_kafka::apply::change::SharedPolls;
 use tidemark_kafka::apply::managed::{ManagedTopic, ManagedTopics};
-use tidemark_kafka::apply::steps::edits;
-use tidemark_kafka::client::{ClusterClient, NeededAcl, TopicMetadata};
-use tidemark_kafka::exporter::metrics::{ClusterMetrics, MOST_FETCHES};
+use tidemark_kafka::client::{ClusterClient, TopicMetadata};
+use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::observe::observed::observed;
-use tidemark_kafka::{
-    CheckedChange, ClusterState, DeclaredByTopic, LagPoller, as_applied, check, check_support,
-};
+use tidemark_kafka::planned::{TopicPlanner, review};
 use tidemark_protocol::error_code::ErrorCode;
-use tokio::sync::{Mutex, broadcast};
-use tokio::time::Instant;
+use tokio::sync::broadcast;
 
-use self::changes::OBSERVED;
-use self::errors::{refused, refused_for};
+use self::changes::LoweringRun;
+use self::decide::DeclaredSettings;
+use self::defaults::BrokerDefaults;
+use self::errors::refused_for;
+use self::events::ClusterEvents;
+use self::locks::TopicLocks;
+use self::mode::ManagingMode;
 use self::other_writers::{OtherWriters, Rival};
 use self::poller::PolledTopic;
+use self::queue::LoweringQueue;
+use self::reader_events::ReaderEvents;
+use self::states::StateCache;
 use super::storage::{Storage, StorageError};
+use crate::plan::DRIFT_REQUEST;
 
 /// How often positions and settings are read, and how old they may be for a status.
-const POLL_EVERY: Duration = Duration::from_secs(10);
-/// How long a failed poll answers for those that come after it: a cluster that is away costs its deadline
-/// once, not once a topic.
-const FAILED_FOR: Duration = Duration::from_secs(3);
-/// Events that a listener may be behind.
-const MOST_EVENTS: usize = 1_024;
-
-/// When a cluster was polled last, and what came of it.
-type Polled = (Instant, Result<Arc<ClusterState>, StorageError>);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The managed topics of one cluster.
 #[derive(Debug)]
 pub struct ClusterStorage<C> {
-    client: C,
+    client: BatchingClient<C>,
     clock: Arc<dyn Clock>,
     topics: ManagedTopics,
-    /// Whether anything is changed on the cluster.
-    manages: AtomicBool,
+    /// Topics without an owner that are polled all the same, with who counts as their readers.
+    watched: Mutex<BTreeMap<String, ReadersPolicy>>,
+    mode: ManagingMode,
+    locks: TopicLocks,
+    queue: LoweringQueue,
+    /// Recent polls, for statuses and plans.
+    states: StateCache,
+    /// New polls, for the checks around a change.
+    checks: SharedPolls,
     /// Whether the last poll failed.
     is_away: AtomicBool,
-    changing: Mutex<()>,
-    polled: Mutex<Option<Polled>>,
-    /// Topics that were changed since.
-    outdated: parking_lot::Mutex<BTreeSet<Arc<str>>>,
-    last_poll: parking_lot::Mutex<HashMap<String, PolledTopic>>,
+    last_poll: Mutex<HashMap<String, PolledTopic>>,
     writers: OtherWriters,
+    defaults: BrokerDefaults,
     metrics: Arc<ClusterMetrics>,
     /// Only where the metrics are served.
-    lags: Option<Mutex<LagPoller>>,
-    events: broadcast::Sender<EngineEvent>,
-    sequence: AtomicU64,
+    readers: Option<tokio::sync::Mutex<ReaderEvents>>,
+    headroom_alert: Duration,
+    events: ClusterEvents,
     view: inspect::ClusterView,
 }
 
@@ -83,33 +99,59 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// The topics of the cluster that `client` reaches, as far as `topics` knows them.
     pub fn new(client: C, topics: ManagedTopics, clock: Arc<dyn Clock>) -> Self {
         Self {
-            client,
+            client: BatchingClient::new(client),
             clock,
             topics,
-            manages: AtomicBool::new(true),
+            watched: Mutex::default(),
+            mode: ManagingMode::default(),
+            locks: TopicLocks::default(),
+            queue: LoweringQueue::default(),
+            states: StateCache::default(),
+            checks: SharedPolls::default(),
             is_away: AtomicBool::new(false),
-            changing: Mutex::default(),
-            polled: Mutex::default(),
-            outdated: parking_lot::Mutex::default(),
-            last_poll: parking_lot::Mutex::default(),
+            last_poll: Mutex::default(),
             writers: OtherWriters::default(),
+            defaults: BrokerDefaults::default(),
             metrics: Arc::default(),
-            lags: None,
-            events: broadcast::channel(MOST_EVENTS).0,
-            sequence: AtomicU64::new(0),
+            readers: None,
+            headroom_alert: Duration::from_secs(3_600),
+            events: ClusterEvents::new(EventHistory::default()),
             view: inspect::ClusterView::default(),
         }
     }
 
-    /// The same, with lag and headroom of its readers and what became of changes in `metrics`.
+    /// The same, with lag and headroom of its readers and what became of changes in `metrics`, and with
+    /// events about readers that lose records or are about to.
     #[must_use]
     pub fn with_metrics(self, metrics: Arc<ClusterMetrics>) -> Self {
-        let lags = Some(Mutex::new(LagPoller::new(MOST_FETCHES)));
         Self {
             metrics,
-            lags,
+            readers: Some(tokio::sync::Mutex::default()),
             ..self
         }
+    }
+
+    /// The same, with an event about a reader that may stop for less than this; an hour by default.
+    #[must_use]
+    pub fn with_headroom_alert(self, headroom_alert: Duration) -> Self {
+        Self {
+            headroom_alert,
+            ..self
+        }
+    }
+
+    /// The same, continuing the events of an earlier run.
+    #[must_use]
+    pub fn with_event_history(self, history: EventHistory) -> Self {
+        Self {
+            events: ClusterEvents::new(history),
+            ..self
+        }
+    }
+
+    /// Reads the events that are kept. No event is emitted meanwhile.
+    pub fn read_event_history<T>(&self, read: impl FnOnce(&EventHistory) -> T) -> T {
+        self.events.read(read)
     }
 
     /// These topics, and no others, are managed by Strimzi: each with `namespace/name` of its KafkaTopic.
@@ -117,9 +159,15 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self.writers.set_kafka_topics(by_topic);
     }
 
+    /// These topics, and no others, are polled although no Topic owns them: they have metrics and events, and
+    /// are never changed.
+    pub fn set_watched(&self, readers_by_topic: BTreeMap<String, ReadersPolicy>) {
+        *self.watched.lock() = readers_by_topic;
+    }
+
     /// The client.
     pub fn client(&self) -> &C {
-        &self.client
+        &self.client.inner
     }
 
     /// The topics, as they are stored.
@@ -130,70 +178,57 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// Whether changes are made from now on, or only checked. One that is being made is finished. Answers
     /// whether that is new.
     pub fn set_manages(&self, manages: bool) -> bool {
-        self.manages.swap(manages, Ordering::Relaxed) != manages
+        self.mode.set_manages(manages)
     }
 
-    fn manages(&self) -> bool {
-        self.manages.load(Ordering::Relaxed)
+    /// Whether changes are also made on brokers that are not Apache Kafka, or that hide `__consumer_offsets` or
+    /// the sizes of logs. Answers whether that is new.
+    pub fn set_assumes_apache_kafka(&self, assumes: bool) -> bool {
+        self.mode.set_assumes_apache_kafka(assumes)
     }
 
-    /// The state of the cluster, at most [`POLL_EVERY`] old, with this topic in it.
-    async fn state(&self, topic: Option<&Arc<str>>) -> Result<Arc<ClusterState>, StorageError> {
-        let mut polled = self.polled.lock().await;
-        match &*polled {
-            Some((at, Err(error))) if at.elapsed() < FAILED_FOR => return Err(error.clone()),
-            Some((at, Ok(state))) if at.elapsed() < POLL_EVERY => {
-                let is_current = |topic: &Arc<str>| {
-                    matches!(state.topics.get(topic), Some(Ok(_))) && !self.outdated.lock().contains(topic)
-                };
-                let Some(topic) = topic.filter(|topic| !is_current(topic)) else {
-                    return Ok(Arc::clone(state));
-                };
-                drop(polled);
-                // Alone, or a thousand new Topics would cost a thousand polls of all.
-                let declared = self.topics.get(topic).readers.declared;
-                return self.observe_cluster([(Arc::clone(topic), declared)].into()).await;
+    /// Why nothing is changed on the cluster, as far as the last poll knows; `None` where it is managed.
+    pub fn why_unchanged(&self) -> Option<String> {
+        self.mode.why_unchanged()
+    }
+
+    fn emit(&self, kind: EventKind, topic: &str, managed: &ManagedTopic, message: String) {
+        self.events.emit(EngineEvent {
+            sequence: 0,
+            at_ms: self.clock.wall_ms(),
+            kind,
+            topic: topic.to_owned(),
+            owner: managed.owner.clone(),
+            client: None,
+            message,
+        });
+    }
+
+    /// Makes the resource of `desired` the owner of a topic, with its policies.
+    async fn take_over(
+        &self,
+        topic: &Arc<str>,
+        managed: &mut ManagedTopic,
+        desired: &DesiredTopic,
+        exists: bool,
+    ) -> Result<(), StorageError> {
+        if exists {
+            self.end_noted(topic, managed).await?;
+        }
+        if managed.retained_for.is_some() {
+            if exists {
+                self.unclamp(topic, managed).await?;
             }
-            _ => {}
+            // Adopting a topic removes no setting.
+            (managed.owned_keys, managed.clamped) = (BTreeSet::new(), None);
         }
-        self.outdated.lock().clear();
-        let mut topics: DeclaredByTopic = topic
-            .map(|topic| (Arc::clone(topic), Vec::new()))
-            .into_iter()
-            .collect();
-        topics.extend(
-            self.topics
-                .all()
-                .into_iter()
-                .map(|(topic, managed)| (topic.into(), managed.readers.declared)),
-        );
-        let answer = self.observe_cluster(topics).await;
-        *polled = Some((Instant::now(), answer.clone()));
-        answer
-    }
-
-    async fn observe_cluster(&self, declared: DeclaredByTopic) -> Result<Arc<ClusterState>, StorageError> {
-        let topics: BTreeSet<Arc<str>> = declared.keys().cloned().collect();
-        let mut state = ClusterState::observe(&self.client, Some(&topics)).await?;
-        confirm_cluster(&self.topics, &state.cluster.id).await?;
-        state.verdicts = Arc::clone(self.metrics.verdicts());
-        state
-            .read_declared(&self.client, &declared, self.clock.wall_ms())
-            .await;
-        Ok(Arc::new(state))
-    }
-
-    /// What the last poll found of this topic is not used again.
-    fn outdate(&self, topic: &Arc<str>) {
-        self.outdated.lock().insert(Arc::clone(topic));
-    }
-
-    /// Why a topic stays although its Topic asks for its deletion.
-    fn why_kept(&self, topic: &str) -> Option<String> {
-        match self.rival(topic) {
-            Some(Rival::KafkaTopic(name)) => Some(format!("Strimzi's KafkaTopic {name} manages it")),
-            _ => (!self.manages()).then(|| OBSERVED.to_owned()),
-        }
+        managed.owner.clone_from(&desired.owner);
+        managed.retained_for = None;
+        managed.readers = desired.readers.clone();
+        managed.deletion_policy = desired.deletion_policy;
+        managed.paused = desired.paused;
+        managed.read_to_end_since_ms = None;
+        Ok(())
     }
 }
 
@@ -225,72 +260,46 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
 
     async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
         let topic = &Arc::from(topic);
-        let blocked = |reason, message| Ok(Verdict::of(Outcome::Refused, reason, message));
-        if let Err(error) = check_support(desired) {
-            return blocked(Reason::Unsupported, error.to_string());
-        }
-        let managed = self.topics.get(topic);
-        let former = managed
-            .retained_for
-            .as_ref()
-            .filter(|_| desired.takes_over.is_none());
-        if let (Some(owner), Some(us)) = (managed.owner.as_ref().or(former), &desired.owner)
-            && !owner.is_namesake_of(us)
-        {
-            return blocked(Reason::Conflict, owned_by(topic, owner));
-        }
         if let Some(rival @ Rival::KafkaTopic(_)) = self.rival(topic) {
             return Ok(rival.verdict(topic));
         }
         let state = self.state(Some(topic)).await?;
-        if known_topic(&state, topic)?.is_none() {
-            let message = format!("{topic}: topic would be created");
-            return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
-        }
-        let before = self.changing(topic).overrides().await?;
-        let edits = edits(&before, &managed.overrides_after(&before, &desired.config));
-        let change = (topic, CheckedChange::Proposed(&edits));
-        let now_ms = self.clock.wall_ms();
-        let verdict = check(&self.client, &state, change, &desired.readers, now_ms).await?;
-        Ok(as_applied(verdict, desired))
+        known_topic(&state, topic)?;
+        let planner = TopicPlanner {
+            client: &self.client,
+            state: &state,
+            now_ms: self.clock.wall_ms(),
+        };
+        Ok(planner.plan(topic, &self.topics.get(topic), desired).await?)
     }
 
     fn set_paused(&self, topic: &str, paused: bool) {
         self.writers.set_paused(topic, paused);
     }
 
+    fn take_verdict(&self, topic: &str) -> Option<Verdict> {
+        self.queue.take_verdict(topic)
+    }
+
     async fn apply(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
-        check_support(desired)?;
-        let _one_at_a_time = self.changing.lock().await;
+        let _lock = self.locks.lock(topic).await;
         let topic = &Arc::from(topic);
         let state = self.state(Some(topic)).await?;
+        let metadata = known_topic(&state, topic)?;
         let mut managed = self.topics.get(topic);
-        if let Some(owner) = &managed.owner
-            && desired.owner.as_ref().is_none_or(|us| us.uid != owner.uid)
-            && desired.takes_over.as_ref() != Some(&owner.uid)
-        {
-            return Err(refused(ProblemCode::Conflict, owned_by(topic, owner)));
-        }
+        let review = review(&state, topic, &managed, desired)?;
+        self.mode.identify(&self.client, &state).await?;
         self.last_poll.lock().remove(&**topic);
-        if known_topic(&state, topic)?.is_some() {
-            self.end_noted(topic, &mut managed).await?;
-            if managed.retained_for.is_some() {
-                self.unclamp(topic, &mut managed).await?;
-            }
-        }
-        if managed.retained_for.is_some() {
-            // Adopting a topic removes no setting.
-            (managed.owned_keys, managed.clamped) = (BTreeSet::new(), None);
-        }
-        managed.owner.clone_from(&desired.owner);
-        managed.retained_for = None;
-        managed.readers = desired.readers.clone();
-        managed.deletion_policy = desired.deletion_policy;
-        managed.paused = desired.paused;
-        managed.read_to_end_since_ms = None;
-        let Some(metadata) = known_topic(&state, topic)? else {
+        self.queue.take_verdict(topic);
+        let repeated = managed.pending.clone().filter(|pending| {
+            pending.config == desired.config && managed.readers == desired.readers && !managed.paused
+        });
+        self.take_over(topic, &mut managed, desired, metadata.is_some())
+            .await?;
+        let Some(metadata) = metadata else {
             return self.create(topic, &mut managed, desired).await;
         };
+        self.defaults.learn(&self.client, &state, topic).await;
         if desired.paused {
             self.topics.put(topic, &managed).await?;
             return Ok(Verdict::of(
@@ -299,72 +308,39 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
                 format!("{topic} is paused"),
             ));
         }
-        if managed.pending.is_some() {
+        if managed.pending.is_some() && repeated.is_none() {
             // If this apply fails, no poll may apply the change that it replaces.
-            self.topics
-                .put(
-                    topic,
-                    &ManagedTopic {
-                        pending: None,
-                        ..managed.clone()
-                    },
-                )
-                .await?;
+            let replaced = ManagedTopic {
+                pending: None,
+                ..managed.clone()
+            };
+            self.topics.put(topic, &replaced).await?;
         }
-        let not_applied = self.set_partitions(topic, metadata, desired.partitions).await?;
-        let declared = (&desired.config, desired.request_id.as_str());
-        let mut verdict = self.change(topic, &mut managed, declared, None).await?;
-        verdict.not_applied.extend(not_applied);
-        self.view.record_verdict(topic, &verdict, self.clock.wall_ms());
+        let not_added = self.add_partitions(topic, metadata, review.partitions).await?;
+        let run = match &repeated {
+            _ if !self.queue.is_served() => LoweringRun::Now,
+            Some(pending) => LoweringRun::Pending(&pending.verdict),
+            // The event that reports the repair of drift needs its verdict.
+            None if desired.request_id.starts_with(DRIFT_REQUEST) => LoweringRun::UnlessBlocked(&state),
+            None => LoweringRun::Queued,
+        };
+        let declared = DeclaredSettings {
+            config: &desired.config,
+            request_id: &desired.request_id,
+        };
+        let (mut verdict, event) = self.change(topic, &mut managed, declared, run).await?;
+        if let Some(kind) = event {
+            self.emit(kind, topic, &managed, verdict.message.clone());
+        }
+        verdict
+            .not_applied
+            .extend(not_added.into_iter().chain(review.not_applied));
         Ok(verdict)
     }
 
     async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
-        let _one_at_a_time = self.changing.lock().await;
-        let topic = &Arc::from(topic);
-        let mut managed = self.topics.get(topic);
-        let owner = managed.owner.clone();
-        if !request.dry_run && owner.as_ref().is_none_or(|owner| owner.uid != request.owner) {
-            return Err(refused(
-                ProblemCode::Conflict,
-                format!("topic {topic} does not belong to this resource"),
-            ));
-        }
-        let retains = request.policy.unwrap_or(managed.deletion_policy) == DeletionPolicy::Retain;
-        let kept = self.why_kept(topic).filter(|_| !retains);
-        if retains || kept.is_some() {
-            if !request.dry_run {
-                (managed.owner, managed.retained_for, managed.pending) = (None, owner, None);
-                self.topics.put(topic, &managed).await?;
-            }
-            let why = kept.map(|why| format!(": {why}")).unwrap_or_default();
-            let message = format!("topic {topic} stays on the cluster, without an owner{why}");
-            return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
-        }
-        self.outdate(topic);
-        let state = self.state(Some(topic)).await?;
-        let Some(metadata) = known_topic(&state, topic)? else {
-            if !request.dry_run {
-                self.topics.remove(topic).await?;
-            }
-            let message = format!("there is no topic {topic}");
-            return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
-        };
-        if request.dry_run {
-            let (change, now_ms) = ((topic, CheckedChange::Deletion), self.clock.wall_ms());
-            return Ok(check(&self.client, &state, change, &managed.readers, now_ms).await?);
-        }
-        let verdict = self.deletion(topic, &mut managed, &state).await?;
-        if verdict.verdict == Outcome::Refused {
-            self.topics.put(topic, &managed).await?;
-            return Ok(verdict);
-        }
-        let deleted = self.client.delete_topic(metadata.id).await;
-        deleted.map_err(|error| error.needing(NeededAcl::Topic("Delete", topic)))?;
-        self.writers.forget(topic);
-        self.topics.remove(topic).await?;
-        self.outdate(topic);
-        Ok(verdict)
+        let _lock = self.locks.lock(topic).await;
+        self.delete_or_release(&Arc::from(topic), request).await
     }
 
     async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {
@@ -377,13 +353,6 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
         let events = stream::unfold(self.events.subscribe(), next);
         Ok(events.boxed())
     }
-}
-
-fn owned_by(topic: &str, owner: &Owner) -> String {
-    format!(
-        "topic {topic} belongs to Topic {}/{}",
-        owner.namespace, owner.name
-    )
 }
 
 /// The topic, if the cluster has it. One that cannot be looked up is an error, and never counts as missing.

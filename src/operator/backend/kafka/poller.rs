@@ -1,33 +1,34 @@
-//! Polls a cluster: resumes pending changes, and checks what others change.
-use std::collections::{BTreeSet, HashMap};
+//! Polls a cluster. Repairs come first, because a retention pass may begin at any moment; then pending changes
+//! are resumed, and readers measured.
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use tidemark_core::contract::{
-    EngineEvent, EventKind, OnLoss, Outcome, ProblemCode, ReadersSummary, Verdict,
-};
+use futures::{StreamExt as _, stream};
+use tidemark_core::contract::{EventKind, OnLoss, ReadersSummary};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{Reader, counted_readers};
+use tidemark_core::retention::Reader;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka::apply::change::overrides;
 use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::observe::observed::readers_summary;
-use tidemark_kafka::{ClusterState, DELETING_KEYS, LogOffsets};
+use tidemark_kafka::{ClusterState, DECIDING_KEYS, LogOffsets};
 use tidemark_protocol::admin::ConfigResource;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::drift::undo_of_drift;
 use super::other_writers::Rival;
-use super::{ClusterStorage, POLL_EVERY, known_topic};
+use super::queue::MAX_CONCURRENT_CHANGES;
+use super::{ClusterStorage, POLL_INTERVAL, known_topic};
 use crate::backend::storage::StorageError;
-use crate::plan::blocked_by_error;
 
 /// Topics whose settings are asked for in one request.
-const TOPICS_AT_ONCE: usize = 1_000;
+const MAX_TOPICS_PER_REQUEST: usize = 1_000;
 
 /// How often a blocked change is checked although nothing moved, ms: the rate of arrivals falls with time.
-const RECHECK_EVERY_MS: i64 = 60_000;
+const RECHECK_INTERVAL_MS: i64 = 60_000;
 
 /// What a poll found of a topic.
 #[derive(Debug, PartialEq)]
@@ -42,104 +43,205 @@ pub(super) struct PolledTopic {
 enum PolledReaders {
     /// What a status has of them: how many, and the slowest.
     Reported(u32, Option<String>),
-    /// What the verdict on a pending change depends on, and the period of [`RECHECK_EVERY_MS`].
+    /// What the verdict on a pending change depends on, and the period of [`RECHECK_INTERVAL_MS`].
     Checked(Vec<Reader>, Vec<(i32, LogOffsets)>, i64),
 }
 
+/// One poll of the managed topics.
+#[derive(Debug)]
+struct TopicsPoll {
+    state: Arc<ClusterState>,
+    topics: Vec<(String, ManagedTopic)>,
+    overrides: HashMap<String, Overrides>,
+}
+
 impl<C: ClusterClient> ClusterStorage<C> {
-    /// Polls the cluster until `stop`: a blocked change is applied as soon as no reader would lose records by
-    /// it.
+    /// Polls the cluster and runs its lowerings until `stop`: a blocked change is applied as soon as no reader
+    /// would lose records by it.
     pub async fn run(&self, stop: CancellationToken) {
-        while stop
-            .run_until_cancelled(tokio::time::sleep(POLL_EVERY))
-            .await
-            .is_some()
-        {
-            if let Err(error) = self.poll().await {
-                tracing::warn!(%error, "cannot poll the cluster; blocked changes stay pending");
+        let polling = async {
+            let mut began = Instant::now();
+            while stop
+                .run_until_cancelled(sleep_until_next_poll(began))
+                .await
+                .is_some()
+            {
+                began = Instant::now();
+                if let Err(error) = self.poll().await {
+                    tracing::warn!(%error, "cannot poll the cluster; blocked changes stay pending");
+                }
             }
-        }
+        };
+        tokio::join!(self.run_lowerings(stop.clone()), polling);
     }
 
-    /// Resumes pending changes, and has those Topics reconciled whose settings or readers differ from the
-    /// last poll; all of them when the cluster stops or begins to answer.
+    /// A first poll that changes nothing and resumes nothing, for a process that has not read its manifests
+    /// yet. Afterwards [`why_unchanged`](Self::why_unchanged) is known, and so are metrics and the settings
+    /// that later polls compare with.
+    ///
+    /// # Errors
+    /// As [`poll`](Self::poll).
+    pub async fn first_poll(&self) -> Result<Arc<ClusterState>, StorageError> {
+        let poll = self.observe_topics().await?;
+        for (topic, present) in &poll.overrides {
+            self.writers.expected(topic, present);
+        }
+        self.measure_readers(&poll.topics, &poll.state).await;
+        Ok(poll.state)
+    }
+
+    /// Whether the last poll was answered.
+    pub fn is_reachable(&self) -> bool {
+        !self.is_away.load(Ordering::Relaxed)
+    }
+
+    /// Takes back what others lowered behind a reader, resumes pending changes, and has those Topics reconciled
+    /// whose settings or readers differ from the last poll; all of them when the cluster stops or begins to
+    /// answer.
     ///
     /// # Errors
     /// When the cluster does not answer, or is another one than before.
     pub async fn poll(&self) -> Result<Arc<ClusterState>, StorageError> {
-        *self.polled.lock().await = None;
-        let polled = self.state(None).await;
+        let polled = self.observe_topics().await;
         if self.is_away.swap(polled.is_err(), Ordering::Relaxed) != polled.is_err() {
-            self.emit(
-                EventKind::StorageChanged,
-                "",
-                &ManagedTopic::default(),
-                String::new(),
-            );
+            let message = match &polled {
+                Ok(_) => "the Kafka cluster answers again".to_owned(),
+                Err(error) => format!("the Kafka cluster cannot be polled: {error}"),
+            };
+            self.emit(EventKind::StorageChanged, "", &ManagedTopic::default(), message);
         }
-        let state = polled.inspect_err(|_| self.metrics.poll_failed())?;
-        let topics = self.topics.all();
-        let overrides = self.present_overrides(&topics, &state).await;
-        let mut overrides = overrides.inspect_err(|_| self.metrics.poll_failed())?;
-        // First, because a retention pass may begin at any moment.
-        for (topic, managed) in &topics {
-            if let Err(error) = self.protect(topic, managed, overrides.get(topic), &state).await {
-                tracing::warn!(topic, %error, "cannot check or restore the settings of a topic");
+        let poll = polled.inspect_err(|_| self.metrics.poll_failed())?;
+        let mut repairs = Vec::new();
+        for (topic, managed) in &poll.topics {
+            if self.needs_repair(topic, managed, &poll) {
+                repairs.push(self.repair(topic));
             }
         }
-        for (topic, managed) in &topics {
-            let now = self.polled_topic(topic, managed, overrides.remove(topic), &state);
+        side_by_side(repairs).await;
+        let mut resumed = Vec::new();
+        for (topic, managed) in self.changed_topics(&poll) {
+            if self.queue.is_served() {
+                self.queue
+                    .push(topic, Some(Arc::clone(&poll.state)), managed.clamped.is_some());
+            } else {
+                resumed.push(self.resume(topic, Some(&poll.state)));
+            }
+        }
+        side_by_side(resumed).await;
+        self.locks.prune();
+        self.measure_readers(&poll.topics, &poll.state).await;
+        Ok(Arc::clone(&poll.state))
+    }
+
+    /// The managed topics, and the watched ones as topics without an owner.
+    pub(super) fn polled_topics(&self) -> Vec<(String, ManagedTopic)> {
+        let mut topics: BTreeMap<String, ManagedTopic> = self.topics.all().into_iter().collect();
+        for (topic, readers) in &*self.watched.lock() {
+            let managed = topics.entry(topic.clone()).or_default();
+            if managed.owner.is_none() {
+                managed.readers = readers.clone();
+            }
+        }
+        topics.into_iter().collect()
+    }
+
+    /// Whether what happens to a topic is reported.
+    pub(super) fn is_guarded(&self, topic: &str, managed: &ManagedTopic) -> bool {
+        managed.owner.is_some() || self.watched.lock().contains_key(topic)
+    }
+
+    async fn observe_topics(&self) -> Result<TopicsPoll, StorageError> {
+        self.states.forget().await;
+        let state = self.state(None).await?;
+        self.mode.identify(&self.client, &state).await?;
+        let topics = self.polled_topics();
+        if topics.is_empty() {
+            self.defaults.forget();
+        }
+        let overrides = self.present_overrides(&topics, &state).await?;
+        self.defaults.poll(&self.client, &state, &overrides).await;
+        Ok(TopicsPoll {
+            state,
+            topics,
+            overrides,
+        })
+    }
+
+    /// Whether others have changed a topic, or a change or clamp was left half way.
+    fn needs_repair(&self, topic: &str, managed: &ManagedTopic, poll: &TopicsPoll) -> bool {
+        if poll.state.topics.contains_key(topic) && matches!(known_topic(&poll.state, topic), Ok(None)) {
+            if let Some(_lock) = self.locks.try_lock(topic) {
+                self.topics.forget_unowned(topic);
+            }
+            return false;
+        }
+        if !self.is_guarded(topic, managed) {
+            self.writers.forget(topic);
+            self.defaults.checked(topic);
+        } else if let Some(present) = poll.overrides.get(topic) {
+            let expected = self.writers.expected(topic, present);
+            if !undo_of_drift(&expected, present, managed).is_empty()
+                || self.defaults.unchecked(topic).is_some()
+            {
+                return true;
+            }
+        }
+        managed.note.is_some() || self.has_stale_clamp(topic, managed)
+    }
+
+    fn has_stale_clamp(&self, topic: &str, managed: &ManagedTopic) -> bool {
+        managed.has_stale_clamp() && !self.queue.has(topic)
+    }
+
+    async fn repair(&self, topic: &str) {
+        // A change that is under way reads the settings itself, and the next poll does again.
+        let Some(_lock) = self.locks.try_lock(topic) else {
+            return;
+        };
+        if let Err(error) = self.try_repair(&Arc::from(topic)).await {
+            tracing::warn!(topic, %error, "cannot check or restore the settings of a topic");
+        }
+    }
+
+    async fn try_repair(&self, topic: &Arc<str>) -> Result<(), StorageError> {
+        let mut managed = self.topics.get(topic);
+        self.end_noted(topic, &mut managed).await?;
+        if self.has_stale_clamp(topic, &managed) {
+            self.unclamp(topic, &mut managed).await?;
+        }
+        if managed.owner.is_none() {
+            let Some(readers) = self.watched.lock().get(&**topic).cloned() else {
+                return Ok(());
+            };
+            managed.readers = readers;
+        }
+        let present = self.check_drift(topic, &managed).await?;
+        self.check_defaults(topic, &mut managed, &present).await
+    }
+
+    /// Has the Topics reconciled that differ from the last poll, and returns those whose pending change is to
+    /// be tried again.
+    fn changed_topics<'a>(&self, poll: &'a TopicsPoll) -> Vec<&'a (String, ManagedTopic)> {
+        let mut unfinished = Vec::new();
+        for entry @ (topic, managed) in &poll.topics {
+            if self.queue.has(topic) {
+                continue;
+            }
+            let now = self.polled_topic(topic, managed, poll.overrides.get(topic).cloned(), &poll.state);
             let is_same = self.last_poll.lock().get(topic) == Some(&now);
             self.last_poll.lock().insert(topic.clone(), now);
-            if managed.is_unfinished() && !(is_same && depends_on_readers_only(managed)) {
-                self.go_on(topic, managed, &state).await;
+            // One that became pending during this poll is not in its state.
+            let is_polled = poll.state.topics.contains_key(topic.as_str());
+            if managed.is_unfinished() && is_polled && !(is_same && depends_on_readers_only(managed)) {
+                unfinished.push(entry);
             } else if !is_same {
                 self.emit(EventKind::ReadersChanged, topic, managed, String::new());
             }
         }
         self.last_poll
             .lock()
-            .retain(|topic, _| state.topics.contains_key(topic.as_str()));
-        self.measure_readers(&topics, &state).await;
-        Ok(state)
-    }
-
-    /// Ends an interrupted change or a stale clamp, and checks what others changed; forgets a kept topic that
-    /// is gone.
-    async fn protect(
-        &self,
-        topic: &str,
-        polled: &ManagedTopic,
-        present: Option<&Overrides>,
-        state: &ClusterState,
-    ) -> Result<(), StorageError> {
-        let is_gone = state.topics.contains_key(topic) && matches!(known_topic(state, topic), Ok(None));
-        let has_drifted = match (&polled.owner, present) {
-            (Some(_), Some(present)) => {
-                !undo_of_drift(&self.writers.expected(topic, present), present, polled).is_empty()
-            }
-            _ => false,
-        };
-        if polled.owner.is_none() {
-            self.writers.forget(topic);
-        }
-        if !is_gone && !has_drifted && polled.note.is_none() && !polled.has_stale_clamp() {
-            return Ok(());
-        }
-        let _one_at_a_time = self.changing.lock().await;
-        let (topic, mut managed) = (&Arc::from(topic), self.topics.get(topic));
-        if is_gone {
-            self.topics.forget_unowned(topic);
-            return Ok(());
-        }
-        self.end_noted(topic, &mut managed).await?;
-        if managed.owner.is_some() {
-            self.check_drift(topic, &managed).await?;
-        }
-        if managed.has_stale_clamp() {
-            self.unclamp(topic, &mut managed).await?;
-        }
-        Ok(())
+            .retain(|topic, _| poll.state.topics.contains_key(topic.as_str()));
+        unfinished
     }
 
     /// Readers may change back before the next poll, which must report a difference all the same.
@@ -164,7 +266,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     ) -> PolledTopic {
         let topic = &Arc::from(topic);
         let readers = if managed.is_unfinished() {
-            let period = self.clock.wall_ms() / RECHECK_EVERY_MS;
+            let period = self.clock.wall_ms() / RECHECK_INTERVAL_MS;
             PolledReaders::Checked(state.readers(topic), state.logs_of(topic), period)
         } else {
             let ReadersSummary { checked, slowest, .. } = readers_summary(state, topic, managed);
@@ -173,36 +275,9 @@ impl<C: ClusterClient> ClusterStorage<C> {
         PolledTopic {
             overrides,
             rival: self.rival(topic),
-            manages: self.manages(),
+            manages: self.mode.manages(),
             readers,
         }
-    }
-
-    /// Updates lag and headroom of the readers that count, if there is a page for them.
-    async fn measure_readers(&self, topics: &[(String, ManagedTopic)], state: &ClusterState) {
-        let Some(lags) = &self.lags else { return };
-        let lags = lags
-            .lock()
-            .await
-            .poll(
-                &self.client,
-                state,
-                |topic| self.topics.get(topic).readers.required,
-                self.clock.wall_ms(),
-            )
-            .await;
-        let Ok(mut lags) = lags else {
-            return self.metrics.poll_failed();
-        };
-        let mut counted = BTreeSet::new();
-        for (topic, managed) in topics.iter().filter(|(_, managed)| managed.owner.is_some()) {
-            let topic = Arc::from(topic.as_str());
-            let readers = counted_readers(state.readers(&topic), &managed.readers).into_iter();
-            counted.extend(readers.map(|counted| (Arc::clone(&topic), counted.reader.name)));
-        }
-        lags.readers
-            .retain(|lag| counted.contains(&(Arc::clone(&lag.topic), Arc::clone(&lag.reader))));
-        self.metrics.polled(state, lags.readers);
     }
 
     /// The overrides of each topic that decide what is deleted, or that Topics declare, in few requests to
@@ -213,18 +288,29 @@ impl<C: ClusterClient> ClusterStorage<C> {
         state: &ClusterState,
     ) -> Result<HashMap<String, Overrides>, StorageError> {
         let declared = topics.iter().flat_map(|(_, managed)| &managed.owned_keys);
-        let keys: BTreeSet<&str> = declared.map(String::as_str).chain(DELETING_KEYS).collect();
+        let keys: BTreeSet<&str> = declared
+            .map(String::as_str)
+            .chain(DECIDING_KEYS.iter().copied())
+            .collect();
         let keys: Vec<&str> = keys.into_iter().collect();
-        let Some(broker) = state.cluster.brokers.first() else {
-            return Ok(HashMap::new());
-        };
+        let mut brokers = state.cluster.brokers.iter().peekable();
         let mut found = HashMap::new();
-        for topics in topics.chunks(TOPICS_AT_ONCE) {
+        for topics in topics.chunks(MAX_TOPICS_PER_REQUEST) {
             let resources: Vec<ConfigResource> = topics
                 .iter()
                 .map(|(topic, _)| ConfigResource::Topic(topic.clone()))
                 .collect();
-            let answers = self.client.settings(broker.id, &resources, &keys).await?;
+            let answers = loop {
+                let Some(broker) = brokers.peek() else {
+                    return Ok(found);
+                };
+                match self.client.settings(broker.id, &resources, &keys).await {
+                    Ok(answers) => break answers,
+                    Err(error) if brokers.len() == 1 => return Err(error.into()),
+                    // One that has just died is still listed.
+                    Err(_) => _ = brokers.next(),
+                }
+            };
             let known = topics.iter().zip(answers);
             found.extend(
                 known.filter_map(|((topic, _), answer)| Some((topic.clone(), overrides(&answer.ok()?)))),
@@ -232,46 +318,18 @@ impl<C: ClusterClient> ClusterStorage<C> {
         }
         Ok(found)
     }
+}
 
-    /// Resumes a change that is pending or was interrupted.
-    async fn go_on(&self, topic: &str, managed: &ManagedTopic, state: &ClusterState) {
-        match self.resume(topic, Some(state)).await {
-            Ok(Some(verdict)) if !verdict.pending => {
-                self.emit(EventKind::Resumed, topic, managed, verdict.message);
-            }
-            Ok(_) => self.emit(EventKind::ReadersChanged, topic, managed, String::new()),
-            Err(error) => {
-                tracing::warn!(topic, %error, "a pending change cannot be applied");
-                self.report_failure(topic, &error).await;
-                self.emit(EventKind::ReadersChanged, topic, managed, String::new());
-            }
-        }
-    }
+/// Polls begin at even intervals, with a pause between those that take longer.
+async fn sleep_until_next_poll(last_began: Instant) {
+    tokio::time::sleep_until((last_began + POLL_INTERVAL).max(Instant::now() + POLL_INTERVAL / 2)).await;
+}
 
-    /// Makes `error` the verdict on the pending change: the reader that blocked it may have caught up.
-    async fn report_failure(&self, topic: &str, error: &StorageError) {
-        let _one_at_a_time = self.changing.lock().await;
-        let reason = match error.code() {
-            Some(ProblemCode::Invalid) => Reason::Invalid,
-            _ => blocked_by_error(error).reason,
-        };
-        self.topics
-            .set_pending_verdict(topic, Verdict::of(Outcome::Refused, reason, error.to_string()));
-    }
-
-    pub(super) fn emit(&self, kind: EventKind, topic: &str, managed: &ManagedTopic, message: String) {
-        self.view.record(kind, topic, &message, self.clock.wall_ms());
-        // It is no error that no listener is there.
-        let _listeners = self.events.send(EngineEvent {
-            sequence: self.sequence.fetch_add(1, Ordering::Relaxed),
-            at_ms: self.clock.wall_ms(),
-            kind,
-            topic: topic.to_owned(),
-            owner: managed.owner.clone(),
-            client: None,
-            message,
-        });
-    }
+async fn side_by_side(changes: Vec<impl Future<Output = ()>>) {
+    stream::iter(changes)
+        .buffer_unordered(MAX_CONCURRENT_CHANGES)
+        .collect()
+        .await
 }
 
 /// Whether the verdict on the pending change stays the same while no position, log or setting changes.

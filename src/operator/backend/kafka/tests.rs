@@ -1,6 +1,6 @@
 use std::sync::atomic::Ordering;
 
-use tidemark_core::contract::{EventKind, Owner};
+use tidemark_core::contract::{DeletionPolicy, Owner, ProblemCode};
 use tidemark_core::telemetry::manual_clock::ManualClock;
 use tidemark_kafka::fake_client::{FakeClient, group};
 
@@ -53,7 +53,7 @@ impl World {
     }
 
     fn deletions(&self) -> usize {
-        self.storage.client.deletions.load(Ordering::SeqCst)
+        self.storage.client().deletions.load(Ordering::SeqCst)
     }
 }
 
@@ -142,6 +142,7 @@ async fn a_lowering_by_others_is_reported_if_a_reader_may_lose_by_it() {
         world
             .storage
             .client
+            .inner
             .settings
             .insert("retention.ms", "1000".to_owned());
         world.storage.poll().await.unwrap();
@@ -180,17 +181,86 @@ async fn readers_that_change_back_between_two_polls_are_reported_if_they_were_ob
     for is_observed in [false, true] {
         let mut world = world(2).await;
         world.storage.poll().await.unwrap();
-        world.storage.client.groups.push(group("audit", 0));
+        world.storage.client.inner.groups.push(group("audit", 0));
         if is_observed {
-            world.storage.outdate(&Arc::from("orders"));
+            world.storage.states.outdate(&Arc::from("orders"));
             let found = world.storage.observe("orders").await.unwrap().unwrap();
             assert_eq!(found.readers.checked, 2);
         }
-        world.storage.client.groups.pop();
+        world.storage.client.inner.groups.pop();
         let mut events = world.storage.events.subscribe();
         for expected in [is_observed.then_some(EventKind::ReadersChanged), None] {
             world.storage.poll().await.unwrap();
             assert_eq!(events.try_recv().ok().map(|event| event.kind), expected);
         }
     }
+}
+
+#[tokio::test]
+async fn brokers_that_are_not_apache_kafka_are_changed_only_on_request() {
+    let mut world = world(3).await;
+    let settings = &mut world.storage.client.inner.settings;
+    settings.insert("confluent.tier.enable", "false".to_owned());
+    world.storage.mode = ManagingMode::default();
+    let raise = declared("1209600000");
+    let verdict = world.storage.apply("orders", &raise).await.unwrap();
+    assert_eq!(
+        (verdict.verdict, verdict.reason),
+        (Outcome::Refused, Reason::ObserveOnly)
+    );
+    for part in [
+        "confluent.tier.enable",
+        "spec.assumeApacheKafka",
+        "--assume-apache-kafka",
+    ] {
+        assert!(verdict.message.contains(part), "{}", verdict.message);
+    }
+    // This cluster rejects every change that reaches it.
+    world.storage.set_assumes_apache_kafka(true);
+    let rejected = world.storage.apply("orders", &raise).await.unwrap_err();
+    assert!(rejected.to_string().contains("INVALID_REQUEST"), "{rejected}");
+}
+
+#[tokio::test]
+async fn replicas_that_the_topic_does_not_have_are_not_in_effect() {
+    let world = world(3).await;
+    let desired = DesiredTopic {
+        owner: Some(owner("1")),
+        replicas: Some(3),
+        ..DesiredTopic::default()
+    };
+    let verdict = world.storage.apply("orders", &desired).await.unwrap();
+    assert!(
+        verdict.not_applied[0]
+            .message
+            .starts_with("spec.replicas is 3, the topic has 1")
+    );
+}
+
+#[tokio::test]
+async fn a_watched_topic_has_events_and_is_never_changed() {
+    let mut world = world(0).await;
+    world.delete(DeletionPolicy::Retain).await.unwrap();
+    world
+        .storage
+        .set_watched([("orders".to_owned(), ReadersPolicy::default())].into());
+    world.storage.poll().await.unwrap();
+    world
+        .storage
+        .client
+        .inner
+        .settings
+        .insert("retention.ms", "1000".to_owned());
+    for _ in 0..2 {
+        world.storage.poll().await.unwrap();
+    }
+    // A repair would fail on this cluster, and be tried again.
+    let events = world.storage.events.history(&Default::default()).events;
+    assert!(
+        events
+            .iter()
+            .map(|event| event.kind)
+            .eq([EventKind::LoweredBehindReader]),
+        "{events:?}"
+    );
 }

@@ -1,0 +1,407 @@
+//! A client that sends what many topics ask at the same time in one request.
+//!
+//! A connection carries one request at a time, and each change of settings waits for the controller's log.
+//! With this, changes that run side by side cost about as many requests as one.
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use futures::future::join_all;
+use parking_lot::Mutex;
+use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
+use tidemark_protocol::error_code::ErrorCode;
+use uuid::Uuid;
+
+use super::batcher::Batcher;
+use crate::LogMemory;
+use crate::client::{
+    Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, FetchedBatches, GroupDescription,
+    GroupListing, GroupType, ListedOffset, OffsetAt, Positions, ReplicaOnDisk, Setting, TopicMetadata,
+    TopicPartition,
+};
+
+type TopicsOrError = Result<Answers<Arc<str>, TopicMetadata>, ClusterError>;
+type OffsetsQuery = BTreeMap<TopicPartition, OffsetAt>;
+type ListedOffsets = Answers<TopicPartition, Option<ListedOffset>>;
+type SettingsOrError = Result<Vec<Result<Vec<Setting>, ClusterError>>, ClusterError>;
+type PartitionsByTopic = BTreeMap<Arc<str>, Vec<i32>>;
+type DirectoriesOrError = Result<Answers<String, Vec<ReplicaOnDisk>>, ClusterError>;
+type TopicEdits = (Arc<str>, Vec<ConfigEdit>);
+
+#[derive(Debug, Clone)]
+struct SettingsQuery {
+    resources: Vec<ConfigResource>,
+    keys: Vec<String>,
+}
+
+/// The requests for one broker: one that does not answer delays no other.
+#[derive(Debug, Default)]
+struct BrokerBatchers {
+    settings: Batcher<SettingsQuery, SettingsOrError>,
+    directories: Batcher<PartitionsByTopic, DirectoriesOrError>,
+}
+
+/// Joins concurrent calls of another client. Groups and fetches are passed on as they are.
+#[derive(Debug)]
+pub struct BatchingClient<C> {
+    /// The client that sends.
+    pub inner: C,
+    cluster: Batcher<(), Result<ClusterDescription, ClusterError>>,
+    metadata: Batcher<BTreeSet<Arc<str>>, TopicsOrError>,
+    offsets: Batcher<OffsetsQuery, ListedOffsets>,
+    validations: Batcher<TopicEdits, Result<(), ClusterError>>,
+    alterations: Batcher<TopicEdits, Result<(), ClusterError>>,
+    brokers: Mutex<HashMap<i32, Arc<BrokerBatchers>>>,
+}
+
+impl<C: ClusterClient> BatchingClient<C> {
+    /// Joins the calls of `inner`.
+    pub fn new(inner: C) -> Self {
+        Self {
+            inner,
+            cluster: Batcher::default(),
+            metadata: Batcher::default(),
+            offsets: Batcher::default(),
+            validations: Batcher::default(),
+            alterations: Batcher::default(),
+            brokers: Mutex::default(),
+        }
+    }
+
+    fn broker(&self, id: i32) -> Arc<BrokerBatchers> {
+        Arc::clone(self.brokers.lock().entry(id).or_default())
+    }
+
+    async fn send_describe(&self, calls: usize) -> Vec<Result<ClusterDescription, ClusterError>> {
+        vec![self.inner.describe_cluster().await; calls]
+    }
+
+    async fn send_metadata(&self, queries: Vec<BTreeSet<Arc<str>>>) -> Vec<TopicsOrError> {
+        if let [only] = queries.as_slice() {
+            return vec![self.inner.metadata(Some(only)).await];
+        }
+        let all: BTreeSet<Arc<str>> = queries.iter().flatten().cloned().collect();
+        let found = self.inner.metadata(Some(&all)).await;
+        let part = |topics: BTreeSet<Arc<str>>| Ok(selected(found.as_ref().map_err(Clone::clone)?, topics));
+        queries.into_iter().map(part).collect()
+    }
+
+    async fn send_offsets(&self, queries: Vec<OffsetsQuery>) -> Vec<ListedOffsets> {
+        if let [only] = queries.as_slice() {
+            return vec![self.inner.list_offsets(only).await];
+        }
+        let (requests, places) = packed(&queries);
+        let mut responses = Vec::new();
+        for request in &requests {
+            responses.push(self.inner.list_offsets(request));
+        }
+        let responses = join_all(responses).await;
+        let parts = queries.into_iter().zip(places);
+        parts
+            .map(|(query, place)| selected(&responses[place], query.into_keys()))
+            .collect()
+    }
+
+    async fn send_alterations(
+        &self,
+        queries: Vec<TopicEdits>,
+        validate_only: bool,
+    ) -> Vec<Result<(), ClusterError>> {
+        let queries: Vec<_> = queries.into_iter().map(|edits| BTreeMap::from([edits])).collect();
+        let (requests, places) = packed(&queries);
+        let mut responses = Vec::new();
+        for request in &requests {
+            responses.push(self.inner.alter_topics(request, validate_only).await);
+        }
+        let part = |(query, place): (BTreeMap<Arc<str>, _>, usize)| {
+            let response = selected(&responses[place], query.into_keys())
+                .into_values()
+                .next();
+            // Not a refusal: whether it is in force is read back.
+            response.unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()))
+        };
+        queries.into_iter().zip(places).map(part).collect()
+    }
+
+    /// One request for each list of keys.
+    async fn send_settings(&self, broker: i32, queries: Vec<SettingsQuery>) -> Vec<SettingsOrError> {
+        let mut responses: Vec<SettingsOrError> = vec![Ok(Vec::new()); queries.len()];
+        let lists: BTreeSet<Vec<String>> = queries.iter().map(|query| query.keys.clone()).collect();
+        for keys in lists {
+            let same: Vec<usize> = (0..queries.len())
+                .filter(|at| queries[*at].keys == keys)
+                .collect();
+            let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
+            if let [only] = same[..] {
+                responses[only] = self.inner.settings(broker, &queries[only].resources, &keys).await;
+                continue;
+            }
+            let (resources, places) = distinct(same.iter().map(|at| queries[*at].resources.as_slice()));
+            let found = self.inner.settings(broker, &resources, &keys).await;
+            for (at, places) in same.into_iter().zip(places) {
+                let part = |found: &Vec<_>| {
+                    places
+                        .iter()
+                        .map_while(|place| found.get(*place).cloned())
+                        .collect()
+                };
+                responses[at] = found.as_ref().map(part).map_err(Clone::clone);
+            }
+        }
+        responses
+    }
+
+    async fn send_directories(
+        &self,
+        broker: i32,
+        queries: Vec<PartitionsByTopic>,
+    ) -> Vec<DirectoriesOrError> {
+        if let [only] = queries.as_slice() {
+            return vec![self.inner.log_directories(broker, Some(only)).await];
+        }
+        let mut all = PartitionsByTopic::new();
+        for (topic, partitions) in queries.iter().flatten() {
+            let known = all.entry(Arc::clone(topic)).or_default();
+            known.extend(partitions);
+            known.sort_unstable();
+            known.dedup();
+        }
+        let found = self.inner.log_directories(broker, Some(&all)).await;
+        let part = |query: &PartitionsByTopic| Ok(replicas_of(found.as_ref().map_err(Clone::clone)?, query));
+        queries.iter().map(part).collect()
+    }
+}
+
+/// The entries of these keys.
+fn selected<K: Ord, V: Clone>(all: &BTreeMap<K, V>, keys: impl IntoIterator<Item = K>) -> BTreeMap<K, V> {
+    let entry = |key| all.get(&key).cloned().map(|value| (key, value));
+    keys.into_iter().filter_map(entry).collect()
+}
+
+/// Few requests in which no key has two values, and for each query the request that has it.
+fn packed<K: Ord + Clone, V: Clone + PartialEq>(
+    queries: &[BTreeMap<K, V>],
+) -> (Vec<BTreeMap<K, V>>, Vec<usize>) {
+    let mut requests: Vec<BTreeMap<K, V>> = Vec::new();
+    let mut places = Vec::with_capacity(queries.len());
+    for query in queries {
+        let fits = |request: &BTreeMap<K, V>| {
+            let mut entries = query.iter();
+            entries.all(|(key, value)| request.get(key).is_none_or(|other| other == value))
+        };
+        let place = requests.iter().position(fits).unwrap_or(requests.len());
+        if place == requests.len() {
+            requests.push(BTreeMap::new());
+        }
+        requests[place].extend(query.clone());
+        places.push(place);
+    }
+    (requests, places)
+}
+
+/// Each resource once, and for each query where its resources are.
+fn distinct<'a>(
+    queries: impl Iterator<Item = &'a [ConfigResource]>,
+) -> (Vec<ConfigResource>, Vec<Vec<usize>>) {
+    let (mut resources, mut known) = (Vec::new(), HashMap::new());
+    let mut place = |resource: &'a ConfigResource| {
+        let name = match resource {
+            ConfigResource::Topic(topic) => topic.as_str(),
+            ConfigResource::Broker | ConfigResource::BrokerDefaults => "",
+        };
+        *known
+            .entry((std::mem::discriminant(resource), name))
+            .or_insert_with(|| {
+                resources.push(resource.clone());
+                resources.len() - 1
+            })
+    };
+    let places = queries
+        .map(|query| query.iter().map(&mut place).collect())
+        .collect();
+    (resources, places)
+}
+
+/// Every directory, with the replicas that `query` names.
+fn replicas_of(
+    directories: &Answers<String, Vec<ReplicaOnDisk>>,
+    query: &PartitionsByTopic,
+) -> Answers<String, Vec<ReplicaOnDisk>> {
+    let is_named = |replica: &&ReplicaOnDisk| {
+        let partitions = query.get(&replica.partition.topic);
+        partitions.is_some_and(|partitions| partitions.contains(&replica.partition.partition))
+    };
+    let named = |replicas: &Vec<ReplicaOnDisk>| replicas.iter().filter(is_named).cloned().collect();
+    directories
+        .iter()
+        .map(|(path, replicas)| (path.clone(), replicas.as_ref().map(named).map_err(Clone::clone)))
+        .collect()
+}
+
+impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
+    fn memory(&self) -> Option<&LogMemory> {
+        self.inner.memory()
+    }
+
+    async fn describe_cluster(&self) -> Result<ClusterDescription, ClusterError> {
+        self.cluster
+            .call((), |calls| self.send_describe(calls.len()))
+            .await
+    }
+
+    async fn metadata(&self, topics: Option<&BTreeSet<Arc<str>>>) -> TopicsOrError {
+        let Some(topics) = topics else {
+            return self.inner.metadata(None).await;
+        };
+        self.metadata
+            .call(topics.clone(), |queries| self.send_metadata(queries))
+            .await
+    }
+
+    async fn list_offsets(&self, partitions: &OffsetsQuery) -> ListedOffsets {
+        if partitions.is_empty() {
+            return Answers::new();
+        }
+        self.offsets
+            .call(partitions.clone(), |queries| self.send_offsets(queries))
+            .await
+    }
+
+    async fn log_directories(&self, broker: i32, topics: Option<&PartitionsByTopic>) -> DirectoriesOrError {
+        let Some(topics) = topics else {
+            return self.inner.log_directories(broker, None).await;
+        };
+        let batchers = self.broker(broker);
+        let send = |queries| self.send_directories(broker, queries);
+        batchers.directories.call(topics.clone(), send).await
+    }
+
+    async fn settings(&self, broker: i32, resources: &[ConfigResource], keys: &[&str]) -> SettingsOrError {
+        let query = SettingsQuery {
+            resources: resources.to_vec(),
+            keys: keys.iter().map(ToString::to_string).collect(),
+        };
+        let batchers = self.broker(broker);
+        batchers
+            .settings
+            .call(query, |queries| self.send_settings(broker, queries))
+            .await
+    }
+
+    async fn list_groups(&self, broker: i32) -> Result<Vec<GroupListing>, ClusterError> {
+        self.inner.list_groups(broker).await
+    }
+
+    fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool {
+        self.inner.has_loaded_groups(coordinators)
+    }
+
+    async fn load_groups(
+        &self,
+        coordinators: &Coordinators,
+        listed: &[(i32, GroupListing)],
+    ) -> Result<bool, ClusterError> {
+        self.inner.load_groups(coordinators, listed).await
+    }
+
+    async fn describe_groups(
+        &self,
+        groups: &BTreeMap<Arc<str>, GroupType>,
+    ) -> Answers<Arc<str>, GroupDescription> {
+        self.inner.describe_groups(groups).await
+    }
+
+    async fn committed_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
+        self.inner.committed_offsets(groups).await
+    }
+
+    async fn share_group_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
+        self.inner.share_group_offsets(groups).await
+    }
+
+    async fn fetch(
+        &self,
+        partition: &TopicPartition,
+        offset: i64,
+        max_bytes: i32,
+    ) -> Result<FetchedBatches, ClusterError> {
+        self.inner.fetch(partition, offset, max_bytes).await
+    }
+
+    async fn fetch_each(
+        &self,
+        offsets: &BTreeMap<TopicPartition, i64>,
+        max_bytes_each: i32,
+    ) -> Answers<TopicPartition, FetchedBatches> {
+        self.inner.fetch_each(offsets, max_bytes_each).await
+    }
+
+    async fn alter_topic(
+        &self,
+        topic: &str,
+        edits: &[ConfigEdit],
+        validate_only: bool,
+    ) -> Result<(), ClusterError> {
+        let batcher = if validate_only {
+            &self.validations
+        } else {
+            &self.alterations
+        };
+        let send = |queries| self.send_alterations(queries, validate_only);
+        batcher.call((Arc::from(topic), edits.to_vec()), send).await
+    }
+
+    async fn alter_topics(
+        &self,
+        edits: &BTreeMap<Arc<str>, Vec<ConfigEdit>>,
+        validate_only: bool,
+    ) -> Answers<Arc<str>, ()> {
+        self.inner.alter_topics(edits, validate_only).await
+    }
+
+    async fn create_topic(&self, topic: &NewTopic, replicas: Option<i16>) -> Result<Uuid, ClusterError> {
+        self.inner.create_topic(topic, replicas).await
+    }
+
+    async fn validate_topic(&self, topic: &NewTopic, replicas: Option<i16>) -> Result<(), ClusterError> {
+        self.inner.validate_topic(topic, replicas).await
+    }
+
+    async fn create_partitions(&self, topic: &str, count: i32) -> Result<(), ClusterError> {
+        self.inner.create_partitions(topic, count).await
+    }
+
+    async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
+        self.inner.delete_topic(id).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_questions_about_one_key_go_into_two_requests() {
+        let queries = [
+            vec![(1, 'a'), (2, 'a')],
+            vec![(2, 'b')],
+            vec![(3, 'c'), (1, 'a')],
+            vec![(2, 'b')],
+        ];
+        let (requests, places) = packed(&queries.map(BTreeMap::from_iter));
+        let expected = [vec![(1, 'a'), (2, 'a'), (3, 'c')], vec![(2, 'b')]];
+        assert_eq!(requests, expected.map(BTreeMap::from_iter));
+        assert_eq!(places, [0, 1, 0, 1]);
+    }
+
+    #[test]
+    fn a_resource_that_several_ask_for_is_named_once() {
+        let topic = |name: &str| ConfigResource::Topic(name.to_owned());
+        let queries = [
+            [topic("a"), ConfigResource::Broker],
+            [topic("b"), ConfigResource::Broker],
+        ];
+        let (resources, places) = distinct(queries.iter().map(|query| query.as_slice()));
+        assert_eq!(resources, [topic("a"), ConfigResource::Broker, topic("b")]);
+        assert_eq!(places, [[0, 1], [2, 1]]);
+    }
+}

@@ -1,0 +1,130 @@
+//! Readers that have lost records or are about to: the metrics and events of each poll.
+use std::collections::{BTreeMap, BTreeSet};
+
+use tidemark_core::contract::{EventKind, ReaderKind};
+use tidemark_core::survey::{ReaderLoss, Survey};
+use tidemark_core::telemetry::clock::millis;
+use tidemark_core::telemetry::text;
+use tidemark_core::units::about_duration_ms;
+use tidemark_kafka::ClusterState;
+use tidemark_kafka::apply::managed::ManagedTopic;
+use tidemark_kafka::client::ClusterClient;
+use tidemark_kafka::exporter::metrics::MOST_FETCHES;
+use tidemark_kafka::survey::{SurveyDepth, Surveyor};
+
+use super::ClusterStorage;
+
+/// A topic, and one of its readers.
+type TopicAndReader = (String, ReaderKind, String);
+
+/// What is kept of readers from poll to poll.
+#[derive(Debug)]
+pub struct ReaderEvents {
+    surveyor: Surveyor,
+    /// Those that were reported as close to a loss, until they are not.
+    close: BTreeSet<TopicAndReader>,
+}
+
+impl Default for ReaderEvents {
+    fn default() -> Self {
+        Self {
+            surveyor: Surveyor::new(SurveyDepth::Topics, MOST_FETCHES),
+            close: BTreeSet::new(),
+        }
+    }
+}
+
+impl<C: ClusterClient> ClusterStorage<C> {
+    /// Updates the figures of the readers that count, and reports their losses and a low headroom.
+    pub(super) async fn measure_readers(&self, topics: &[(String, ManagedTopic)], state: &ClusterState) {
+        let Some(readers) = &self.readers else { return };
+        let mut readers = readers.lock().await;
+        let mut guarded = BTreeMap::new();
+        for (topic, managed) in topics {
+            if self.is_guarded(topic, managed) {
+                guarded.insert(topic.as_str(), managed);
+            }
+        }
+        let policy = |topic: &str| {
+            guarded
+                .get(topic)
+                .map(|managed| managed.readers.clone())
+                .unwrap_or_default()
+        };
+        let survey = readers
+            .surveyor
+            .survey(&self.client, state, policy, self.clock.wall_ms());
+        let Ok(mut survey) = survey.await else {
+            return self.metrics.poll_failed();
+        };
+        survey
+            .topics
+            .retain(|topic| guarded.contains_key(topic.name.as_str()));
+        survey
+            .losses
+            .retain(|loss| guarded.contains_key(loss.topic.as_str()));
+        self.metrics.surveyed(&survey);
+        let emit = |kind, topic: &str, message| {
+            if let Some(managed) = guarded.get(topic) {
+                self.emit(kind, topic, managed, message);
+            }
+        };
+        for (topic, message) in loss_messages(&survey.losses) {
+            emit(EventKind::RecordsLost, topic, message);
+        }
+        let close = close_to_a_loss(&survey, millis(self.headroom_alert));
+        for (reader, message) in &close {
+            if !readers.close.contains(reader) {
+                emit(EventKind::HeadroomLow, &reader.0, message.clone());
+            }
+        }
+        readers.close = close.into_keys().collect();
+    }
+}
+
+/// One message for each topic and reader: its worst loss, and how many partitions have one.
+fn loss_messages(losses: &[ReaderLoss]) -> Vec<(&str, String)> {
+    let mut by_reader: BTreeMap<_, Vec<&ReaderLoss>> = BTreeMap::new();
+    for loss in losses {
+        by_reader
+            .entry((&loss.topic, loss.kind, &loss.reader))
+            .or_default()
+            .push(loss);
+    }
+    let mut messages = Vec::new();
+    for ((topic, ..), losses) in by_reader {
+        let Some(worst) = losses.iter().max_by_key(|loss| (loss.certain, loss.records())) else {
+            continue;
+        };
+        let records: u64 = losses.iter().map(|loss| loss.records()).sum();
+        let message = match losses.len() {
+            1 => worst.to_string(),
+            partitions => format!("{worst}; up to {records} records on {partitions} partitions in all"),
+        };
+        messages.push((topic.as_str(), message));
+    }
+    messages
+}
+
+/// The readers that may stop for less than `alert_ms`, by either limit, each with a message.
+fn close_to_a_loss(survey: &Survey, alert_ms: i64) -> BTreeMap<TopicAndReader, String> {
+    let mut close = BTreeMap::new();
+    for topic in &survey.topics {
+        // Under a short retention every reader is always close to the log start: a quarter of it is close.
+        let age_ms = topic.limits.and_then(|limits| limits.age_ms);
+        let alert_ms = age_ms.map_or(alert_ms, |age_ms| alert_ms.min(age_ms / 4));
+        for reader in topic.counted() {
+            let Some(left_ms) = reader.headroom_ms().filter(|left_ms| *left_ms < alert_ms) else {
+                continue;
+            };
+            let when = match left_ms {
+                ..=0 => "with the next retention pass".to_owned(),
+                _ => format!("in {}", about_duration_ms(left_ms)),
+            };
+            let (kind, name) = (reader.kind.noun(), text::name(&reader.name));
+            let message = format!("{kind} {name} may lose records of topic {} {when}", topic.name);
+            close.insert((topic.name.clone(), reader.kind, reader.name.clone()), message);
+        }
+    }
+    close
+}

@@ -1,0 +1,199 @@
+//! What a process that manages topics does when its records are lost, others change the cluster, or much is to
+//! be done at once. Each case has topics of its own on one broker, which runs no retention pass.
+mod clamps;
+mod outside;
+mod side_by_side;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidemark_core::contract::{DesiredTopic, EventKind, Verdict};
+use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_core::telemetry::exposition::Exposition;
+use tidemark_kafka::apply::change::overrides;
+use tidemark_kafka::apply::managed::ManagedTopics;
+use tidemark_kafka::apply::steps::edits;
+use tidemark_kafka::client::{ClusterClient, ConnectOptions, KafkaClient, Setting};
+use tidemark_kafka::exporter::metrics::ClusterMetrics;
+use tidemark_operator::backend::kafka::ClusterStorage;
+use tidemark_operator::backend::storage::Storage as _;
+use tidemark_protocol::admin::{ConfigResource, NewTopic};
+use tidemark_protocol::client::{Client, ClientRecord};
+
+use crate::orders::{HOUR, declared};
+use crate::support::kafka::{Kafka, NODE_ID};
+use crate::support::manual_clock::ManualClock;
+use crate::support::temp::TempDir;
+use crate::support::wait::TIMEOUT;
+
+pub const DAY: i64 = 24 * HOUR;
+pub const AGE: &str = "retention.ms";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn readers_stay_protected_whatever_happens_around_the_manager() {
+    let kafka = Kafka::start(&[("log.initial.task.delay.ms", "86400000")]);
+    let broker = Broker::at(kafka.bootstrap());
+    clamps::a_clamp_whose_record_is_lost_goes_on_protecting(&broker).await;
+    clamps::a_clamp_stays_below_an_inherited_limit(&broker).await;
+    clamps::no_clamp_is_tried_against_compaction(&broker).await;
+    outside::a_reader_from_the_start_blocks_the_deletion(&broker).await;
+    outside::every_loss_is_an_event_and_is_counted(&broker).await;
+    side_by_side::repairs_and_raises_do_not_wait_for_lowerings(&broker).await;
+    outside::a_lowered_default_is_reported_and_pinned(&broker).await;
+}
+
+/// What other clients do to a single broker.
+pub struct Broker {
+    address: String,
+    client: KafkaClient,
+}
+
+impl Broker {
+    pub fn at(address: &str) -> Self {
+        Self {
+            address: address.to_owned(),
+            client: KafkaClient::new(ConnectOptions::new([address])),
+        }
+    }
+
+    async fn wire(&self) -> Client {
+        Client::connect(&self.address, "test").await.unwrap()
+    }
+
+    pub async fn create(&self, topic: &str, config: &[(&str, i64)]) {
+        let config = config
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), Some(value.to_string())));
+        let new = NewTopic {
+            name: topic.to_owned(),
+            partitions: Some(1),
+            config: config.collect(),
+            made_by: None,
+        };
+        self.client.create_topic(&new, Some(1)).await.unwrap();
+        until("the topic", async || self.settings(topic).await).await;
+    }
+
+    /// Offsets 0 to 9 are ten days to one day old, 10 is of now; `billing` reads `position` next.
+    pub async fn days(&self, topic: &str, config: &[(&str, i64)], position: i64) {
+        self.create(topic, config).await;
+        let now_ms = SystemClock::new().wall_ms();
+        for days in (0..=10).rev() {
+            let record = [ClientRecord::new(now_ms - days * DAY, "record")];
+            until("a leader", async || {
+                self.wire().await.produce(topic, 0, &record).await.ok()
+            })
+            .await;
+        }
+        self.commit(topic, position).await;
+    }
+
+    pub async fn commit(&self, topic: &str, position: i64) {
+        let groups = BTreeSet::from([Arc::from("billing")]);
+        until("a coordinator", async || {
+            // The first request for a group creates its coordinator.
+            let _offsets = self.client.committed_offsets(&groups).await;
+            self.wire().await.commit("billing", topic, 0, position).await.ok()
+        })
+        .await;
+    }
+
+    async fn settings(&self, topic: &str) -> Option<Vec<Setting>> {
+        let resource = [ConfigResource::Topic(topic.to_owned())];
+        self.client
+            .settings(NODE_ID, &resource, &[])
+            .await
+            .ok()?
+            .pop()?
+            .ok()
+    }
+
+    /// The topic's own `retention.ms`.
+    pub async fn retention_ms(&self, topic: &str) -> Option<i64> {
+        let settings = until("the settings", async || self.settings(topic).await).await;
+        overrides(&settings).get(AGE)?.parse().ok()
+    }
+
+    pub async fn set_retention_ms(&self, topic: &str, value: i64) {
+        let edits = edits(&Default::default(), &declared(&[(AGE, value)]).config);
+        self.client.alter_topic(topic, &edits, false).await.unwrap();
+        until("the edit", async || {
+            (self.retention_ms(topic).await == Some(value)).then_some(())
+        })
+        .await;
+    }
+
+    /// A process with a new data directory.
+    fn manager(&self) -> Manager<KafkaClient> {
+        Manager::of(KafkaClient::new(ConnectOptions::new([&self.address])))
+    }
+}
+
+struct Manager<C> {
+    storage: ClusterStorage<C>,
+    clock: Arc<ManualClock>,
+    metrics: Arc<ClusterMetrics>,
+    _data: TempDir,
+}
+
+impl<C: ClusterClient> Manager<C> {
+    fn of(client: C) -> Self {
+        let data = TempDir::new("managing");
+        let topics = ManagedTopics::open(&data.join("cluster.store")).unwrap();
+        let clock = Arc::new(ManualClock::at(SystemClock::new().wall_ms()));
+        let metrics = ClusterMetrics::new("test", Arc::default());
+        let storage = ClusterStorage::new(client, topics, Arc::<ManualClock>::clone(&clock));
+        Self {
+            storage: storage.with_metrics(Arc::clone(&metrics)),
+            clock,
+            metrics,
+            _data: data,
+        }
+    }
+
+    async fn apply(&self, topic: &str, desired: &DesiredTopic) -> Verdict {
+        self.storage.apply(topic, desired).await.unwrap()
+    }
+
+    async fn poll(&self) {
+        self.storage.poll().await.unwrap();
+    }
+
+    /// The messages of the events of this kind about a topic.
+    fn events(&self, kind: EventKind, topic: &str) -> Vec<String> {
+        self.storage.read_event_history(|history| {
+            let events = history
+                .after(0)
+                .filter(|event| event.kind == kind && event.topic == topic);
+            events.map(|event| event.message.clone()).collect()
+        })
+    }
+
+    fn counter(&self, name: &str, topic: &str) -> i64 {
+        counter(&self.metrics.encode(Exposition::Text), name, topic)
+    }
+}
+
+/// The sum of the series of a counter about a topic on a page of metrics.
+pub fn counter(page: &str, name: &str, topic: &str) -> i64 {
+    let label = format!("topic=\"{topic}\"");
+    let series = page
+        .lines()
+        .filter(|line| line.starts_with(name) && line.contains(&label));
+    series
+        .map(|line| line.rsplit(' ').next().unwrap().parse::<i64>().unwrap())
+        .sum()
+}
+
+pub async fn until<T>(what: &str, probe: impl AsyncFn() -> Option<T>) -> T {
+    let found = tokio::time::timeout(TIMEOUT, async {
+        loop {
+            if let Some(found) = probe().await {
+                return found;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    });
+    found.await.unwrap_or_else(|_| panic!("waited for {what}"))
+}

@@ -1,0 +1,167 @@
+//! Lowered defaults, lost records, and readers that the cluster does not show.
+use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::{DeleteRecordsRequest, IncrementalAlterConfigsRequest, TopicName};
+use kafka_protocol::protocol::StrBytes;
+use tidemark_core::contract::{DeclaredReader, DeleteTopic, DeletionPolicy, EventKind, Outcome, WhenNone};
+use tidemark_core::reason::Reason;
+use tidemark_operator::backend::storage::Storage as _;
+
+use super::{AGE, Broker, DAY, until};
+use crate::orders::{HOUR, declared};
+
+const LOWERED: &str = "tidemark_retention_lowered_outside_total";
+const LOST: &str = "tidemark_reader_lost_records_total";
+
+impl Broker {
+    /// Sets `log.retention.ms` of the cluster, and waits until a topic that inherits it shows it.
+    async fn set_default_ms(&self, value: i64, inheriting: &str) {
+        let value = value.to_string();
+        let config = AlterableConfig::default()
+            .with_name(StrBytes::from_static_str("log.retention.ms"))
+            .with_value(Some(StrBytes::from_string(value.clone())));
+        let resource = AlterConfigsResource::default()
+            .with_resource_type(4)
+            .with_configs(vec![config]);
+        let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+        let response = self.wire().await.call(1, &request).await.unwrap();
+        assert_eq!(response.responses[0].error_code, 0);
+        until("the default", async || {
+            let mut settings = self.settings(inheriting).await?.into_iter();
+            settings.find(|setting| setting.name == AGE && setting.value.as_ref() == Some(&value))
+        })
+        .await;
+    }
+
+    async fn delete_records(&self, topic: &str, below: i64) {
+        let topic = DeleteRecordsTopic::default()
+            .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
+            .with_partitions(vec![DeleteRecordsPartition::default().with_offset(below)]);
+        let request = DeleteRecordsRequest::default()
+            .with_topics(vec![topic])
+            .with_timeout_ms(60_000);
+        let response = self.wire().await.call(2, &request).await.unwrap();
+        assert_eq!(response.topics[0].partitions[0].low_watermark, below);
+    }
+}
+
+/// It leaves the default of the cluster at an hour.
+pub async fn a_lowered_default_is_reported_and_pinned(broker: &Broker) {
+    let (manager, observer) = (broker.manager(), broker.manager());
+    observer.storage.set_manages(false);
+    for (topic, position, process) in [
+        ("behind", 7, &manager),
+        ("caught-up", 11, &manager),
+        ("observed", 7, &observer),
+    ] {
+        broker.days(topic, &[], position).await;
+        assert_eq!(
+            process.apply(topic, &declared(&[])).await.verdict,
+            Outcome::Unchanged
+        );
+    }
+    // Before any poll.
+    broker.set_default_ms(HOUR, "caught-up").await;
+    for _ in 0..2 {
+        manager.poll().await;
+        observer.poll().await;
+    }
+    for (topic, process, pinned, effect) in [
+        (
+            "behind",
+            &manager,
+            Some(7 * DAY),
+            Some("the former value is pinned"),
+        ),
+        ("caught-up", &manager, None, None),
+        (
+            "observed",
+            &observer,
+            None,
+            Some("the next retention pass may delete unread records"),
+        ),
+    ] {
+        assert_eq!(broker.retention_ms(topic).await, pinned, "{topic}");
+        assert_eq!(process.counter(LOWERED, topic), 1, "{topic}");
+        let mut events = process.events(EventKind::LoweredBehindReader, topic);
+        assert_eq!(events.len(), usize::from(effect.is_some()), "{events:?}");
+        events.extend(process.events(EventKind::TopicChanged, topic));
+        let expected = format!(
+            "retention.ms 7d → 1h by a default of the cluster; {}",
+            effect.unwrap_or_default()
+        );
+        assert!(events[0].starts_with(&expected), "{events:?}");
+    }
+
+    // The pin is drift from the manifest, and goes when that is safe.
+    assert_eq!(
+        manager.apply("behind", &declared(&[])).await.reason,
+        Reason::SlowReader
+    );
+    assert_eq!(broker.retention_ms("behind").await, Some(7 * DAY));
+    broker.commit("behind", 11).await;
+    manager.poll().await;
+    assert_eq!(broker.retention_ms("behind").await, None);
+    assert_eq!(manager.counter(LOWERED, "behind"), 1);
+}
+
+pub async fn every_loss_is_an_event_and_is_counted(broker: &Broker) {
+    let (topic, manager) = ("losing", broker.manager());
+    broker.days(topic, &[(AGE, 30 * DAY)], 3).await;
+    manager.apply(topic, &declared(&[(AGE, 30 * DAY)])).await;
+    // The first loss comes before the first poll.
+    for (log_start, events, lost) in [(5, 1, 2), (5, 1, 2), (8, 2, 5)] {
+        broker.delete_records(topic, log_start).await;
+        manager.poll().await;
+        let found = manager.events(EventKind::RecordsLost, topic);
+        assert_eq!(
+            (found.len(), manager.counter(LOST, topic)),
+            (events, lost),
+            "{found:?}"
+        );
+    }
+    let first = &manager.events(EventKind::RecordsLost, topic)[0];
+    assert!(
+        first.contains("group billing") && first.contains("(3-4)"),
+        "{first}"
+    );
+
+    // Its next record is two days old.
+    assert_eq!(manager.events(EventKind::HeadroomLow, topic), [""; 0]);
+    manager.clock.advance_ms(28 * DAY - HOUR / 2);
+    manager.poll().await;
+    manager.poll().await;
+    assert_eq!(manager.events(EventKind::HeadroomLow, topic).len(), 1);
+}
+
+pub async fn a_reader_from_the_start_blocks_the_deletion(broker: &Broker) {
+    let (topic, manager) = ("schemas", broker.manager());
+    broker.days(topic, &[(AGE, -1)], 11).await;
+    let mut desired = declared(&[(AGE, -1)]);
+    desired.readers.when_none = WhenNone::Allow;
+    desired.readers.declared = vec![DeclaredReader {
+        name: "registry".to_owned(),
+        behind_at_most_ms: DeclaredReader::FROM_START,
+    }];
+    manager.apply(topic, &desired).await;
+    let request = DeleteTopic {
+        owner: "1".to_owned(),
+        policy: Some(DeletionPolicy::Delete),
+        ..DeleteTopic::default()
+    };
+    let delete_twice = async || {
+        manager.storage.delete(topic, &request).await.unwrap();
+        manager.clock.advance_ms(HOUR);
+        manager.storage.delete(topic, &request).await.unwrap()
+    };
+    let verdict = delete_twice().await;
+    assert!(
+        verdict.verdict == Outcome::Refused && verdict.message.contains("registry"),
+        "{verdict:?}"
+    );
+    assert_eq!(broker.retention_ms(topic).await, Some(-1));
+
+    desired.readers.declared.clear();
+    manager.apply(topic, &desired).await;
+    assert_eq!(delete_twice().await.verdict, Outcome::Applied);
+}
