@@ -103,6 +103,7 @@ fn retention(
 ) -> Option<TopicEvent> {
     let same_generation = old.is_some_and(|old| old.observed_generation == new.observed_generation);
     let same = same_generation && old.is_some_and(|old| old.reason == new.reason && old.status == new.status);
+    let was_under_way = was_pending && old.is_some_and(|old| old.reason == Reason::Progressing);
     match (new.status.as_str(), new.known_reason()) {
         ("False", reason) if reason.severity() == Severity::Blocked && !same => {
             Some(TopicEvent::warning("Refused", "Apply", &new.message))
@@ -110,12 +111,12 @@ fn retention(
         ("False", reason @ Reason::Clamped) if !same => {
             Some(TopicEvent::normal(reason.as_str(), "Apply", &new.message))
         }
-        ("True", _) if was_pending && same_generation => Some(TopicEvent::normal(
+        ("True", _) if was_pending && !was_under_way && same_generation => Some(TopicEvent::normal(
             "Resumed",
             "Apply",
             "the blocked change is applied",
         )),
-        ("True", _) if applied && !same => Some(TopicEvent::normal(
+        ("True", _) if (applied || was_under_way) && !same => Some(TopicEvent::normal(
             Reason::Applied.as_str(),
             "Apply",
             &new.message,

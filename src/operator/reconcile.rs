@@ -151,6 +151,9 @@ impl<S: Storage> Reconciler<S> {
         if deleting && done.finalizer == Some(Finalizer::Remove) {
             return done;
         }
+        // That of a change which an earlier apply left to the storage.
+        let ended = || (ownership == Ownership::Ours).then(|| self.storage.take_verdict(name))?;
+        let answer = answer.or_else(|| ended().map(Ok));
         let after = match &answer {
             Some(Ok(_)) => self.observe(name).await,
             _ => before,
@@ -378,6 +381,7 @@ fn next(facts: &Facts<'_>, status: &TopicStatus) -> Next {
 fn result(facts: &Facts<'_>, status: &TopicStatus) -> &'static str {
     match facts.answer {
         Some(Err(_)) => "retry",
+        Some(Ok(verdict)) if verdict.reason == Reason::Progressing => "retry",
         Some(Ok(verdict)) if verdict.verdict == Outcome::Refused => "refused",
         Some(Ok(_)) => "applied",
         None if facts.plan.blocked.is_some() => "blocked",

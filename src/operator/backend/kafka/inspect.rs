@@ -5,11 +5,10 @@ use std::sync::Arc;
 use futures::future::{BoxFuture, join_all};
 use futures::stream::BoxStream;
 use tidemark_core::contract::{
-    DesiredTopic, EngineEvent, EventKind, EventList, EventQuery, ObservedReader, ObservedTopic, Outcome,
-    PlanQuery, ReaderList, ReaderOverview, ReaderOverviews, ReaderPosition, ReaderQuery, SafeLimit,
-    SegmentList, SegmentQuery, TopicFigures, TopicOverview, TopicOverviews, TopicQuery, Verdict,
+    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedReader, ObservedTopic, PlanQuery, ReaderList,
+    ReaderOverview, ReaderOverviews, ReaderPosition, ReaderQuery, SafeLimit, SegmentList, SegmentQuery,
+    TopicFigures, TopicOverview, TopicOverviews, TopicQuery, Verdict,
 };
-use tidemark_core::event_history::EventHistory;
 use tidemark_core::retention::Role;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::apply::managed::{DurableTopics, ManagedTopic, ManagedTopics, NotDurable};
@@ -29,7 +28,6 @@ const AT_ONCE: usize = 10;
 #[derive(Debug)]
 pub(super) struct ClusterView {
     lags: tokio::sync::Mutex<(LagPoller, Option<Arc<PolledLags>>)>,
-    history: parking_lot::Mutex<EventHistory>,
 }
 
 /// The managed topics of one poll with their readers.
@@ -52,42 +50,7 @@ impl Default for ClusterView {
     fn default() -> Self {
         Self {
             lags: (LagPoller::new(MOST_FETCHES), None).into(),
-            history: parking_lot::Mutex::default(),
         }
-    }
-}
-
-impl ClusterView {
-    /// Adds an event to the history, unless it only wakes listeners or repeats the last one of its topic.
-    pub fn record(&self, kind: EventKind, topic: &str, message: &str, at_ms: i64) {
-        if message.is_empty() {
-            return;
-        }
-        let mut history = self.history.lock();
-        let last = history.after(0).rfind(|event| event.topic == topic);
-        if last.is_none_or(|last| last.message != message) {
-            let (sequence, topic, message) = (history.last() + 1, topic.to_owned(), message.to_owned());
-            history.push(EngineEvent {
-                sequence,
-                at_ms,
-                kind,
-                topic,
-                owner: None,
-                client: None,
-                message,
-            });
-        }
-    }
-
-    /// Adds the verdict on a change to the history.
-    pub fn record_verdict(&self, topic: &str, verdict: &Verdict, at_ms: i64) {
-        let kind = match verdict.verdict {
-            Outcome::Applied => EventKind::Applied,
-            Outcome::Refused => EventKind::Refused,
-            Outcome::Clamped => EventKind::Clamped,
-            Outcome::Unchanged => return,
-        };
-        self.record(kind, topic, &verdict.message, at_ms);
     }
 }
 
@@ -233,7 +196,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// # Errors
     /// When the cluster does not answer, or is another one than before.
     pub async fn refresh(&self) -> Result<(), StorageError> {
-        *self.polled.lock().await = None;
+        self.states.forget().await;
         self.state(None).await.map(drop)
     }
 }
@@ -317,7 +280,7 @@ impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
     }
 
     fn events<'a>(&'a self, query: &'a EventQuery) -> Inspected<'a, EventList> {
-        Box::pin(async { Ok(query.select(self.view.history.lock().after(0))) })
+        Box::pin(async { Ok(self.events.history(query)) })
     }
 
     fn what_if<'a>(

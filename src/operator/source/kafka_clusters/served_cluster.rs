@@ -22,7 +22,7 @@ use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 
 /// Topics of one cluster that are reconciled at a time.
-const AT_ONCE: usize = 4;
+const AT_ONCE: usize = 32;
 
 /// Bytes of names in `status.topicOwners` at most; a whole resource may have 1.5 MiB.
 const MOST_OWNER_BYTES: usize = 512 << 10;

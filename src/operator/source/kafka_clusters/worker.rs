@@ -168,6 +168,7 @@ impl Worker {
             self.read_kafka_topics(storage).await;
         }
         storage.set_manages(manages);
+        storage.set_assumes_apache_kafka(cluster.spec.assume_apache_kafka == Some(true));
         let before = self.configured_as.replace(Arc::clone(cluster));
         if before.is_none_or(|before| before.spec != cluster.spec) {
             self.wake_topics();
@@ -288,6 +289,8 @@ impl Worker {
         self.shared
             .storages
             .insert(&self.name(), served.reconciler.storage(), stop);
+        let (lowering, until) = (Arc::clone(served.reconciler.storage()), stop.clone());
+        tokio::spawn(async move { lowering.run_lowerings(until).await });
         if let Ok(mut events) = served.reconciler.storage().watch().await {
             let (key, sender, stop) = (self.key.clone(), self.shared.events.clone(), stop.clone());
             tokio::spawn(async move {
