@@ -84,7 +84,7 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
         (
             "  readers:\n    grace: 1h\n",
             vec![
-                "line 7: spec.readers.grace: is not a field: valid fields are declared, headroom, ignored, onLoss, required, whenNone",
+                "line 7: spec.readers.grace: is not a field: valid fields are commitLastRead, declared, headroom, ignored, onLoss, required, whenNone",
             ],
         ),
         // Beside an unknown field too, each has its own line.
