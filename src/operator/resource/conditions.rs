@@ -36,6 +36,11 @@ const ORDER: &[&str] = &[
     EXPOSED,
 ];
 
+/// Whether the operator sets conditions of this type.
+pub(crate) fn is_ours(kind: &str) -> bool {
+    ORDER.contains(&kind)
+}
+
 /// `status` of a condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConditionStatus {

@@ -8,10 +8,12 @@ use kube::api::{Api, ObjectMeta, Patch, PatchParams};
 use kube::{Resource, ResourceExt as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
 use crate::metrics::OperatorMetrics;
 use crate::reconcile::Finalizer;
-use crate::resource::topic::{FINALIZER, Topic};
+use crate::resource::conditions;
+use crate::resource::topic::{FINALIZER, Topic, TopicStatus};
 
 /// Name of the operator as field manager and as source of events.
 pub const MANAGER: &str = "tidemark-operator";
@@ -28,11 +30,103 @@ pub async fn status<K>(
 where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned,
 {
+    let written = apply_status(api, resource, status, metrics).await?;
+    Ok(written.and_then(|written| written.resource_version()))
+}
+
+/// As [`status`], and removes what another field manager keeps in the status of a Topic although it no longer
+/// holds. An apply removes only what is ours alone: a restored `Stalled` would stay for ever, and one of which
+/// another manager owns a part would make every apply invalid (422).
+pub async fn topic_status(
+    api: &Api<Topic>,
+    topic: &Topic,
+    status: &TopicStatus,
+    metrics: &OperatorMetrics,
+) -> Result<Option<String>, kube::Error> {
+    let written = match apply_status(api, topic, status, metrics).await {
+        Err(kube::Error::Api(answer)) if answer.code == 422 => {
+            let found = api.get_opt(&topic.name_any()).await?;
+            let Some(found) = found.filter(|found| found.uid() == topic.uid()) else {
+                return Ok(None);
+            };
+            let cleaned = remove_outdated(api, found, status, metrics).await?;
+            apply_status(api, &cleaned, status, metrics).await?
+        }
+        written => written?,
+    };
+    match written {
+        Some(written) => Ok(remove_outdated(api, written, status, metrics)
+            .await?
+            .resource_version()),
+        None => Ok(None),
+    }
+}
+
+/// Removes from the status of `topic` what `wanted` does not have; sends nothing if there is no such thing.
+async fn remove_outdated(
+    api: &Api<Topic>,
+    topic: Topic,
+    wanted: &TopicStatus,
+    metrics: &OperatorMetrics,
+) -> Result<Topic, kube::Error> {
+    let found = topic
+        .status
+        .as_ref()
+        .map(TopicStatus::reported)
+        .unwrap_or_default();
+    let mut paths = Vec::new();
+    missing_fields(&json!(found), &json!(wanted), "/status", &mut paths);
+    // From the end, so that the other indexes stay. Conditions of other controllers are theirs.
+    let conditions = found
+        .conditions
+        .iter()
+        .flat_map(|all| all.iter().enumerate().rev());
+    let ended =
+        conditions.filter(|(_, one)| conditions::is_ours(&one.kind) && wanted.condition(&one.kind).is_none());
+    paths.extend(ended.map(|(index, _)| format!("/status/conditions/{index}")));
+    if paths.is_empty() {
+        return Ok(topic);
+    }
+    let same = json!({"op": "test", "path": "/metadata/resourceVersion", "value": topic.resource_version()});
+    let removals = paths.iter().map(|path| json!({"op": "remove", "path": path}));
+    let patch = serde_json::from_value([same].into_iter().chain(removals).collect())
+        .map_err(kube::Error::SerdeError)?;
+    let parameters = PatchParams {
+        field_manager: Some(MANAGER.to_owned()),
+        ..PatchParams::default()
+    };
+    let patched = api
+        .patch_status(&topic.name_any(), &parameters, &Patch::Json::<()>(patch))
+        .await;
+    metrics.request("status", patched.is_ok());
+    patched
+}
+
+/// Adds the JSON pointers of the fields of `found`, at any depth, that `wanted` lacks.
+fn missing_fields(found: &Value, wanted: &Value, path: &str, paths: &mut Vec<String>) {
+    for (key, value) in found.as_object().into_iter().flatten() {
+        let path = format!("{path}/{}", key.replace('~', "~0").replace('/', "~1"));
+        match wanted.get(key) {
+            Some(wanted) => missing_fields(value, wanted, &path, paths),
+            None => paths.push(path),
+        }
+    }
+}
+
+async fn apply_status<K>(
+    api: &Api<K>,
+    resource: &K,
+    status: &impl Serialize,
+    metrics: &OperatorMetrics,
+) -> Result<Option<K>, kube::Error>
+where
+    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned,
+{
     let name = resource.name_any();
     let parameters = PatchParams::apply(MANAGER).force();
     let mut version = resource.resource_version();
     for last in [false, false, false, false, true] {
-        let body = serde_json::json!({
+        let body = json!({
             "apiVersion": K::api_version(&()),
             "kind": K::kind(&()),
             "metadata": {"name": name, "resourceVersion": version},
@@ -41,7 +135,7 @@ where
         let written = api.patch_status(&name, &parameters, &Patch::Apply(&body)).await;
         metrics.request("status", written.is_ok());
         match written {
-            Ok(written) => return Ok(written.resource_version()),
+            Ok(written) => return Ok(Some(written)),
             Err(kube::Error::Api(answer)) if answer.code == 404 => return Ok(None),
             Err(kube::Error::Api(answer)) if answer.code == 409 && !last => {
                 match api.get_metadata_opt(&name).await? {
@@ -67,7 +161,7 @@ pub async fn finalizer(
 ) -> Result<Option<ObjectMeta>, kube::Error> {
     let name = topic.name_any();
     let mut current = topic.clone();
-    let same = serde_json::json!({"op": "test", "path": "/metadata/uid", "value": topic.metadata.uid});
+    let same = json!({"op": "test", "path": "/metadata/uid", "value": topic.metadata.uid});
     for _ in 0..5 {
         let listed = current.metadata.finalizers.clone();
         let at = listed.iter().flatten().position(|one| one == FINALIZER);
@@ -76,19 +170,19 @@ pub async fn finalizer(
             (_, Finalizer::Add, Some(_)) | (_, Finalizer::Remove, None) => return Ok(Some(current.metadata)),
             // The API server accepts no new finalizer during a deletion.
             (_, Finalizer::Add, None) if leaves => return Ok(None),
-            (Some(all), Finalizer::Add, None) => serde_json::json!([
+            (Some(all), Finalizer::Add, None) => json!([
                 same,
                 {"op": "test", "path": "/metadata/finalizers", "value": all},
                 {"op": "add", "path": "/metadata/finalizers/-", "value": FINALIZER},
             ]),
-            (None, Finalizer::Add, None) => serde_json::json!([
+            (None, Finalizer::Add, None) => json!([
                 same,
                 {"op": "test", "path": "/metadata/finalizers", "value": null},
                 {"op": "add", "path": "/metadata/finalizers", "value": [FINALIZER]},
             ]),
             (_, Finalizer::Remove, Some(at)) => {
                 let path = format!("/metadata/finalizers/{at}");
-                serde_json::json!([
+                json!([
                     same,
                     {"op": "test", "path": path, "value": FINALIZER},
                     {"op": "remove", "path": path},
