@@ -18,6 +18,7 @@ mod clock;
 mod cluster_settings;
 mod documented;
 mod faults;
+mod field_managers;
 mod first_manifests;
 mod gitops;
 mod http_proxy;

@@ -34,6 +34,7 @@ async fn pause_keeps_hands_off() {
         (scene.condition("Ready"), scene.condition("Paused")),
         ("True/Applied".to_owned(), "absent".to_owned())
     );
+    assert!(!scene.events.contains(&"DriftRepaired"), "{:?}", scene.events);
 }
 
 #[tokio::test]

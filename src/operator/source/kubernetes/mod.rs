@@ -371,7 +371,7 @@ async fn reconcile_topic<S: Storage, T: Storage>(
     if let Some(status) = reconciliation.status.take() {
         let mut reported = status.reported();
         conditions::shorten_repeats(&mut reported);
-        if let Some(version) = writes::status(&api, &topic, &reported, &context.metrics).await? {
+        if let Some(version) = writes::topic_status(&api, &topic, &reported, &context.metrics).await? {
             written = Some(Instant::now());
             topic.metadata.resource_version = Some(version);
             topic.status = Some(status);
