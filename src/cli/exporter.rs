@@ -18,12 +18,15 @@ use tokio_util::sync::CancellationToken;
 use super::ExitStatus;
 use crate::flags::engine_flags::{address, duration};
 use crate::flags::kafka::KafkaConnection;
+use crate::flags::readers::IgnoredGroups;
 use crate::flags::shared::{runtime, stop_signal};
+use crate::surveying::LastReadGroups;
 
 const EXAMPLES: &str = "\
 Examples:
   tidemark exporter --kafka localhost:9092
   curl -s localhost:9308/metrics | grep headroom
+  tidemark exporter --kafka localhost:9092 --ignore-group 'console-consumer-*'
   tidemark exporter --kafka kafka-1:9092,kafka-2:9092 --cluster prod --listen 0.0.0.0:9308 --command-config client.properties
 
 An alert for readers that lose records within an hour:
@@ -32,12 +35,17 @@ An alert for readers that lose records within an hour:
 It is read-only. A cluster that does not answer, or a missing permission, is a metric (tidemark_cluster_up, tidemark_readers_complete) and a
 line in the log.";
 
-/// Serves lag and headroom of every reader of a Kafka cluster as Prometheus metrics.
+/// Serves the topics and readers of a Kafka cluster as Prometheus metrics.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExporterCommand {
     /// Bootstrap servers of the cluster, separated by commas
-    #[arg(long, env = "TIDEMARK_KAFKA", value_name = "HOST:PORT")]
+    #[arg(
+        long,
+        visible_alias = "bootstrap-server",
+        env = "TIDEMARK_KAFKA",
+        value_name = "HOST:PORT"
+    )]
     kafka: String,
     #[command(flatten)]
     connection: KafkaConnection,
@@ -50,6 +58,10 @@ pub struct ExporterCommand {
     /// How often the cluster is polled
     #[arg(long, env = "TIDEMARK_POLL", default_value = "10s", value_name = "DURATION", value_parser = duration)]
     poll: Duration,
+    #[command(flatten)]
+    ignored: IgnoredGroups,
+    #[command(flatten)]
+    last_read: LastReadGroups,
 }
 
 impl ExporterCommand {
@@ -85,7 +97,8 @@ impl ExporterCommand {
             .route("/healthz", get(|| async { "ok\n" }))
             .route("/metrics", get(scrape));
         let stop = CancellationToken::new();
-        let exporter = Exporter::new(client, metrics, Arc::new(SystemClock::new()));
+        let policy = self.last_read.over(self.ignored.policy());
+        let exporter = Exporter::new(client, metrics, Arc::new(SystemClock::new())).with_policy(policy);
         let serving = axum::serve(listener, router).with_graceful_shutdown(stop.clone().cancelled_owned());
         let serving = tokio::spawn(serving.into_future());
         let signalled = async {

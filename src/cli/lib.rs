@@ -32,6 +32,8 @@ pub mod readers;
 pub mod release_topics;
 pub mod run;
 pub mod status;
+pub mod surveying;
+pub mod topics;
 
 use tidemark_core::VERSION;
 
@@ -43,6 +45,7 @@ Examples:
   tidemark demo                          see a blocked change in under a minute
 
 On an existing Apache Kafka cluster:
+  tidemark topics --kafka localhost:9092
   tidemark readers --kafka localhost:9092
   tidemark plan --kafka localhost:9092 --topic orders --set retention.ms=1d
   tidemark run --kafka localhost:9092 --topics ./topics";
@@ -72,11 +75,13 @@ enum Command {
     Plan(plan::PlanCommand),
     /// Write a Topic manifest for each existing topic
     Import(import::ImportCommand),
+    /// Show size, retention, slowest reader and lowest safe retention of each topic
+    Topics(topics::TopicsCommand),
     /// Show the lag of readers, and how long they may stop before they lose a record
     Readers(readers::ReadersCommand),
     /// Show what happened to topics: changes, blocked changes, losses
     Events(events::EventsCommand),
-    /// Serve lag and headroom of the readers of a Kafka cluster as Prometheus metrics
+    /// Serve the topics and readers of a Kafka cluster as Prometheus metrics
     Exporter(exporter::ExporterCommand),
     /// Serve a web console that shows segments, readers, and what a change would delete
     Console(console::ConsoleCommand),
@@ -177,6 +182,7 @@ fn dispatch(cli: Cli) -> anyhow::Result<ExitStatus> {
         Command::Operator(command) => command.run(),
         Command::Plan(command) => command.run(),
         Command::Import(command) => command.run(),
+        Command::Topics(command) => command.run(),
         Command::Readers(command) => command.run(),
         Command::Events(command) => command.run(),
         Command::Exporter(command) => command.run(),

@@ -60,7 +60,7 @@ pub async fn of_the_readme(bootstrap: &str) {
     until_printed(
         &typed("tidemark readers --kafka localhost:9092 clicks"),
         1,
-        "clicks: UNKNOWN_TOPIC",
+        "there is no topic clicks",
     );
 
     let _running = run.spawn(home.path());

@@ -89,7 +89,7 @@ async fn every_kind_of_reader_blocks_a_lowering_until_it_has_committed() {
         "--below",
         "6d",
     ]);
-    until_printed(&below, 2, "stopped 0 stopped 0 10");
+    until_printed(&below, 2, "stopped 0 stopped unknown unknown at most");
     std::fs::write(home.join("commit"), "").unwrap();
     for kind in KINDS {
         until_printed(&plan(kind), 0, "1 reader checked");

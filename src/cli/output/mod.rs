@@ -68,6 +68,26 @@ pub fn wrapped(lead: &str, text: &str, columns: usize) -> String {
     textwrap::fill(text, options)
 }
 
+/// The first few `entries` under a heading, for below a table; nothing without any. `rest` says where the others
+/// are. Each line of an entry is wrapped on its own.
+pub fn list(heading: &str, entries: Vec<String>, rest: &str) -> String {
+    const MAX_ENTRIES: usize = 5;
+    if entries.is_empty() {
+        return String::new();
+    }
+    let columns = columns().unwrap_or(usize::MAX);
+    let mut text = format!("\n{}\n", painted(Style::new().bold(), heading));
+    for line in entries.iter().take(MAX_ENTRIES).flat_map(|entry| entry.lines()) {
+        let words = line.trim_start();
+        let indent = " ".repeat(2 + line.len() - words.len());
+        text.push_str(&(wrapped(&indent, words, columns) + "\n"));
+    }
+    if entries.len() > MAX_ENTRIES {
+        text.push_str(&format!("  and {} more; {rest}\n", entries.len() - MAX_ENTRIES));
+    }
+    text
+}
+
 /// Prints a note on standard error.
 pub fn note(text: &str) {
     let columns = columns_of(std::io::stderr()).unwrap_or(usize::MAX);

@@ -1,37 +1,45 @@
 //! `tidemark readers`: where the readers of topics are, and how long they may stop.
+use std::io::IsTerminal as _;
 use std::time::Duration;
 
+use anyhow::ensure;
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
-use serde::Serialize;
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::retention;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
-use tidemark_core::units::{about_bytes, about_duration_ms};
-use tidemark_kafka::LagPoller;
-use tokio::sync::Mutex;
+use tidemark_kafka::survey::SurveyDepth;
 
 use super::ExitStatus;
 use super::complete::topic_names;
-use super::output::{BAD, painted, show};
+use super::output::{note, show};
+use crate::flags::backend::{Backend, BackendFlags};
 use crate::flags::engine_flags::duration;
-use crate::flags::kafka::{KafkaConnection, with_progress};
-use crate::flags::shared::{EngineAddress, runtime};
-use crate::output::table::table;
+use crate::flags::readers::IgnoredGroups;
+use crate::flags::shared::runtime;
+use crate::surveying::{LastReadGroups, SurveySource};
 
 pub mod engine;
-mod kafka;
+mod row;
+mod tables;
+
+pub use row::{PolledRows, ReaderRow};
 
 const EXAMPLES: &str = "\
 Examples:
-  tidemark readers                     every reader of every topic
+  tidemark readers                     every reader of every topic, the worst first
   tidemark readers orders payments     on these topics
+  tidemark readers --group 'billing-*' --partitions
   tidemark readers --below 1h          exit code 2 if one has less than an hour left
   tidemark readers -o json | jq '.[] | select(.lag > 1000)'
-  tidemark readers --kafka localhost:9092 orders
+  tidemark readers --kafka localhost:9092 --ignore-group 'console-consumer-*'
 
-BEHIND is the age of the next record. HEADROOM is how long a reader may stop, or how many bytes may arrive meanwhile, before it loses a
-record. On an Apache Kafka cluster bytes are an estimate.
+A terminal gets a row for each reader and topic; a pipe and JSON get one for each partition. BEHIND is the age of the next record.
+HEADROOM is how long a reader may stop, or how many bytes may arrive meanwhile, before it loses a record. The time takes both limits,
+retention.bytes at the present rate of arrivals. On an Apache Kafka cluster bytes are an estimate.
 
-Exit code: 0 done, 2 a reader is below the headroom that --below names, 1 error.";
+Exit code: 0 done, 2 a reader is below the headroom that --below names, 1 error, or --below cannot be checked for every reader.";
 
 /// How often `--watch` polls.
 const POLL: Duration = Duration::from_secs(10);
@@ -51,7 +59,15 @@ pub struct ReadersView {
     /// The topics; all except internal topics when left out
     #[arg(value_name = "TOPIC", add = topic_names())]
     pub topics: Vec<String>,
-    /// Exit with code 2 if a reader has less headroom than this
+    /// Show only readers of this name, in which * stands for any characters; repeatable
+    #[arg(long, value_name = "PATTERN", value_parser = NonEmptyStringValueParser::new())]
+    group: Vec<String>,
+    #[command(flatten)]
+    ignored: IgnoredGroups,
+    /// Show a row for each partition on a terminal too
+    #[arg(long)]
+    partitions: bool,
+    /// Mark readers with less headroom than this and put them first; exit with code 2 if there is one
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     below: Option<Duration>,
     /// Output format
@@ -69,42 +85,9 @@ pub struct ReadersCommand {
     #[command(flatten)]
     view: ReadersView,
     #[command(flatten)]
-    engine: EngineAddress,
-    /// Ask an Apache Kafka cluster instead of an engine: its bootstrap servers, separated by commas
-    #[arg(long, env = "TIDEMARK_KAFKA", value_name = "HOST:PORT")]
-    kafka: Option<String>,
+    last_read: LastReadGroups,
     #[command(flatten)]
-    connection: KafkaConnection,
-}
-
-/// One reader on one partition.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ReaderRow {
-    /// The topic.
-    pub topic: String,
-    /// The partition.
-    pub partition: i32,
-    /// Group id, or client id and address.
-    pub reader: String,
-    /// The next offset it will read; `None` where that is not known.
-    pub position: Option<i64>,
-    /// Records between it and the high watermark.
-    pub lag: Option<i64>,
-    /// Age of the next record, ms; absent with nothing unread, or where that has none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub behind_ms: Option<i64>,
-    /// How long it may stop before it loses a record, ms; absent where time takes none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub headroom_ms: Option<i64>,
-    /// How many bytes may arrive before it loses a record; absent where the size rule takes none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub headroom_bytes: Option<i64>,
-    /// Whether a pass now, or the pending change, would take a record that it has not read.
-    pub at_risk: bool,
-    /// State and members of the group, or why it does not count.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub state: Option<String>,
+    backend: BackendFlags,
 }
 
 impl ReadersCommand {
@@ -113,29 +96,26 @@ impl ReadersCommand {
     /// # Errors
     /// When the engine or the cluster does not answer, or has no such topic.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
-        let view = &self.view;
-        if let Some(bootstrap) = &self.kafka {
-            return runtime()?.block_on(async {
-                let client = self.connection.client(bootstrap)?;
-                // What it has fetched, it need not fetch again while it watches.
-                let poller = Mutex::new(LagPoller::new(usize::MAX));
-                let poll = async || {
-                    let (rows, is_complete) =
-                        with_progress(bootstrap, kafka::poll(&client, &poller, &view.topics)).await?;
-                    let passes = view.below.is_some_and(|below| !is_below(&rows, below));
-                    anyhow::ensure!(
-                        is_complete || view.watch || !passes,
-                        "--below cannot be checked for every reader"
-                    );
-                    Ok(rows)
-                };
-                view.show(poll).await
-            });
-        }
-        let client = self.engine.client()?;
-        runtime()?
-            .block_on(view.show(async || engine::poll(&client, &view.topics).await))
-            .map_err(|error| self.engine.helped(error))
+        let (view, backend) = (&self.view, self.backend.backend());
+        backend.announce();
+        runtime()?.block_on(async {
+            let policy = self.last_read.over(ReadersPolicy::default());
+            let source = SurveySource::new(backend, SurveyDepth::Readers, policy)?;
+            let poll = async || {
+                let survey = source.survey(&view.topics).await?;
+                let mut polled = PolledRows::of(&survey);
+                if survey.topics.is_empty() {
+                    note(&source.without_topics());
+                }
+                if matches!(backend, Backend::Kafka(_)) {
+                    polled.rows.sort_by(|one, other| {
+                        (&one.topic, one.partition).cmp(&(&other.topic, other.partition))
+                    });
+                }
+                Ok(polled)
+            };
+            view.show_sources(poll).await
+        })
     }
 }
 
@@ -148,65 +128,78 @@ impl ReadersView {
         &self,
         poll: impl AsyncFn() -> anyhow::Result<Vec<ReaderRow>>,
     ) -> anyhow::Result<ExitStatus> {
+        self.show_sources(async || {
+            Ok(PolledRows {
+                rows: poll().await?,
+                problems: Vec::new(),
+            })
+        })
+        .await
+    }
+
+    /// The same for a poll that may not have read everything.
+    ///
+    /// # Errors
+    /// Those of `poll`, and where no reader is below `--below` but one may be.
+    pub async fn show_sources(
+        &self,
+        poll: impl AsyncFn() -> anyhow::Result<PolledRows>,
+    ) -> anyhow::Result<ExitStatus> {
         loop {
-            let rows = poll().await?;
-            let text = match self.output {
-                ReadersFormat::Json => text::escaped_json(&serde_json::to_string_pretty(&rows)?) + "\n",
-                ReadersFormat::Table => text(&rows),
-            };
-            let read_on = show(&text)?;
-            if self.below.is_some_and(|below| is_below(&rows, below)) {
+            let PolledRows { rows, problems } = poll().await?;
+            let rows = self.selected(rows);
+            let read_on = show(&self.text(&rows)?)?;
+            let unmatched = self
+                .group
+                .iter()
+                .filter(|pattern| !rows.iter().any(|row| retention::matches(pattern, &row.reader)));
+            let unmatched =
+                unmatched.map(|pattern| format!("no reader matches --group {}", text::shell_word(pattern)));
+            let problems: Vec<String> = problems.into_iter().chain(unmatched).collect();
+            problems.iter().for_each(|problem| note(problem));
+            if rows.iter().any(|row| row.below) {
                 return Ok(ExitStatus::WouldBeRefused);
             }
             if !self.watch || !read_on {
+                let is_known =
+                    problems.is_empty() && rows.iter().all(|row| row.ignored || !row.headroom_unknown);
+                ensure!(
+                    is_known || self.below.is_none(),
+                    "--below cannot be checked for every reader"
+                );
                 return Ok(ExitStatus::Done);
             }
             tokio::time::sleep(POLL).await;
         }
     }
-}
 
-fn is_below(rows: &[ReaderRow], below: Duration) -> bool {
-    let below_ms = millis(below);
-    rows.iter()
-        .any(|row| row.headroom_ms.is_some_and(|headroom_ms| headroom_ms < below_ms))
-}
+    /// The rows that the flags select; those below the headroom are marked and come first.
+    fn selected(&self, mut rows: Vec<ReaderRow>) -> Vec<ReaderRow> {
+        rows.retain(|row| {
+            let mut patterns = self.group.iter();
+            let is_wanted =
+                self.group.is_empty() || patterns.any(|pattern| retention::matches(pattern, &row.reader));
+            is_wanted && !(row.live.is_some() && self.ignored.matches(&row.reader))
+        });
+        if let Some(below_ms) = self.below.map(millis) {
+            for row in &mut rows {
+                let is_below =
+                    row.lost.is_some() || row.headroom_ms.is_some_and(|headroom_ms| headroom_ms < below_ms);
+                row.below = is_below && !row.ignored;
+            }
+            rows.sort_by_key(|row| !row.below);
+        }
+        rows
+    }
 
-fn text(rows: &[ReaderRow]) -> String {
-    let or = |value: Option<String>, none: &str| value.unwrap_or_else(|| none.to_owned());
-    let rows: Vec<[String; 8]> = rows
-        .iter()
-        .map(|row| {
-            let headroom = [
-                row.headroom_ms.map(about_duration_ms),
-                row.headroom_bytes.map(about_bytes),
-            ];
-            let headroom: Vec<String> = headroom.into_iter().flatten().collect();
-            let headroom = or(Some(headroom.join(" or ")).filter(|text| !text.is_empty()), "-");
-            [
-                row.topic.clone(),
-                row.partition.to_string(),
-                text::name(&row.reader),
-                or(row.position.map(|position| position.to_string()), "unknown"),
-                or(row.lag.map(|lag| lag.to_string()), "-"),
-                or(row.behind_ms.map(about_duration_ms), "-"),
-                match row.at_risk {
-                    true => painted(BAD, &format!("{headroom}, at risk")),
-                    false => headroom,
-                },
-                or(row.state.clone(), "-"),
-            ]
+    fn text(&self, rows: &[ReaderRow]) -> anyhow::Result<String> {
+        let below_ms = self.below.map(millis);
+        Ok(match self.output {
+            ReadersFormat::Json => text::escaped_json(&serde_json::to_string_pretty(rows)?) + "\n",
+            ReadersFormat::Table if self.partitions || !std::io::stdout().is_terminal() => {
+                tables::by_partition(rows, below_ms)
+            }
+            ReadersFormat::Table => tables::by_reader(rows, below_ms),
         })
-        .collect();
-    let headers = [
-        "TOPIC",
-        "PARTITION",
-        "READER",
-        "POSITION",
-        "LAG",
-        "BEHIND",
-        "HEADROOM",
-        "STATE",
-    ];
-    table(headers, &rows)
+    }
 }

@@ -15,6 +15,8 @@ pub use readers::{PositionSurvey, ReaderSurvey, UnknownCause, Urgency};
 pub use safe_value::NoSafeValue;
 use serde::{Deserialize, Serialize};
 
+use crate::telemetry::text;
+
 /// The limits by which records of a topic are deleted; `None` where there is none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -169,6 +171,29 @@ impl TopicSurvey {
             .map(ReaderSurvey::urgency)
             .min()
             .unwrap_or_default()
+    }
+
+    /// The first figure that is unknown, with its partition and its cause.
+    pub fn first_unknown(&self) -> Option<String> {
+        if let Err(NoSafeValue::Unknown(why)) = &self.lowest_safe_ms {
+            return Some(why.clone());
+        }
+        let of_logs = self.partitions.iter().find_map(|one| {
+            let cause = UnknownCause::Offsets(one.offsets.clone().err()?);
+            Some(format!("partition {}: {cause}", one.partition))
+        });
+        of_logs.or_else(|| {
+            self.counted().find_map(|reader| {
+                let mut positions = reader.positions.iter();
+                let (partition, cause) =
+                    positions.find_map(|one| Some((one.partition, one.unknown.first()?)))?;
+                Some(format!(
+                    "{} {}, partition {partition}: {cause}",
+                    reader.kind.noun(),
+                    text::name(&reader.name)
+                ))
+            })
+        })
     }
 
     /// An estimate of the bytes on all replicas that `reader` has not read.

@@ -154,6 +154,12 @@ pub struct ReaderSurvey {
     pub name: String,
     /// Whether the group has members; `None` for a reader that is no group.
     pub live: Option<bool>,
+    /// State of the group as Kafka prints it, such as `Stable`; known on the engine only.
+    pub state: Option<String>,
+    /// The number of its members; known on the engine only.
+    pub members: u32,
+    /// Whether a pending change would delete a record that it has not read; known on the engine only.
+    pub at_risk: bool,
     /// The reason given for leaving it out, which may be empty; `None` where it counts.
     pub ignored: Option<String>,
     /// Sorted by partition.
@@ -161,6 +167,20 @@ pub struct ReaderSurvey {
 }
 
 impl ReaderSurvey {
+    /// A counted reader of which only the positions are known.
+    pub fn new(kind: ReaderKind, name: &str, positions: Vec<PositionSurvey>) -> Self {
+        Self {
+            kind,
+            name: name.to_owned(),
+            live: None,
+            state: None,
+            members: 0,
+            at_risk: false,
+            ignored: None,
+            positions,
+        }
+    }
+
     /// Its lag on all partitions; `None` where it is unknown on one.
     pub fn lag(&self) -> Option<i64> {
         let mut lags = self.positions.iter().map(|position| position.lag);
@@ -227,12 +247,12 @@ impl ReaderSurvey {
         ObservedReader {
             kind: self.kind,
             name: self.name.clone(),
-            at_risk: self.headroom_ms() == Some(0),
+            at_risk: self.at_risk || self.headroom_ms() == Some(0),
             ignored: self.ignored.clone(),
             state: self
                 .live
                 .map(|live| if live { "Stable" } else { "Empty" }.to_owned()),
-            members: 0,
+            members: self.members,
             positions: self.positions.iter().map(position).collect(),
         }
     }

@@ -29,19 +29,17 @@ fn topic(readers: Vec<ReaderSurvey>) -> TopicSurvey {
 
 fn group(name: &str, position: i64, behind_ms: i64) -> ReaderSurvey {
     let lag = 100 - position;
+    let position = PositionSurvey {
+        position: Some(position),
+        lag: Some(lag),
+        unread: lag,
+        behind_ms: (lag > 0).then_some(behind_ms),
+        headroom_ms: (lag > 0).then_some(30 * DAY - behind_ms),
+        ..PositionSurvey::default()
+    };
     ReaderSurvey {
-        kind: ReaderKind::Group,
-        name: name.to_owned(),
         live: Some(false),
-        ignored: None,
-        positions: vec![PositionSurvey {
-            position: Some(position),
-            lag: Some(lag),
-            unread: lag,
-            behind_ms: (lag > 0).then_some(behind_ms),
-            headroom_ms: (lag > 0).then_some(30 * DAY - behind_ms),
-            ..PositionSurvey::default()
-        }],
+        ..ReaderSurvey::new(ReaderKind::Group, name, vec![position])
     }
 }
 

@@ -161,13 +161,10 @@ pub(super) fn as_survey(state: &ClusterState, mut lags: Vec<ReaderLag>) -> Surve
             continue;
         };
         topic.limits = first.limits;
-        topic.readers.push(ReaderSurvey {
-            kind: first.kind,
-            name: first.reader.to_string(),
-            live: None,
-            ignored: None,
-            positions: of_reader.iter().map(ReaderLag::surveyed).collect(),
-        });
+        let positions = of_reader.iter().map(ReaderLag::surveyed).collect();
+        topic
+            .readers
+            .push(ReaderSurvey::new(first.kind, &first.reader, positions));
     }
     Survey {
         topics: topics.into_values().collect(),

@@ -46,7 +46,7 @@ pub enum SurveyDepth {
 pub struct SurveyProgress(Arc<Mutex<String>>);
 
 impl SurveyProgress {
-    /// The step in a few words.
+    /// The step in a few words, which "from the Kafka cluster" can follow.
     pub fn get(&self) -> String {
         self.0.lock().clone()
     }
@@ -183,7 +183,7 @@ impl Surveyor {
             self.add_safe_values(client, state, &mut survey, policies).await;
         }
         if self.depth == SurveyDepth::Full {
-            self.progress.set("reading the age of each partition");
+            self.progress.set("reading the ages of logs");
             advice::add_savings(client, &mut survey, &self.limits).await;
         }
         Ok(survey)
@@ -223,7 +223,7 @@ impl Surveyor {
         };
         let needed = survey.topics.iter().filter(is_needed);
         let needed: Vec<Arc<str>> = needed.map(|topic| Arc::from(topic.name.as_str())).collect();
-        self.progress.set("reading the sizes of partitions");
+        self.progress.set("reading sizes");
         let sizes = PartitionSizes::read(client, state, &needed).await;
         for topic in &mut survey.topics {
             let Some((name, Ok(metadata))) = state.topics.get_key_value(topic.name.as_str()) else {
@@ -263,8 +263,7 @@ impl Surveyor {
         self.next_records
             .fetch(client, &unread, self.max_fetches, &self.progress)
             .await;
-        self.progress
-            .set("measuring how fast partitions with a size limit grow");
+        self.progress.set("sampling the growth of logs");
         let filling: Vec<TopicPartition> = filling.into_iter().collect();
         let rates = self.arrivals.poll(client, &ends, &filling, survey.at_ms).await;
         for topic in &mut survey.topics {
@@ -366,10 +365,8 @@ impl Surveyor {
                 None => {}
             }
         }
-        self.progress.set(format!(
-            "checking the unread records of {} topics",
-            proposals.len()
-        ));
+        self.progress
+            .set(format!("checking unread records of {} topics", proposals.len()));
         let mut blocked = advice::blocked(client, state, proposals, survey.at_ms).await;
         for topic in &mut survey.topics {
             if let Some(why) = blocked.remove(topic.name.as_str()) {

@@ -98,9 +98,7 @@ impl NextRecords {
         }
         let (total, mut done) = (missing.len(), 0);
         for batch in in_batches(missing) {
-            progress.set(format!(
-                "reading the next record of each reader: {done} of {total}"
-            ));
+            progress.set(format!("fetching next records ({done} of {total})"));
             self.fetch_batch(client, &batch).await;
             done += batch.len();
         }

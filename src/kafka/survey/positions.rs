@@ -60,19 +60,17 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
                 Role::Ignored(pattern) => policy.ignored.get(pattern),
                 Role::Required | Role::Counted => None,
             };
+            let positions = topic
+                .partitions
+                .iter()
+                .filter_map(|partition| position(&counted, partition));
             ReaderSurvey {
-                kind: reader.kind,
-                name: reader.name.to_string(),
                 live: reader
                     .kind
                     .is_group()
                     .then(|| state.groups.is_live(&reader.name).unwrap_or(false)),
                 ignored: ignored.map(|ignored| ignored.reason.clone()),
-                positions: topic
-                    .partitions
-                    .iter()
-                    .filter_map(|partition| position(&counted, partition))
-                    .collect(),
+                ..ReaderSurvey::new(reader.kind, &reader.name, positions.collect())
             }
         });
     topic.readers = readers.collect();

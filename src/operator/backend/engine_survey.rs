@@ -238,14 +238,18 @@ fn reader(observed: ObservedReader, topic: &TopicSurvey, extra: &ReadersPolicy) 
         Role::named(observed.kind, &observed.name, extra),
         Role::Ignored(_)
     );
+    let is_live = observed
+        .state
+        .as_deref()
+        .is_some_and(|state| !matches!(state, "Empty" | "Dead"));
     ReaderSurvey {
         kind: observed.kind,
-        live: observed
-            .state
-            .as_deref()
-            .map(|state| !matches!(state, "Empty" | "Dead")),
-        ignored: observed.ignored.or(is_ignored.then(String::new)),
         name: observed.name,
+        live: observed.kind.is_group().then_some(is_live),
+        state: observed.state,
+        members: observed.members,
+        at_risk: observed.at_risk,
+        ignored: observed.ignored.or(is_ignored.then(String::new)),
         positions,
     }
 }

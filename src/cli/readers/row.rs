@@ -1,0 +1,121 @@
+//! A reader on a partition, as `readers` prints it.
+use serde::Serialize;
+use tidemark_core::contract::ReaderKind;
+use tidemark_core::survey::{PositionSurvey, ReaderSurvey, Survey};
+
+/// One reader on one partition.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ReaderRow {
+    /// The KafkaCluster of the topic, where rows of several sources are shown together.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
+    /// The topic.
+    pub topic: String,
+    /// The partition.
+    pub partition: i32,
+    /// Group id, or client id and address.
+    pub reader: String,
+    /// The next offset it will read; `None` where that is not known.
+    pub position: Option<i64>,
+    /// Records that it has not read and can still get; `None` where that is not known.
+    pub lag: Option<i64>,
+    /// Age of the next record, ms; absent with nothing unread, or where that has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub behind_ms: Option<i64>,
+    /// How long it may stop before either limit deletes a record that it has not read, ms; absent where none
+    /// will.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub headroom_ms: Option<i64>,
+    /// How many bytes may arrive before it loses a record; absent where the size rule takes none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub headroom_bytes: Option<i64>,
+    /// Whether a pass now, or the pending change, would take a record that it has not read.
+    pub at_risk: bool,
+    /// State and members of the group, or why it does not count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<String>,
+    /// Whether the group has members; absent for a reader that is no group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub live: Option<bool>,
+    /// Whether the topic's resource leaves it out.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ignored: bool,
+    /// Offsets that were deleted before it had read them: from its position to the log start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost: Option<i64>,
+    /// Why figures are absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unknown: Option<String>,
+    /// Whether it may have less headroom than is shown.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub headroom_unknown: bool,
+    /// Whether it has less headroom than `--below` names.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub below: bool,
+}
+
+/// The rows of one poll.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PolledRows {
+    /// Every reader on every partition.
+    pub rows: Vec<ReaderRow>,
+    /// What could not be read, so that a reader or its headroom may be missing.
+    pub problems: Vec<String>,
+}
+
+impl PolledRows {
+    /// Those of a survey, by topic and reader.
+    pub fn of(survey: &Survey) -> Self {
+        let mut rows = Vec::new();
+        for topic in &survey.topics {
+            for reader in &topic.readers {
+                let state = state(reader);
+                rows.extend(reader.positions.iter().map(|position| ReaderRow {
+                    state: state.clone(),
+                    ..row(&topic.name, reader, position)
+                }));
+            }
+        }
+        Self {
+            rows,
+            problems: survey.all_problems(),
+        }
+    }
+}
+
+fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderRow {
+    let causes: Vec<String> = position.unknown.iter().map(ToString::to_string).collect();
+    ReaderRow {
+        topic: topic.to_owned(),
+        partition: position.partition,
+        reader: reader.name.clone(),
+        position: position.position,
+        lag: position.lag,
+        behind_ms: position.behind_ms,
+        headroom_ms: position.headroom_ms,
+        headroom_bytes: position.headroom_bytes,
+        at_risk: reader.at_risk || position.headroom_ms == Some(0),
+        live: reader.live,
+        ignored: reader.ignored.is_some(),
+        lost: (position.lost > 0).then_some(position.lost),
+        unknown: (!causes.is_empty()).then(|| causes.join("; ")),
+        headroom_unknown: position.is_headroom_unknown(),
+        ..ReaderRow::default()
+    }
+}
+
+fn state(reader: &ReaderSurvey) -> Option<String> {
+    Some(match (&reader.ignored, &reader.state, reader.members) {
+        (Some(why), ..) if why.is_empty() => "ignored".to_owned(),
+        (Some(why), ..) => format!("ignored: {why}"),
+        (None, Some(state), 0) => state.clone(),
+        (None, Some(state), 1) => format!("{state}, 1 member"),
+        (None, Some(state), members) => format!("{state}, {members} members"),
+        (None, None, _) => match reader.kind {
+            ReaderKind::Group => return None,
+            ReaderKind::Fetcher => "without a group".to_owned(),
+            kind => kind.noun().to_owned(),
+        },
+    })
+}

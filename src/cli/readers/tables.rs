@@ -1,0 +1,258 @@
+//! Readers as text: a row for each partition, or one for each reader and topic.
+use std::collections::BTreeMap;
+
+use tidemark_core::survey::Urgency;
+use tidemark_core::telemetry::text;
+use tidemark_core::units::{about_bytes, about_duration_ms, show_duration_ms};
+
+use super::ReaderRow;
+use crate::output::table::continued;
+use crate::output::{BAD, PARTLY, list, painted};
+
+/// The longest cause in a cell, characters. The notes and JSON have all of it.
+const MAX_CAUSE: usize = 100;
+const UNKNOWN: &str = "unknown";
+
+/// A row for each reader and partition, in the given order.
+pub fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
+    let headers = [
+        "TOPIC",
+        "PARTITION",
+        "READER",
+        "POSITION",
+        "LAG",
+        "BEHIND",
+        "HEADROOM",
+        "STATE",
+    ];
+    let cells = |row: &ReaderRow| {
+        let cause = row
+            .unknown
+            .as_ref()
+            .map(|cause| text::escaped(&text::truncated(cause, MAX_CAUSE)));
+        let state: Vec<String> = row
+            .state
+            .as_deref()
+            .map(text::escaped)
+            .into_iter()
+            .chain(cause)
+            .collect();
+        vec![
+            text::name(&row.topic),
+            row.partition.to_string(),
+            text::name(&row.reader),
+            number(row.position),
+            number(row.lag),
+            behind(row),
+            headroom(row, below_ms),
+            if state.is_empty() {
+                "-".to_owned()
+            } else {
+                state.join("; ")
+            },
+        ]
+    };
+    laid_out(&headers, rows.iter().map(|row| (row, cells(row))).collect())
+}
+
+/// A row for each reader and topic, the worst first, and below them why figures are unknown.
+pub fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
+    let mut readers: BTreeMap<_, Vec<&ReaderRow>> = BTreeMap::new();
+    for row in rows {
+        readers
+            .entry((&row.cluster, &row.reader, &row.topic, row.live))
+            .or_default()
+            .push(row);
+    }
+    let mut readers: Vec<_> = readers
+        .into_values()
+        .filter_map(|rows| Some((summed(&rows)?, rows)))
+        .collect();
+    readers.sort_by_key(|(sum, _)| {
+        let urgency = Urgency::new(
+            sum.lost.unwrap_or(0),
+            sum.headroom_ms,
+            sum.headroom_unknown,
+            sum.lag.unwrap_or(0),
+        );
+        (!sum.below, sum.ignored, urgency)
+    });
+    let headers = [
+        "READER",
+        "TOPIC",
+        "STATE",
+        "PARTITIONS",
+        "LAG",
+        "BEHIND",
+        "HEADROOM",
+    ];
+    let cells = readers.iter().map(|(sum, rows)| {
+        let known = rows.iter().filter_map(|row| row.lag).fold(0, i64::saturating_add);
+        let state = match (sum.ignored, sum.live) {
+            (true, _) => "ignored".to_owned(),
+            (false, Some(true)) => "live".to_owned(),
+            (false, Some(false)) => "empty".to_owned(),
+            (false, None) => text::escaped(sum.state.as_deref().unwrap_or("-")),
+        };
+        let lag = match sum.lag {
+            None if known > 0 => format!("at least {known}"),
+            lag => number(lag),
+        };
+        let (reader, topic) = (text::name(&sum.reader), text::name(&sum.topic));
+        (
+            sum,
+            vec![
+                reader,
+                topic,
+                state,
+                rows.len().to_string(),
+                lag,
+                behind(sum),
+                headroom(sum, below_ms),
+            ],
+        )
+    });
+    let causes = readers.iter().filter_map(|(_, rows)| {
+        let mut unknown = rows.iter().filter_map(|row| Some((row, row.unknown.as_ref()?)));
+        let (first, cause) = unknown.next()?;
+        let others = match unknown.count() {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+        let (reader, topic) = (text::name(&first.reader), text::name(&first.topic));
+        Some(format!(
+            "{reader} on {topic}, partition {}{others}: {}",
+            first.partition,
+            text::escaped(cause)
+        ))
+    });
+    laid_out(&headers, cells.collect()) + &list("Unknown", causes.collect(), "--partitions lists all")
+}
+
+/// The rows of one reader on one topic as one: sums, and the worst of each other figure.
+fn summed(rows: &[&ReaderRow]) -> Option<ReaderRow> {
+    let (first, others) = rows.split_first()?;
+    let least = |one: Option<i64>, other: Option<i64>| one.into_iter().chain(other).min();
+    Some(others.iter().fold((*first).clone(), |sum, row| ReaderRow {
+        lag: sum.lag.zip(row.lag).map(|(sum, lag)| sum.saturating_add(lag)),
+        lost: sum.lost.into_iter().chain(row.lost).reduce(i64::saturating_add),
+        behind_ms: sum.behind_ms.max(row.behind_ms),
+        headroom_ms: least(sum.headroom_ms, row.headroom_ms),
+        headroom_bytes: least(sum.headroom_bytes, row.headroom_bytes),
+        at_risk: sum.at_risk || row.at_risk,
+        headroom_unknown: sum.headroom_unknown || row.headroom_unknown,
+        below: sum.below || row.below,
+        ..sum
+    }))
+}
+
+/// The table, with a column of clusters only where a row has one.
+fn laid_out(headers: &[&str], rows: Vec<(&ReaderRow, Vec<String>)>) -> String {
+    let has_clusters = rows.iter().any(|(row, _)| row.cluster.is_some());
+    let headers = has_clusters
+        .then_some("CLUSTER")
+        .into_iter()
+        .chain(headers.iter().copied());
+    let mut lines = vec![headers.map(str::to_owned).collect::<Vec<_>>()];
+    for (row, mut cells) in rows {
+        if has_clusters {
+            cells.insert(0, text::name(row.cluster.as_deref().unwrap_or("-")));
+        }
+        lines.push(cells);
+    }
+    continued(&[], &lines)
+}
+
+fn number(value: Option<i64>) -> String {
+    value.map_or_else(|| UNKNOWN.to_owned(), |value| value.to_string())
+}
+
+fn behind(row: &ReaderRow) -> String {
+    match (row.behind_ms, row.lag) {
+        (Some(ms), None) if !row.headroom_unknown => format!("at most {}", about_duration_ms(ms)),
+        (Some(ms), _) => about_duration_ms(ms),
+        (None, Some(0)) => "-".to_owned(),
+        (None, _) => UNKNOWN.to_owned(),
+    }
+}
+
+fn headroom(row: &ReaderRow, below_ms: Option<i64>) -> String {
+    let limits = [
+        row.headroom_ms.map(about_duration_ms),
+        row.headroom_bytes.map(about_bytes),
+    ];
+    let limits: Vec<String> = limits.into_iter().flatten().collect();
+    let mut parts = vec![match (limits.is_empty(), row.headroom_unknown) {
+        (true, true) => UNKNOWN.to_owned(),
+        (true, false) => "-".to_owned(),
+        (false, true) => format!("{}, partly unknown", limits.join(" or ")),
+        (false, false) => limits.join(" or "),
+    }];
+    parts.extend(row.at_risk.then(|| "at risk".to_owned()));
+    parts.extend(row.lost.map(|records| format!("lost {records}")));
+    parts.extend(
+        below_ms
+            .filter(|_| row.below)
+            .map(|ms| format!("below {}", show_duration_ms(ms))),
+    );
+    match parts.len() {
+        1 if row.headroom_unknown => painted(PARTLY, &parts.concat()),
+        1 => parts.concat(),
+        _ => painted(BAD, &parts.join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(reader: &str, partition: i32, lag: i64, hours_left: i64) -> ReaderRow {
+        ReaderRow {
+            topic: "orders".to_owned(),
+            partition,
+            reader: reader.to_owned(),
+            position: Some(1),
+            lag: Some(lag),
+            behind_ms: Some((24 - hours_left) * 3_600_000),
+            headroom_ms: Some(hours_left * 3_600_000),
+            live: Some(reader == "billing"),
+            ..ReaderRow::default()
+        }
+    }
+
+    #[test]
+    fn a_reader_is_one_row_with_its_worst_partition_and_its_unknown_ones() {
+        let offline = ReaderRow {
+            lag: None,
+            behind_ms: None,
+            headroom_ms: None,
+            unknown: Some("no leader".to_owned()),
+            headroom_unknown: true,
+            ..row("audit", 1, 0, 0)
+        };
+        let lost = ReaderRow {
+            lost: Some(6),
+            below: true,
+            ..row("export", 0, 2, 1)
+        };
+        let rows = [
+            row("audit", 0, 1, 23),
+            offline,
+            row("billing", 0, 5, 20),
+            row("billing", 1, 7, 2),
+            lost,
+        ];
+        assert_eq!(
+            anstream::adapter::strip_str(&by_reader(&rows, Some(7_200_000))).to_string(),
+            "\
+READER    TOPIC    STATE   PARTITIONS   LAG          BEHIND   HEADROOM
+export    orders   empty   1            2            23h      1h, lost 6, below 2h
+audit     orders   empty   2            at least 1   1h       23h, partly unknown
+billing   orders   live    2            12           22h      2h
+
+Unknown
+  audit on orders, partition 1: no leader
+"
+        );
+    }
+}

@@ -1,0 +1,181 @@
+//! `tidemark topics`: size, retention and readers of each topic, and how far its retention can be lowered.
+use std::cmp::Reverse;
+
+use anyhow::anyhow;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, FromArgMatches, ValueEnum};
+use tidemark_core::survey::{Survey, TopicSurvey};
+use tidemark_core::telemetry::text;
+use tidemark_kafka::survey::SurveyDepth;
+
+use self::report::TopicsReport;
+use crate::ExitStatus;
+use crate::complete::topic_names;
+use crate::flags::backend::BackendFlags;
+use crate::flags::readers::IgnoredGroups;
+use crate::flags::shared::runtime;
+use crate::output::{note, show};
+use crate::surveying::{LastReadGroups, SurveySource};
+
+mod report;
+mod table;
+
+const EXAMPLES: &str = "\
+Examples:
+  tidemark topics --kafka localhost:9092                 every topic, the closest to a loss first
+  tidemark topics --kafka localhost:9092 --sort saving   where a lower retention frees most
+  tidemark topics orders payments --ignore-group 'console-consumer-*'
+  tidemark topics -o json | jq '.findings[]'
+
+SIZE is that of all replicas. HEADROOM is how long the closest reader may stop before it loses a record. LOWEST SAFE is the lowest
+retention.ms that the guard accepts now, rounded up; it leaves no time for an outage of a reader. SAVING is what that value would free.
+~ marks an estimate. Readers that commit no offsets are invisible on a Kafka cluster.
+
+It changes nothing. Exit code: 0 done, 1 error, or readers may be missing; nothing is recommended then.";
+
+/// The order of the rows. Equal ones are sorted by name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum TopicsSort {
+    /// The closest to a loss first
+    Headroom,
+    /// The largest first
+    Size,
+    /// The largest saving first
+    Saving,
+    /// By name
+    Name,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum TopicsFormat {
+    /// Human-readable text
+    Table,
+    /// One JSON object with all topics and findings
+    Json,
+}
+
+/// Show size, retention, slowest reader and lowest safe retention of each topic
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct TopicsCommand {
+    /// The topics; all except internal topics when left out
+    #[arg(value_name = "TOPIC", add = topic_names())]
+    topics: Vec<String>,
+    /// The order of the rows
+    #[arg(long, value_enum, default_value = "headroom", value_name = "ORDER")]
+    sort: TopicsSort,
+    /// Output format
+    #[arg(short, long, value_enum, default_value = "table", value_name = "FORMAT")]
+    output: TopicsFormat,
+    #[command(flatten)]
+    ignored: IgnoredGroups,
+    #[command(flatten)]
+    last_read: LastReadGroups,
+    #[command(flatten)]
+    backend: BackendFlags,
+    #[command(flatten)]
+    typed: PlanWords,
+}
+
+impl TopicsCommand {
+    /// Prints them on standard output.
+    ///
+    /// # Errors
+    /// When the engine or the cluster does not answer or has no such topic, and where readers may be missing.
+    pub fn run(self) -> anyhow::Result<ExitStatus> {
+        let backend = self.backend.backend();
+        backend.announce();
+        let survey = runtime()?.block_on(async {
+            let policy = self.last_read.over(self.ignored.policy());
+            let source = SurveySource::new(backend, SurveyDepth::Full, policy)?;
+            let survey = source.survey(&self.topics).await?;
+            if survey.topics.is_empty() {
+                note(&source.without_topics());
+            }
+            anyhow::Ok(survey)
+        })?;
+        let (topics, findings) = (self.sort.sorted(&survey), survey.findings(&self.typed.0));
+        show(&match self.output {
+            TopicsFormat::Table => table::text(&topics, &findings),
+            TopicsFormat::Json => {
+                let report = TopicsReport::new(backend.to_string(), &survey, &topics, &findings);
+                text::escaped_json(&serde_json::to_string_pretty(&report)?) + "\n"
+            }
+        })?;
+        survey.problems.iter().for_each(|problem| note(problem));
+        if survey.incomplete.is_empty() {
+            return Ok(ExitStatus::Done);
+        }
+        Err(anyhow!(
+            "readers may be missing, so nothing is recommended: {}",
+            survey.incomplete.join("; ")
+        ))
+    }
+}
+
+impl TopicsSort {
+    fn sorted(self, survey: &Survey) -> Vec<&TopicSurvey> {
+        let mut topics: Vec<&TopicSurvey> = survey.topics.iter().collect();
+        match self {
+            Self::Headroom => topics.sort_by_cached_key(|topic| topic.urgency()),
+            Self::Size => topics.sort_by_cached_key(|topic| Reverse(topic.size_bytes())),
+            Self::Saving => topics.sort_by_key(|topic| Reverse(topic.saving_bytes)),
+            Self::Name => {}
+        }
+        topics
+    }
+}
+
+/// The typed flags that `tidemark plan` needs to ask the same backend about the same readers, as shell words.
+#[derive(Debug)]
+struct PlanWords(String);
+
+impl FromArgMatches for PlanWords {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let ids = [
+            "kafka",
+            "command_config",
+            "control",
+            "control_token_file",
+            "control_ca",
+            "ignore_group",
+            "commit_last_read",
+        ];
+        let mut words = Vec::new();
+        for id in ids
+            .into_iter()
+            .filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine))
+        {
+            for value in matches
+                .get_raw(id)
+                .into_iter()
+                .flatten()
+                .map(|value| value.to_string_lossy())
+            {
+                // A URL can hold a password.
+                let value = if id == "control" && value.contains('@') {
+                    "URL"
+                } else {
+                    &value
+                };
+                words.push(format!("--{} {}", id.replace('_', "-"), text::shell_word(value)));
+            }
+        }
+        Ok(Self(words.join(" ")))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl Args for PlanWords {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        command
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        command
+    }
+}

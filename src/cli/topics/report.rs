@@ -1,0 +1,99 @@
+//! The JSON of `tidemark topics`. A figure that is unknown is `null`, and `unknown` has its cause.
+use serde::Serialize;
+use tidemark_core::contract::ReaderKind;
+use tidemark_core::survey::{ReaderSurvey, Survey, TopicFinding, TopicSurvey};
+
+/// All topics and findings.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TopicsReport<'a> {
+    source: String,
+    readers_complete: bool,
+    problems: Vec<String>,
+    topics: Vec<TopicEntry<'a>>,
+    findings: &'a [TopicFinding],
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct TopicEntry<'a> {
+    name: &'a str,
+    partitions: usize,
+    replicas: usize,
+    size_bytes: Option<i64>,
+    /// -1 for no limit, as Kafka writes it.
+    retention_ms: Option<i64>,
+    retention_bytes: Option<i64>,
+    compacted: bool,
+    readers: usize,
+    slowest_reader: Option<SlowestEntry<'a>>,
+    headroom_ms: Option<i64>,
+    headroom_bytes: Option<i64>,
+    lost_records: i64,
+    lowest_safe_retention_ms: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    no_safe_value: Option<String>,
+    estimated_saving_bytes: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unknown: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct SlowestEntry<'a> {
+    kind: ReaderKind,
+    name: &'a str,
+    live: Option<bool>,
+    lag: Option<i64>,
+    behind_ms: Option<i64>,
+}
+
+impl<'a> TopicsReport<'a> {
+    /// The report on `topics` of `survey`, in their order.
+    pub fn new(
+        source: String,
+        survey: &Survey,
+        topics: &[&'a TopicSurvey],
+        findings: &'a [TopicFinding],
+    ) -> Self {
+        Self {
+            source,
+            readers_complete: survey.incomplete.is_empty(),
+            problems: survey.all_problems(),
+            topics: topics.iter().map(|topic| TopicEntry::of(topic)).collect(),
+            findings,
+        }
+    }
+}
+
+impl<'a> TopicEntry<'a> {
+    fn of(topic: &'a TopicSurvey) -> Self {
+        Self {
+            name: &topic.name,
+            partitions: topic.partitions.len(),
+            replicas: topic.replicas,
+            size_bytes: topic.size_bytes(),
+            retention_ms: topic.limits.map(|limits| limits.age_ms.unwrap_or(-1)),
+            retention_bytes: topic.limits.map(|limits| limits.size_bytes.unwrap_or(-1)),
+            compacted: topic.compacted,
+            readers: topic.counted().count(),
+            slowest_reader: topic.slowest().map(|reader| SlowestEntry {
+                kind: reader.kind,
+                name: &reader.name,
+                live: reader.live,
+                lag: reader.lag(),
+                behind_ms: reader.behind_ms(),
+            }),
+            headroom_ms: topic.headroom_ms(),
+            headroom_bytes: topic.headroom_bytes(),
+            lost_records: topic
+                .counted()
+                .map(ReaderSurvey::lost)
+                .fold(0, i64::saturating_add),
+            lowest_safe_retention_ms: topic.lowest_safe_ms.as_ref().ok().copied(),
+            no_safe_value: topic.lowest_safe_ms.as_ref().err().map(ToString::to_string),
+            estimated_saving_bytes: topic.saving_bytes,
+            unknown: topic.first_unknown(),
+        }
+    }
+}
