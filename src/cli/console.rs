@@ -1,5 +1,7 @@
-//! `tidemark console`: the console of an engine that runs elsewhere; and the flags of the console, for
-//! `tidemark run` too.
+//! `tidemark console`: the console of a Kafka cluster, or of an engine that runs elsewhere; and the flags of
+//! the console, for `tidemark run` too.
+mod kafka;
+
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -14,17 +16,22 @@ use tidemark_console::manifests::ManifestFolder;
 use tidemark_console::network::Cidr;
 use tidemark_console::serve::{ConsoleContent, ConsoleExtras, serve_with};
 use tidemark_operator::read_api::ApiRoutes;
+use tidemark_operator::source::directory::scan;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::ExitStatus;
 use super::output::{Tip, show};
-use crate::flags::shared::{EngineAddress, StopSignals, read_token, runtime};
+use crate::flags::backend::{Backend, BackendFlags};
+use crate::flags::readers::IgnoredGroups;
+use crate::flags::shared::{StopSignals, read_token, runtime};
 
 const EXAMPLES: &str = "\
 Examples:
   tidemark console                                   for an engine on this machine: http://127.0.0.1:9099
+  tidemark console --kafka localhost:9092            every topic of a Kafka cluster; changes nothing
+  tidemark console --kafka localhost:9092 --topics topics/
   tidemark console --control https://engine:9097 --control-token-file token";
 
 const DEFAULT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 9099);
@@ -229,12 +236,18 @@ impl BoundConsole {
     }
 }
 
-/// Serve the console of a running engine: segments, readers, and what a change would delete
+/// Serve the console of an engine or a Kafka cluster: topics, readers, and what a change would delete
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ConsoleCommand {
     #[command(flatten)]
-    engine: EngineAddress,
+    backend: BackendFlags,
+    /// A directory of manifests, or one file: its invalid manifests are listed, and with --kafka its
+    /// spec.readers count. Nothing is applied
+    #[arg(long, value_name = "DIR")]
+    topics: Option<PathBuf>,
+    #[command(flatten)]
+    ignored: IgnoredGroups,
     #[command(flatten)]
     console: ConsoleFlags,
 }
@@ -243,15 +256,30 @@ impl ConsoleCommand {
     /// Serves until SIGTERM or SIGINT.
     ///
     /// # Errors
-    /// When it cannot listen.
+    /// When it cannot listen, the directory cannot be read, or a Kafka cluster does not answer at the start.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
+        if let Some(topics) = &self.topics {
+            scan::list(topics).with_context(|| format!("--topics: read {}", topics.display()))?;
+        }
         runtime()?.block_on(async {
-            let control = Arc::new(self.engine.client()?);
-            let Some(console) = self.console.bind().await? else {
+            let backend = self.backend.backend();
+            let Some(mut console) = self.console.bind().await? else {
                 bail!("there is nothing to serve: choose another address with --console");
             };
-            let line = format!("console of {}: http://{}", control.url(), console.address);
-            console.serve(ConsoleContent::of(control), &line).await
+            if let Some(topics) = &self.topics {
+                console = console.with_manifests(topics);
+            }
+            let engine = match backend {
+                Backend::Engine(engine) => Arc::new(engine.client()?),
+                Backend::Kafka(kafka) => return kafka::serve(console, kafka, self.ignored.policy()).await,
+            };
+            if !self.ignored.ignored().is_empty() {
+                bail!(
+                    "--ignore-group needs --kafka; on an engine, list the group under spec.readers.ignored"
+                );
+            }
+            let line = format!("console of {}: http://{}", engine.url(), console.address);
+            console.serve(ConsoleContent::of(engine), &line).await
         })
     }
 }

@@ -29,6 +29,8 @@ pub enum PageKind {
     /// The picture and the verdict of a topic alone, for a slider that moves.
     Fragment(String),
     Readers,
+    /// A group or another reader, by name.
+    Group(String),
     Events,
 }
 
@@ -56,6 +58,9 @@ impl PageLoader<'_> {
         let (offset, limit) = (pages::first_row(address), Some(ROWS));
         Ok(match kind {
             PageKind::Topics => {
+                if let Some(cluster) = storage.survey().await? {
+                    return Ok(pages::cluster::page(&cluster, folder, address));
+                }
                 let (q, sort) = (address.get("q").to_owned(), pages::topics::order(address));
                 let list = storage
                     .overview(&TopicQuery {
@@ -65,12 +70,16 @@ impl PageLoader<'_> {
                         limit,
                     })
                     .await?;
-                pages::topics::page(&list, folder, address, storage.is_exact(), now_ms)
+                pages::topics::page(&list, folder, address, now_ms)
             }
             PageKind::Readers => {
                 let list = storage.all_readers(ReaderQuery { offset, limit }).await?;
                 pages::readers::page(&list, address, storage.is_exact())
             }
+            PageKind::Group(name) => {
+                pages::group::page(name, &storage.reader(name).await?, address, storage.is_exact())
+            }
+            PageKind::Events if !storage.records_events() => error_pages::no_events(),
             PageKind::Events => {
                 let query = EventQuery {
                     topic: Some(address.get("topic").to_owned()).filter(|topic| !topic.is_empty()),
@@ -104,7 +113,7 @@ impl PageLoader<'_> {
             .as_ref()
             .and_then(|pending| pending.verdict.readers_at_risk.first());
         let number = match self.address.get("partition") {
-            "" => Some(blocking.map_or(0, |reader| reader.partition)),
+            "" => Some(blocking.map_or(self.closest_partition(name).await?, |reader| reader.partition)),
             asked => asked.parse().ok(),
         };
         let partition = topic.partitions.iter().find(|one| Some(one.partition) == number);
@@ -121,7 +130,21 @@ impl PageLoader<'_> {
             ..EventQuery::default()
         };
         let events = self.storage.events(&query).await?.events;
-        Ok(pages::topic::page(&view, &events, sandbox.as_ref()))
+        let events = self.storage.records_events().then_some(&events[..]);
+        Ok(pages::topic::page(&view, events, self.folder, sandbox.as_ref()))
+    }
+
+    /// On a Kafka cluster, the partition on which a reader is closest to a loss; else the first.
+    async fn closest_partition(&self, name: &str) -> Result<i32, StorageError> {
+        let cluster = self.storage.survey().await?;
+        let readers = cluster
+            .iter()
+            .filter_map(|cluster| cluster.survey.topic(name))
+            .flat_map(|topic| topic.counted());
+        let positions = readers.flat_map(|reader| &reader.positions);
+        Ok(positions
+            .min_by_key(|on| (on.urgency(), on.partition))
+            .map_or(0, |on| on.partition))
     }
 
     async fn view(
@@ -157,12 +180,17 @@ impl PageLoader<'_> {
             topic,
             partition,
             is_exact: storage.is_exact(),
+            cluster: storage.survey().await?,
             segments: SegmentList::default(),
             question: question.unwrap_or_default(),
             answer,
             now_ms,
         };
         // A partition that is offline has no log end, and the page shows why.
+        let surveyed = view.surveyed().and_then(|topic| topic.partition(number));
+        if surveyed.is_some_and(|surveyed| surveyed.offsets.is_err()) {
+            view.partition.log_end = -1;
+        }
         if view.partition.log_end >= 0 {
             let mut apart: Vec<i64> = view.marks().iter().map(|(_, offset)| *offset).collect();
             if let Some(projected) = view.projected() {

@@ -148,6 +148,7 @@ fn routes(
     Router::new()
         .route("/", get(list))
         .route("/readers", get(list))
+        .route("/groups/{name}", get(group))
         .route("/events", get(list))
         .route("/topics/{topic}", get(topic))
         .route("/topics/{topic}/{partition_or_what_if}", get(topic))
@@ -278,6 +279,10 @@ async fn topic(
         false => PageKind::Topic(name, controls),
     };
     console.show(kind, address).await
+}
+
+async fn group(State(console): Served, Path(name): Path<String>, uri: Uri) -> Response {
+    console.show(PageKind::Group(name), address(&uri)).await
 }
 
 async fn reason(State(console): Served, Path(name): Path<String>, uri: Uri) -> Response {

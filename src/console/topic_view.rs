@@ -1,8 +1,12 @@
 //! What the page of a topic is made from.
+use std::sync::Arc;
+
 use tidemark_core::contract::{
     ObservedPartition, ObservedReader, ObservedTopic, PartitionVerdict, ReaderList, ReaderPosition,
     SegmentList, Verdict,
 };
+use tidemark_core::survey::TopicSurvey;
+use tidemark_operator::backend::inspect::ClusterSurvey;
 
 use super::address::PageAddress;
 use super::question::WhatIf;
@@ -17,6 +21,8 @@ pub struct TopicView {
     pub partition: ObservedPartition,
     /// Whether the storage knows its segments.
     pub is_exact: bool,
+    /// The Kafka cluster that it is on.
+    pub cluster: Option<Arc<ClusterSurvey>>,
     pub segments: SegmentList,
     /// The readers with their positions on the partition.
     pub readers: ReaderList,
@@ -28,6 +34,11 @@ pub struct TopicView {
 }
 
 impl TopicView {
+    /// The topic in the survey of its cluster.
+    pub fn surveyed(&self) -> Option<&TopicSurvey> {
+        self.cluster.as_ref()?.survey.topic(&self.topic.name)
+    }
+
     pub fn axis(&self) -> Axis {
         let asked = Axis::ALL
             .iter()

@@ -63,7 +63,8 @@ fn everything_works_by_keyboard(browser: &mut Browser) {
         ("/ x Enter", "text=No topic has “x”"),
         ("g r", "h1:text('Readers')"),
         ("j j", "tr:has-text('audit-copy'):focus-within"),
-        ("k Enter", "h1:text('orders')"),
+        ("k Enter", "h1:text('billing')"),
+        ("j Enter", "h1:text('orders')"),
     ] {
         browser.press(keys);
         browser.on("find", found);
@@ -97,6 +98,7 @@ fn every_page_is_for_everybody() {
         "/",
         "/topics/orders/what-if?retention.bytes=1Ki&at=1d",
         "/readers",
+        "/groups/billing",
         "/events",
         "/reasons/SlowReader",
     ] {

@@ -80,7 +80,7 @@ fn a_topic_of_a_cluster_is_shown_with_bounds() {
     shows("/topics/orders/what-if?retention.ms=9d", &["applies safely"]);
     let later = shows(
         "/topics/orders/what-if?retention.ms=9d&at=2d",
-        &["would be blocked", "up to "],
+        &["would be blocked", "at most "],
     );
     shows(&lowest_safe(&later), &["applies safely"]);
     assert_shows(&address, "/topics/order", 404, &["Did you mean"]);

@@ -16,5 +16,6 @@ mod pages;
 mod sandbox;
 mod scale;
 mod scene;
+mod whole_cluster;
 
 use tidemark_testkit as support;

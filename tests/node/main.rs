@@ -22,6 +22,7 @@ mod secure;
 mod slow_reader;
 mod uninstall;
 mod upgrade;
+mod without_engine;
 
 use client::Client;
 use slow_reader::HeldEdit;

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use clap::Args;
 use tidemark_console::serve::ConsoleContent;
-use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::inspect::RemoteCluster;
+use tokio_util::sync::CancellationToken;
 
+use super::storages::SelectedStorages;
 use crate::console::BoundConsole;
 use crate::{ExitStatus, output};
 
@@ -22,7 +24,7 @@ pub(super) struct LocalConsole {
 
 impl LocalConsole {
     /// Serves until SIGTERM or SIGINT.
-    pub async fn serve(self, engine: ControlClient) -> anyhow::Result<ExitStatus> {
+    pub async fn serve(self, storages: SelectedStorages) -> anyhow::Result<ExitStatus> {
         let console = BoundConsole::local(self.port.unwrap_or(0)).await?;
         let url = format!("http://{}", console.address);
         let line = format!("console: {url}");
@@ -30,7 +32,22 @@ impl LocalConsole {
             // A browser may not return until it is closed.
             std::thread::spawn(move || open(&url));
         }
-        console.serve(ConsoleContent::of(Arc::new(engine)), &line).await
+        let content = storages
+            .engine
+            .map(Arc::new)
+            .map(ConsoleContent::of)
+            .unwrap_or_default();
+        // The console does not keep them alive.
+        let mut clusters = Vec::new();
+        for (cluster, api) in storages.clusters {
+            let records_events = storages.is_leader;
+            let remote = Arc::new(RemoteCluster { api, records_events });
+            content
+                .storages
+                .insert(&cluster.qualified_name(), &remote, &CancellationToken::new());
+            clusters.push(remote);
+        }
+        console.serve(content, &line).await
     }
 }
 

@@ -3,7 +3,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use clap::Args;
-use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ListParams};
 use kube::config::Kubeconfig;
 use kube::{Client, Config};
@@ -11,6 +10,7 @@ use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::topic::Topic;
 
 use super::forward;
+use super::storages::Installation;
 use crate::kubernetes_client;
 
 /// The name under which kubectl asks for completions.
@@ -31,9 +31,12 @@ pub struct ClusterFlags {
     /// The kubeconfig file
     #[arg(long, global = true, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
-    /// The engine, where there are several: label app.kubernetes.io/instance of its pod
+    /// The engine or operator, where there are several: label app.kubernetes.io/instance of its pods
     #[arg(long, global = true, value_name = "NAME")]
     engine: Option<String>,
+    /// Only the topics of this KafkaCluster
+    #[arg(long, global = true, value_name = "[NS/]NAME")]
+    kafka_cluster: Option<String>,
     /// A file with the bearer token of the read-only API, if it asks for one
     #[arg(
         long,
@@ -102,14 +105,34 @@ impl ClusterFlags {
             .items)
     }
 
-    /// A client for the read-only API of the engine, for as long as this process runs, and its pod.
-    pub(super) async fn engine(&self) -> anyhow::Result<(ControlClient, Pod)> {
+    /// The read-only API of an installation, for as long as this process runs: of the pod that leads, else of the
+    /// first that answers.
+    pub(super) async fn installation(&self) -> anyhow::Result<Installation> {
         if self.all_namespaces {
             bail!("-A is for `kubectl tidemark status`; an engine answers for all of its topics");
         }
         let config = self.config().await?;
-        let (address, pod) = forward::to_engine(&config, self.engine.as_deref()).await?;
-        let client = ControlClient::new(&format!("http://{address}/api"), self.token_file.clone())?;
-        Ok((client, pod))
+        let client = Client::try_from(config.clone()).context("create a Kubernetes client")?;
+        let pods = forward::find(&client, &config.default_namespace, self.engine.as_deref()).await?;
+        let is_alone = pods.len() == 1;
+        let (mut standby, mut silent) = (None, None);
+        for pod in pods {
+            let address = forward::to_pod(&client, &pod).await?;
+            let installation = Installation {
+                pod,
+                api: ControlClient::new(&format!("http://{address}/api"), self.token_file.clone())?,
+                token_file: self.token_file.clone(),
+                only_cluster: self.kafka_cluster.clone(),
+            };
+            if is_alone {
+                return Ok(installation);
+            }
+            match installation.index().await {
+                Ok(Some(index)) if index.leader => return Ok(installation),
+                Ok(_) => standby = standby.or(Some(installation)),
+                Err(_) => silent = silent.or(Some(installation)),
+            }
+        }
+        standby.or(silent).context("find a pod of the operator")
     }
 }

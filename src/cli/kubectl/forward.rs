@@ -1,26 +1,25 @@
-//! A port of this machine that leads to the read-only API of an engine's pod.
+//! A port of this machine that leads to the read-only API of an operator's pod.
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use anyhow::{Context, bail};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ListParams};
-use kube::{Client, Config, ResourceExt as _};
+use kube::{Client, ResourceExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 /// The port of the read-only API, on the loopback address of the pod.
 const PORT: u16 = 9096;
-/// The pods of engines.
-const ENGINES: &str = "app.kubernetes.io/name=tidemark,app.kubernetes.io/component=engine";
+/// The pods of engines, and of operators without one.
+const PODS: &str = "app.kubernetes.io/name=tidemark,app.kubernetes.io/component in (engine,operator)";
 
 /// Forwards a free port until the process ends.
 ///
 /// # Errors
-/// No engine of this name is found, or more than one.
-pub(super) async fn to_engine(config: &Config, name: Option<&str>) -> anyhow::Result<(SocketAddr, Pod)> {
-    let client = Client::try_from(config.clone()).context("create a Kubernetes client")?;
-    let pod = find(&client, &config.default_namespace, name).await?;
-    let (namespace, name) = (pod.namespace().unwrap_or_default(), pod.name_any());
-    let pods: Api<Pod> = Api::namespaced(client, &namespace);
+/// There is no free port.
+pub(super) async fn to_pod(client: &Client, pod: &Pod) -> anyhow::Result<SocketAddr> {
+    let name = pod.name_any();
+    let pods: Api<Pod> = Api::namespaced(client.clone(), &pod.namespace().unwrap_or_default());
     let listener = TcpListener::bind("127.0.0.1:0")
         .await
         .context("listen on a free port")?;
@@ -35,7 +34,7 @@ pub(super) async fn to_engine(config: &Config, name: Option<&str>) -> anyhow::Re
             });
         }
     });
-    Ok((address, pod))
+    Ok(address)
 }
 
 async fn forward(pods: &Api<Pod>, name: &str, mut stream: TcpStream) -> anyhow::Result<()> {
@@ -54,11 +53,11 @@ async fn forward(pods: &Api<Pod>, name: &str, mut stream: TcpStream) -> anyhow::
     Ok(())
 }
 
-/// The one engine in the namespace, else in the whole cluster.
-async fn find(client: &Client, namespace: &str, name: Option<&str>) -> anyhow::Result<Pod> {
+/// The pods of the one installation in the namespace, else in the whole cluster.
+pub(super) async fn find(client: &Client, namespace: &str, name: Option<&str>) -> anyhow::Result<Vec<Pod>> {
     let labels = match name {
-        Some(name) => format!("{ENGINES},app.kubernetes.io/instance={name}"),
-        None => ENGINES.to_owned(),
+        Some(name) => format!("{PODS},app.kubernetes.io/instance={name}"),
+        None => PODS.to_owned(),
     };
     let list = ListParams::default().labels(&labels);
     let own: Api<Pod> = Api::namespaced(client.clone(), namespace);
@@ -76,16 +75,23 @@ async fn find(client: &Client, namespace: &str, name: Option<&str>) -> anyhow::R
         let index = pod.labels().get("apps.kubernetes.io/pod-index");
         index.is_none_or(|index| index == "0")
     });
-    if found.len() > 1 {
-        let names: Vec<String> = found.iter().map(described).collect();
+    let installations: BTreeSet<String> = found.iter().map(described).collect();
+    if installations.len() > 1 {
+        let names: Vec<String> = installations.into_iter().collect();
         bail!(
             "there are several engines: {}; name one with --engine, or its namespace with -n",
             names.join(", ")
         );
     }
-    found
-        .pop()
-        .context("there is no engine of Tidemark in this cluster")
+    if found.is_empty() {
+        bail!("there is no engine of Tidemark in this cluster, and no operator without one");
+    }
+    // Those that run first.
+    found.sort_by_key(|pod| {
+        let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
+        phase != Some("Running") || pod.metadata.deletion_timestamp.is_some()
+    });
+    Ok(found)
 }
 
 fn described(pod: &Pod) -> String {

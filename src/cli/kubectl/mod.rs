@@ -1,7 +1,7 @@
 //! `kubectl tidemark`: the same binary under the name `kubectl-tidemark`.
 //!
-//! `status` reads Topics from the API server. Everything else asks the engine: through the read-only API of
-//! its pod, over a port that is forwarded as `kubectl port-forward` does.
+//! `status` reads Topics from the API server. Everything else asks the engine and the KafkaClusters: through the
+//! read-only API of the operator's pod, over a port that is forwarded as `kubectl port-forward` does.
 use std::ffi::OsString;
 use std::path::Path;
 
@@ -10,18 +10,21 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 use super::events::EventsView;
 use super::explain::Explain;
 use super::plan::PlanView;
-use super::readers::{self, ReadersView};
+use super::readers::ReadersView;
 use super::status::StatusView;
-use super::{ExitStatus, VERSION};
+use super::{ExitStatus, VERSION, output};
 use crate::flags::shared;
 use crate::flags::shared::runtime;
 
 mod console;
 pub(crate) mod flags;
 mod forward;
+mod plan;
+mod storages;
 
 use flags::COMPLETER;
 pub use flags::{ClusterFlags, completed_cluster};
+use storages::SelectedStorages;
 
 /// The name under which kubectl finds the plugin.
 const PLUGIN: &str = "kubectl-tidemark";
@@ -64,7 +67,7 @@ enum PluginCommand {
     /// Show what happened to topics: changes, blocked changes, losses
     #[command(after_help = "Example:\n  kubectl tidemark events orders --watch")]
     Events(EventsView),
-    /// Open the console of the engine in a browser, through a forwarded port
+    /// Open the console in a browser, through a forwarded port
     #[command(after_help = "Example:\n  kubectl tidemark console -n tidemark")]
     Console(console::LocalConsole),
 }
@@ -92,7 +95,7 @@ fn complete(arguments: &[OsString]) -> anyhow::Result<ExitStatus> {
     let lines = found
         .iter()
         .map(|candidate| format!("{}\n", candidate.get_value().to_string_lossy()));
-    super::output::show(&(lines.collect::<String>() + NO_FILES))?;
+    output::show(&(lines.collect::<String>() + NO_FILES))?;
     Ok(ExitStatus::Done)
 }
 
@@ -109,26 +112,47 @@ impl Plugin {
                 Ok(ExitStatus::Done)
             }
             PluginCommand::Readers(view) => runtime()?.block_on(async {
-                let (client, _) = cluster.engine().await?;
-                view.show(async || readers::engine::poll(&client, &view.topics).await)
+                let installation = cluster.installation().await?;
+                view.show(async || crate::readers::engine::poll(&installation.api, &view.topics).await)
                     .await
             }),
-            PluginCommand::Events(view) => runtime()?.block_on(async {
-                let (client, _) = cluster.engine().await?;
-                view.show(&client).await
-            }),
+            PluginCommand::Events(view) => runtime()?
+                .block_on(async { events(&view, &cluster.installation().await?.storages().await?).await }),
             PluginCommand::Console(console) => runtime()?.block_on(async {
-                let (client, _) = cluster.engine().await?;
-                console.serve(client).await
+                console
+                    .serve(cluster.installation().await?.storages().await?)
+                    .await
             }),
             PluginCommand::Plan(mut view) => runtime()?.block_on(async {
-                let (client, pod) = cluster.engine().await?;
+                let installation = cluster.installation().await?;
                 if view.selector.is_none() {
-                    view.selector = Some(forward::selector(&pod).parse()?);
+                    view.selector = Some(forward::selector(&installation.pod).parse()?);
                 }
-                view.ask(&client, &cluster.config().await?.default_namespace)
+                let (storages, config) = (installation.storages().await?, cluster.config().await?);
+                view.ask_planner(&storages, &storages.described(), &config.default_namespace)
                     .await
             }),
         }
     }
+}
+
+/// The history of each storage as one block, then their new events as they come.
+async fn events(view: &EventsView, storages: &SelectedStorages) -> anyhow::Result<ExitStatus> {
+    let mut sources: Vec<_> = storages.engine.iter().collect();
+    for (cluster, api) in &storages.clusters {
+        let problem = match &cluster.problem {
+            Some(problem) => problem,
+            None if !storages.is_leader => "no pod of the operator leads",
+            None => {
+                sources.push(api);
+                continue;
+            }
+        };
+        output::note(&format!(
+            "the events of KafkaCluster {} are unknown: {problem}",
+            cluster.qualified_name()
+        ));
+    }
+    futures::future::try_join_all(sources.into_iter().map(|api| view.show(api))).await?;
+    Ok(ExitStatus::Done)
 }

@@ -119,8 +119,9 @@ document.addEventListener("click", async ({ target: button }) => {
 });
 
 function moveRow(by) {
-  const links = [...document.querySelectorAll("main tbody a")];
-  links[Math.max(links.indexOf(document.activeElement) + by, 0)]?.focus();
+  const links = [...document.querySelectorAll("main tbody tr")].flatMap((row) => row.querySelector("a") ?? []);
+  const here = document.activeElement.closest("tr")?.querySelector("a");
+  links[Math.max(links.indexOf(here) + by, 0)]?.focus();
 }
 
 const keys = {

@@ -39,6 +39,28 @@ pub fn no_topic(topic: &str, similar: &TopicOverviews, address: &PageAddress) ->
     )
 }
 
+/// No topic has a reader of this name, as far as that is known.
+pub fn no_reader(name: &str, incomplete: &[String], address: &PageAddress) -> Page {
+    let text =
+        html! { (figures::incomplete(incomplete)) p { a href=(address.page("/readers")) { "All readers" } } };
+    instead(
+        StatusCode::NOT_FOUND,
+        &format!("No reader {name} is known"),
+        &text,
+    )
+}
+
+/// In the place of the events of a process that only reads.
+pub fn no_events() -> Page {
+    let text = html! {
+        p {
+            "This process only reads the cluster, and records nothing. " code { "tidemark run --kafka" }
+            " keeps events, and so does the operator that leads; " code { "kubectl get events" } " has those of Topics."
+        }
+    };
+    instead(StatusCode::OK, "Events", &text)
+}
+
 /// The topic does not have the partition that the address names.
 pub fn no_partition(topic: &ObservedTopic, address: &PageAddress) -> Page {
     let text = html! {

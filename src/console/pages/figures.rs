@@ -7,6 +7,7 @@ use tidemark_core::reason::{Progress, Reason};
 pub use tidemark_core::telemetry::text::name;
 use tidemark_core::telemetry::text::{escaped, truncated};
 use tidemark_core::{keys, units};
+use tidemark_operator::backend::engine::segment;
 use tidemark_operator::backend::storage_view;
 use tidemark_operator::resource::conditions::READY;
 
@@ -74,6 +75,32 @@ pub fn headroom(ms: Option<i64>, bytes: Option<i64>, is_exact: bool) -> String {
 /// An offset or a count that may be unknown.
 pub fn count(value: Option<i64>) -> String {
     value.map_or_else(|| "unknown".to_owned(), |value| value.to_string())
+}
+
+/// A size that may be unknown.
+pub fn size(bytes: Option<i64>) -> String {
+    bytes.map_or_else(|| "unknown".to_owned(), units::about_bytes)
+}
+
+/// A figure in large, in a `dl.tiles`.
+pub fn tile(label: &str, figure: &Markup, detail: &Markup) -> Markup {
+    html! { div { dt { (label) } dd { strong { (figure) } small { (detail) } } } }
+}
+
+/// The share of `retention.ms` that a reader has left.
+pub fn gauge(headroom_ms: Option<i64>, retention_ms: Option<i64>) -> Markup {
+    html! {
+        @if let (Some(left), Some(all @ 1..)) = (headroom_ms, retention_ms) {
+            svg.gauge.low[left < all / 5] aria-hidden="true" {
+                rect width={ ((left.saturating_mul(100) / all).clamp(3, 100)) "%" } height="100%" {}
+            }
+        }
+    }
+}
+
+/// The name of a reader, as a link to its page.
+pub fn reader_link(reader: &str, address: &PageAddress) -> Markup {
+    html! { a href=(address.page(&format!("/groups/{}", segment(reader)))) { (name(reader)) } }
 }
 
 /// One of several links, of which some are chosen.

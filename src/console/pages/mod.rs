@@ -1,8 +1,11 @@
 //! The pages. Each is a function from observations to HTML.
+pub mod cluster;
 pub mod error_pages;
 pub mod events;
 mod figures;
+pub mod group;
 mod manifests;
+mod partitions;
 mod picture;
 pub mod readers;
 pub mod reason;
@@ -141,6 +144,8 @@ fn header(frame: &PageFrame) -> Markup {
     let address = &frame.address;
     let here = if address.path().starts_with("/topics/") {
         "/"
+    } else if address.path().starts_with("/groups/") {
+        "/readers"
     } else {
         address.path()
     };
@@ -187,16 +192,32 @@ fn storages(frame: &PageFrame) -> Markup {
 
 /// The number of rows before the page of a list that an address names.
 pub fn first_row(address: &PageAddress) -> usize {
-    address.number::<usize>("page").unwrap_or(0).saturating_mul(ROWS)
+    first_row_of(address, "page")
+}
+
+/// The same for the list whose page is in this parameter.
+fn first_row_of(address: &PageAddress, parameter: &str) -> usize {
+    address
+        .number::<usize>(parameter)
+        .unwrap_or(0)
+        .saturating_mul(ROWS)
 }
 
 /// Links to the previous and the next page of a list with `total` rows.
 fn pager(total: usize, address: &PageAddress) -> Markup {
-    let (pages, number) = (total.div_ceil(ROWS).max(1), first_row(address) / ROWS);
-    let link = |page: usize| address.with("page", &page.to_string());
+    pager_of(total, address, "page")
+}
+
+fn pager_of(total: usize, address: &PageAddress, parameter: &str) -> Markup {
+    let (pages, number) = (
+        total.div_ceil(ROWS).max(1),
+        first_row_of(address, parameter) / ROWS,
+    );
+    let list = if parameter == "page" { "list" } else { parameter };
+    let link = |page: usize| address.with(parameter, &page.to_string());
     html! {
         @if pages > 1 || number > 0 {
-            nav.pager aria-label="Pages of the list" {
+            nav.pager aria-label={ "Pages of the " (list) } {
                 @if number > 0 { a rel="prev" href=(link(number.min(pages) - 1)) { "Previous" } }
                 span { "Page " (number + 1) " of " (pages) }
                 @if number + 1 < pages { a rel="next" href=(link(number + 1)) { "Next" } }

@@ -280,6 +280,10 @@ fn expiry(segment: &ObservedSegment) -> Markup {
 
 fn facts(view: &TopicView) -> Markup {
     let partition = &view.partition;
+    let surveyed = view
+        .surveyed()
+        .and_then(|topic| topic.partition(partition.partition));
+    let size_bytes = surveyed.map_or(Some(partition.size_bytes), |surveyed| surveyed.size_bytes);
     let fact = |label: &str, metric: &str, value: String| {
         html! { div { dt { abbr title=(metric) { (label) } } dd { (value) } } }
     };
@@ -287,7 +291,7 @@ fn facts(view: &TopicView) -> Markup {
         dl.facts {
             (fact("Log start", "tidemark_log_start_offset", partition.log_start.to_string()))
             (fact("High watermark", "tidemark_high_watermark", partition.high_watermark.to_string()))
-            (fact("Size", "tidemark_log_size_bytes", units::about_bytes(partition.size_bytes)))
+            (fact("Size", "tidemark_log_size_bytes", figures::size(size_bytes)))
             @if let Some(oldest) = view.segments.segments.first() {
                 (fact("Segments", "tidemark_log_segments", partition.segments.to_string()))
                 div { dt { "Oldest segment expires" } dd { (expiry(oldest)) } }

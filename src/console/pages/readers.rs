@@ -25,18 +25,20 @@ pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Pa
                     } }
                     tbody { @for reader in &list.readers {
                         tr {
-                            (name(&reader.name, reader.at_risk, reader.already_lost))
+                            (name(&reader.name, reader.at_risk, reader.already_lost, reader.unknown.as_deref(), address))
                             td.name {
                                 a href=(address.topic(&reader.topic, Some(&reader.partition))) {
                                     (figures::name(&reader.topic))
                                 }
                             }
                             @if reader.position.is_none() {
-                                td.number colspan="3" { "position unknown" }
+                                td.number colspan="3" { @if reader.unknown.is_some() { "unknown" } @else { "position unknown" } }
                             } @else {
-                                td.number { (reader.lag) }
+                                td.number { @if reader.unknown.is_some() { "≥ " } (reader.lag) }
                                 td.number {
-                                    (figures::headroom(reader.headroom_ms, reader.headroom_bytes, is_exact))
+                                    @if reader.unknown.is_some() { "unknown" }
+                                    @else if !is_exact && reader.lag == 0 { span.quiet { "–" } }
+                                    @else { (figures::headroom(reader.headroom_ms, reader.headroom_bytes, is_exact)) }
                                 }
                                 td.number { (reader.partition) }
                             }
@@ -51,12 +53,13 @@ pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Pa
     Page::new(StatusCode::OK, "Readers", content).following("")
 }
 
-fn name(name: &str, is_at_risk: bool, lost: i64) -> Markup {
+fn name(name: &str, is_at_risk: bool, lost: i64, unknown: Option<&str>, address: &PageAddress) -> Markup {
     html! {
         th.name scope="row" {
-            (figures::name(name))
+            (figures::reader_link(name, address))
             @if is_at_risk { " " (Tone::Bad.mark("at risk")) }
             @if lost > 0 { " " (Tone::Bad.mark(&format!("lost {}", figures::plural(lost, "record")))) }
+            @if let Some(cause) = unknown { small { (figures::sentence(cause)) } }
         }
     }
 }
@@ -88,25 +91,58 @@ pub fn section(view: &TopicView) -> Markup {
     }
 }
 
+/// `ignored: WHY`, for a reader that does not count.
+pub(super) fn ignored(reader: &ObservedReader) -> Option<String> {
+    let why = reader.ignored.as_ref()?;
+    Some(if why.is_empty() {
+        "ignored".to_owned()
+    } else {
+        format!("ignored: {why}")
+    })
+}
+
+/// Of a group. A Kafka cluster is asked only whether it has members.
+pub(super) fn group_state(reader: &ObservedReader, is_exact: bool) -> Option<String> {
+    Some(match reader.state.as_deref()? {
+        state if is_exact => format!("{state}, {}", figures::plural(reader.members, "member")),
+        "Empty" => "no members".to_owned(),
+        _ => "live".to_owned(),
+    })
+}
+
+/// A cause hides the headroom, unless that is counted from the log start. A Kafka cluster gives a hidden one as 0.
+pub(super) fn is_headroom_unknown(on: &ReaderPosition) -> bool {
+    let is_from_log_start = on.position.is_none() && on.behind_ms.is_some();
+    match on.headroom_ms {
+        None => on.position.is_none() || on.unknown.is_some(),
+        Some(0) => on.unknown.is_some() && !is_from_log_start,
+        Some(_) => false,
+    }
+}
+
+/// The cells for position, lag, age of the next record and headroom.
+pub(super) fn figures(on: &ReaderPosition, is_exact: bool) -> Markup {
+    html! {
+        td.number { (figures::count(on.position)) }
+        td.number { (figures::count(on.lag)) }
+        td.number { @if let Some(behind) = on.behind_ms { (units::about_duration_ms(behind)) } }
+        td.number {
+            @if is_headroom_unknown(on) { "unknown" }
+            @else if !is_exact && on.lag == Some(0) { span.quiet { "–" } }
+            @else { (figures::headroom(on.headroom_ms, on.headroom_bytes, is_exact)) }
+        }
+    }
+}
+
 fn row(view: &TopicView, reader: &ObservedReader, on: &ReaderPosition) -> Markup {
-    let state = match (&reader.ignored, &reader.state) {
-        (Some(why), _) if why.is_empty() => "ignored".to_owned(),
-        (Some(why), _) => format!("ignored: {why}"),
-        (None, Some(state)) => format!("{state}, {}", figures::plural(reader.members, "member")),
-        (None, None) => reader.kind.noun().to_owned(),
-    };
+    let state = ignored(reader).or_else(|| group_state(reader, view.is_exact));
+    let state = state.unwrap_or_else(|| reader.kind.noun().to_owned());
     html! {
         tr {
-            (name(&reader.name, reader.at_risk, on.already_lost))
-            td.number { (figures::count(on.position)) }
-            td.number { (figures::count(on.lag)) }
-            td.number { @if let Some(behind) = on.behind_ms { (units::about_duration_ms(behind)) } }
-            td.number {
-                @if on.position.is_none() { "unknown" }
-                @else { (figures::headroom(on.headroom_ms, on.headroom_bytes, view.is_exact)) }
-            }
+            (name(&reader.name, reader.at_risk, on.already_lost, on.unknown.as_deref(), &view.address))
+            (figures(on, view.is_exact))
             td {
-                @match on.headroom_ms {
+                @match on.headroom_ms.filter(|_| !is_headroom_unknown(on)) {
                     Some(0) if view.is_exact => "at the next pass",
                     Some(ms) => {
                         @if !view.is_exact { "not before " }

@@ -2,31 +2,43 @@
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{EngineEvent, ObservedTopic, ValueSource};
+use tidemark_core::keys;
+use tidemark_operator::preview;
+use tidemark_operator::resource::desired;
+use tidemark_operator::resource::topic::Topic;
 
 use super::figures::{self, MOMENT, Tone};
-use super::{Page, events, picture, readers, topics, what_if};
+use super::{Page, cluster, events, partitions, picture, readers, topics, what_if};
+use crate::manifests::FolderReading;
 use crate::topic_view::TopicView;
 
 /// Settings that are shown also where they have their default.
 const ALWAYS_SHOWN: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
 
 /// The page; `sandbox` are the controls under the picture.
-pub fn page(view: &TopicView, history: &[EngineEvent], sandbox: Option<&Markup>) -> Page {
+pub fn page(
+    view: &TopicView,
+    history: Option<&[EngineEvent]>,
+    folder: Option<&FolderReading>,
+    sandbox: Option<&Markup>,
+) -> Page {
     let name = &view.topic.name;
     let content = html! {
-        (heading(view))
+        (heading(view, folder.and_then(|folder| folder.topics.get(name))))
+        @if let Some(survey) = view.surveyed() { (cluster::tiles(survey, &view.address)) }
         (picture::section(view))
         @if let Some(controls) = sandbox { (controls) }
         (what_if::section(view))
         (readers::section(view))
+        @if let Some(survey) = view.surveyed() { (partitions::section(view, survey)) }
         div #configuration .columns { (settings(view)) @if view.is_exact { (access(&view.topic)) } }
-        section #events .card {
+        @if let Some(history) = history { section #events .card {
             div.row.spread {
                 h2 { "Events" }
                 a href=(view.address.page("/events").with("topic", name)) { "All events of this topic" }
             }
             (events::table(history, None))
-        }
+        } }
     };
     Page::new(StatusCode::OK, name, content).following(name)
 }
@@ -36,16 +48,26 @@ pub fn fragment(view: &TopicView) -> Markup {
     html! { (picture::section(view)) (what_if::section(view)) }
 }
 
-fn heading(view: &TopicView) -> Markup {
+fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
     let topic = &view.topic;
     let (tone, reason, message) = figures::ready(topic);
     // The link replaces the advice for the command line.
     let message = message
         .rsplit_once(" What to do: ")
         .map_or(&*message, |(message, _)| message);
+    // Nothing is applied to such a topic, so it has no condition.
+    let is_only_observed = !view.is_exact && topic.owner.is_none();
+    let is_watched = view
+        .cluster
+        .as_ref()
+        .is_some_and(|cluster| cluster.declared.contains_key(&topic.name));
     html! {
         div #state {
-            div.row { h1 { (figures::name(&topic.name)) } (tone.mark(reason.as_str())) }
+            div.row {
+                h1 { (figures::name(&topic.name)) }
+                @if !is_only_observed { (tone.mark(reason.as_str())) }
+                @else if manifest.is_some() || is_watched { span.mark.plain { "declared" } }
+            }
             p.note {
                 (figures::plural(topic.partition_count(), "partition"))
                 " · retention " (topics::limits(topic)) " · "
@@ -53,10 +75,16 @@ fn heading(view: &TopicView) -> Markup {
                     Some(owner) => {
                         "Topic " (figures::name(&owner.namespace)) "/" (figures::name(&owner.name))
                     },
+                    None if is_only_observed => @match manifest {
+                        Some((file, _)) => code { (figures::name(file)) },
+                        None if is_watched => "declared by a KafkaTopic",
+                        None => { "not declared; " code { "tidemark import" } " writes its manifest" },
+                    },
                     None => "no Topic resource, so changes by Kafka clients are not guarded",
                 }
             }
-            @if tone != Tone::Good {
+            @if let Some((_, manifest)) = manifest.filter(|_| is_only_observed) { (not_in_effect(view, manifest)) }
+            @if tone != Tone::Good && !is_only_observed {
                 p class={ "banner " (tone.class()) } {
                     @if let Some(pending) = &topic.pending {
                         strong { "Pending since " (figures::time(pending.since_ms, MOMENT)) " UTC. " }
@@ -64,6 +92,37 @@ fn heading(view: &TopicView) -> Markup {
                     (figures::sentence_about(&topic.name, message)) " "
                     a href=(view.address.page(&format!("/reasons/{reason}"))) { "Explain" }
                 }
+            }
+        }
+    }
+}
+
+/// The limits of a manifest that nothing has applied, with a link to their verdict.
+fn not_in_effect(view: &TopicView, manifest: &Topic) -> Markup {
+    let desired = desired::checked(manifest, preview::owner(manifest)).unwrap_or_default();
+    let mut link = view.address.topic(&view.topic.name, Some(&"what-if"));
+    let mut differences = Vec::new();
+    for key in ["retention.ms", "retention.bytes"] {
+        let effective = view
+            .topic
+            .in_force
+            .config
+            .get(key)
+            .map(|effective| &effective.value);
+        if let Some(declared) = desired
+            .config
+            .get(key)
+            .filter(|declared| Some(*declared) != effective)
+        {
+            link = link.with(key, &keys::shown(key, declared));
+            differences.push(format!("{key} {}", figures::setting(key, declared)));
+        }
+    }
+    html! {
+        @if !differences.is_empty() {
+            p.banner.partly {
+                "The manifest declares " (differences.join(" and ")) ", which is not in effect. "
+                a href=(link) { "Check it" }
             }
         }
     }
@@ -78,10 +137,11 @@ fn settings(view: &TopicView) -> Markup {
     let mut config = in_force.config.clone();
     config.extend(own.into_iter().flat_map(|own| own.config.clone()));
     config.retain(|key, value| value.source != ValueSource::Default || ALWAYS_SHOWN.contains(&key.as_str()));
-    let source = |source| match source {
+    let source = |key: &str, source| match source {
+        _ if view.topic.unmanaged.contains_key(key) => "set on the topic",
         ValueSource::Default => "Kafka's default",
         ValueSource::EngineDefault if view.is_exact => "default of the engine",
-        ValueSource::EngineDefault => "set on the cluster",
+        ValueSource::EngineDefault => "default of the brokers",
         ValueSource::Topic => "topic",
         ValueSource::Partition => "this partition",
     };
@@ -93,7 +153,7 @@ fn settings(view: &TopicView) -> Markup {
                 tbody { @for (key, value) in &config {
                     tr {
                         th scope="row" { code { (figures::name(key)) } }
-                        td { (figures::setting(key, &value.value)) } td.quiet { (source(value.source)) }
+                        td { (figures::setting(key, &value.value)) } td.quiet { (source(key, value.source)) }
                     }
                 } }
             } }

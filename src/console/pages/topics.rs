@@ -1,4 +1,4 @@
-//! All topics, by default those whose readers have least headroom first.
+//! All topics of an engine, by default those whose readers have least headroom first.
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOverviews};
@@ -29,7 +29,6 @@ pub fn page(
     list: &TopicOverviews,
     folder: Option<&FolderReading>,
     address: &PageAddress,
-    is_exact: bool,
     now_ms: i64,
 ) -> Page {
     let content = html! {
@@ -37,7 +36,7 @@ pub fn page(
             div { h1 { "Topics" } (totals(list, now_ms)) }
             nav.choice aria-label="Order" {
                 span { "Sort by" }
-                @for (sort, word) in ORDERS.iter().filter(|(sort, _)| is_exact || *sort != TopicOrder::Size) {
+                @for (sort, word) in ORDERS.iter() {
                     @let link = address.with("sort", word).with("page", "");
                     (figures::choice(&link, word, *sort == order(address)))
                 }
@@ -58,7 +57,7 @@ pub fn page(
                         (column("Headroom", "tidemark_reader_headroom_seconds"))
                     } }
                     tbody {
-                        @for topic in &list.topics { (row(topic, address, is_exact)) }
+                        @for topic in &list.topics { (row(topic, address)) }
                         @for (name, why) in &list.unavailable {
                             tr {
                                 th.name scope="row" { (figures::name(name)) }
@@ -70,7 +69,6 @@ pub fn page(
             }
         }
         (pager(list.matching, address))
-        @if !is_exact { (figures::bounds_note()) }
     };
     Page::new(StatusCode::OK, "Topics", content).following("")
 }
@@ -90,7 +88,7 @@ fn totals(list: &TopicOverviews, now_ms: i64) -> Markup {
     }
 }
 
-fn row(overview: &TopicOverview, address: &PageAddress, is_exact: bool) -> Markup {
+fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
     let topic = &overview.topic;
     let (tone, reason, _) = figures::ready(topic);
     let partition = topic
@@ -110,22 +108,20 @@ fn row(overview: &TopicOverview, address: &PageAddress, is_exact: bool) -> Marku
             }
             td { (tone.mark(reason.as_str())) }
             td { (limits(topic)) }
-            td { @if is_exact { (strip(overview)) } @else { span.quiet { "not known" } } }
+            td { (strip(overview)) }
             td.number { (units::about_bytes(overview.size_bytes)) }
             td.name {
                 @match &topic.readers.slowest {
-                    Some(slowest) => { (figures::name(&slowest.name)) small { "lag " (slowest.lag) } },
+                    Some(slowest) => { (figures::reader_link(&slowest.name, address)) small { "lag " (slowest.lag) } },
+                    None if overview.position.is_none() && topic.readers.checked > 0 => "position unknown",
                     None if overview.position.is_none() => span.quiet { "none known" },
                     None => span.quiet { "no lag" },
                 }
             }
             td.number {
-                (figures::headroom(headroom_ms, overview.headroom_bytes, is_exact))
-                @if let (Some(left), Some(all @ 1..)) = (headroom_ms, retention_ms) {
-                    svg.gauge.low[left < all / 5] aria-hidden="true" {
-                        rect width={ ((left.saturating_mul(100) / all).clamp(3, 100)) "%" } height="100%" {}
-                    }
-                }
+                @if overview.position.is_none() && topic.readers.checked > 0 { "unknown" }
+                @else { (figures::headroom(headroom_ms, overview.headroom_bytes, true)) }
+                (figures::gauge(headroom_ms, retention_ms))
             }
         }
     }

@@ -56,13 +56,13 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
             p.note {
                 @if verdict.more_readers_at_risk > 0 { "at least " }
                 (at_risk.len()) " of " (plural(verdict.readers_checked, "reader")) " at risk"
-                @if freed > 0 { " · frees " (units::about_bytes(freed)) }
+                @if freed > 0 { " · frees " @if !view.is_exact { "about " } (units::about_bytes(freed)) }
                 @if let Some(projected) = view.projected() {
                     @let start = projected.would_be_start;
-                    " · partition " (projected.partition) ": log start " (projected.log_start) " → " (start)
+                    " · partition " (projected.partition) ": log start " (projected.log_start) " → " (projected.shown_start())
                     @let gone = view.segments.segments.iter().filter(|segment| segment.base_offset < start);
                     @let gone: usize = gone.map(|segment| segment.count).sum();
-                    @if projected.exact { ", " (plural(gone, "segment")) " deleted" } @else { " at most" }
+                    @if projected.exact { ", " (plural(gone, "segment")) " deleted" }
                 }
             }
             @if view.question.later_ms > 0 { (by_then(view)) }
@@ -162,7 +162,7 @@ fn readers_at_risk(view: &TopicView, verdict: &Verdict) -> Markup {
                     }
                     td.number { (reader.partition) }
                     td.number { (figures::count(reader.position)) }
-                    td.number { @if !view.is_exact { "up to " } (plural(reader.records_at_risk, "record")) }
+                    td.number { (plural(reader.shown_records(), "record")) }
                     td.number {
                         @if let Some(behind) = reader.behind_ms { (units::about_duration_ms(behind)) }
                     }

@@ -6,13 +6,16 @@ use std::sync::{Arc, Weak};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use parking_lot::Mutex;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{
-    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, PlanQuery, PositionQuery, Problem,
-    ProblemCode, ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOrder,
-    TopicOverviews, TopicQuery, Verdict,
+    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedReader, ObservedTopic, Owner, PlanQuery,
+    PositionQuery, Problem, ProblemCode, ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery,
+    TopicList, TopicOrder, TopicOverviews, TopicQuery, Verdict,
 };
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+use tidemark_core::survey::Survey;
 use tokio_util::sync::CancellationToken;
 
 use super::engine::{ControlClient, segment};
@@ -20,6 +23,41 @@ use super::storage::{Storage, StorageError};
 
 /// The answer to a call of [`InspectStorage`].
 pub type Inspected<'a, T> = BoxFuture<'a, Result<T, StorageError>>;
+
+/// A Kafka cluster at one moment, with what Topics declare on it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ClusterSurvey {
+    pub cluster_id: String,
+    pub brokers: usize,
+    pub survey: Survey,
+    /// By topic.
+    pub declared: BTreeMap<String, TopicDeclaration>,
+}
+
+/// The resource that declares a topic.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TopicDeclaration {
+    /// Its Topic; `None` where another operator applies it, and it is only watched.
+    pub owner: Option<Owner>,
+    /// Why a change is not in force, and the settings that it asks for.
+    pub pending: Option<(Reason, Overrides)>,
+}
+
+/// One reader on the topics that it reads.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ReaderTopics {
+    /// Each with the reader's positions, least headroom first; at most [`MAX_READER_TOPICS`].
+    pub topics: Vec<(String, ObservedReader)>,
+    /// How many more there are.
+    pub omitted: usize,
+    /// Why a topic or a figure may be missing.
+    pub incomplete: Vec<String>,
+}
+
+/// The topics that are listed of one reader.
+pub const MAX_READER_TOPICS: usize = 50;
 
 /// The reading half of [`Storage`], with lists of topics, readers, segments and events.
 pub trait InspectStorage: Debug + Send + Sync + 'static {
@@ -81,6 +119,43 @@ pub trait InspectStorage: Debug + Send + Sync + 'static {
         })
     }
 
+    /// Sizes, readers and lowest safe values of all topics; only a Kafka cluster has them.
+    fn survey(&self) -> Inspected<'_, Option<Arc<ClusterSurvey>>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Whether [`Self::events`] has what happened; a process that only reads records nothing.
+    fn records_events(&self) -> bool {
+        true
+    }
+
+    /// The positions of the group or client of this name.
+    fn reader<'a>(&'a self, name: &'a str) -> Inspected<'a, ReaderTopics> {
+        Box::pin(async move {
+            if let Some(cluster) = self.survey().await? {
+                return Ok(surveyed_reader(&cluster.survey, name));
+            }
+            let mut all = self.all_readers(ReaderQuery::default()).await?;
+            all.readers.retain(|reader| reader.name == name);
+            if all.omitted > 0 {
+                let omitted = all.omitted;
+                all.incomplete
+                    .push(format!("{omitted} readers with more headroom were not searched"));
+            }
+            let mut topics = Vec::new();
+            for wanted in all.readers.iter().take(MAX_READER_TOPICS) {
+                let mut readers = self.positions(&wanted.topic).await?.readers.into_iter();
+                let found = readers.find(|reader| reader.kind == wanted.kind && reader.name == name);
+                topics.extend(found.map(|reader| (wanted.topic.clone(), reader)));
+            }
+            Ok(ReaderTopics {
+                topics,
+                omitted: all.readers.len().saturating_sub(MAX_READER_TOPICS),
+                incomplete: all.incomplete,
+            })
+        })
+    }
+
     /// A page of the readers of all topics.
     fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews>;
 
@@ -105,6 +180,23 @@ pub trait InspectStorage: Debug + Send + Sync + 'static {
 
     /// As [`Storage::watch`].
     fn changes(&self) -> Inspected<'_, BoxStream<'static, Result<EngineEvent, StorageError>>>;
+}
+
+fn surveyed_reader(survey: &Survey, name: &str) -> ReaderTopics {
+    let of_topics = survey.topics.iter().flat_map(|topic| {
+        let named = topic.readers.iter().filter(|reader| reader.name == name);
+        named.map(move |reader| (&topic.name, reader))
+    });
+    let mut found: Vec<_> = of_topics.collect();
+    found.sort_by_cached_key(|(_, reader)| reader.urgency());
+    let shown = found.iter().take(MAX_READER_TOPICS);
+    ReaderTopics {
+        topics: shown
+            .map(|(topic, reader)| ((*topic).clone(), reader.observed()))
+            .collect(),
+        omitted: found.len().saturating_sub(MAX_READER_TOPICS),
+        incomplete: survey.all_problems(),
+    }
 }
 
 /// A storage, and what ends its registration.
@@ -214,5 +306,67 @@ impl InspectStorage for ControlClient {
 
     fn changes(&self) -> Inspected<'_, BoxStream<'static, Result<EngineEvent, StorageError>>> {
         Box::pin(self.watch())
+    }
+}
+
+/// A Kafka cluster behind the read-only API of an operator.
+#[derive(Debug)]
+pub struct RemoteCluster {
+    pub api: ControlClient,
+    /// Whether that operator leads.
+    pub records_events: bool,
+}
+
+impl InspectStorage for RemoteCluster {
+    fn is_exact(&self) -> bool {
+        false
+    }
+
+    fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews> {
+        self.api.overview(query)
+    }
+
+    fn topic<'a>(&'a self, topic: &'a str) -> Inspected<'a, Option<ObservedTopic>> {
+        self.api.topic(topic)
+    }
+
+    fn readers<'a>(&'a self, topic: &'a str, partition: i32) -> Inspected<'a, ReaderList> {
+        self.api.readers(topic, partition)
+    }
+
+    fn survey(&self) -> Inspected<'_, Option<Arc<ClusterSurvey>>> {
+        Box::pin(async {
+            let survey: Option<ClusterSurvey> = self.api.get("/v1/survey").await?;
+            Ok(survey.map(Arc::new))
+        })
+    }
+
+    fn records_events(&self) -> bool {
+        self.records_events
+    }
+
+    fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews> {
+        self.api.all_readers(query)
+    }
+
+    fn segments<'a>(&'a self, _: &'a str, _: i32, _: &'a SegmentQuery) -> Inspected<'a, SegmentList> {
+        Box::pin(async { Ok(SegmentList::default()) })
+    }
+
+    fn events<'a>(&'a self, query: &'a EventQuery) -> Inspected<'a, EventList> {
+        self.api.events(query)
+    }
+
+    fn what_if<'a>(
+        &'a self,
+        topic: &'a str,
+        desired: &'a DesiredTopic,
+        query: PlanQuery,
+    ) -> Inspected<'a, Verdict> {
+        self.api.what_if(topic, desired, query)
+    }
+
+    fn changes(&self) -> Inspected<'_, BoxStream<'static, Result<EngineEvent, StorageError>>> {
+        self.api.changes()
     }
 }

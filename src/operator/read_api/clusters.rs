@@ -42,7 +42,7 @@ pub struct IndexedCluster {
     /// Its `spec.topicsFrom`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topics_from: Option<serde_json::Value>,
-    /// The topics that Topics declare on it.
+    /// The topics that Topics, or watched KafkaTopics, declare on it.
     pub topics: Vec<String>,
     /// Why the operator is not connected to it; `topics` is unknown then.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -105,11 +105,15 @@ pub fn routes(settings: &ClusterSettings, has_engine: bool) -> Router {
 fn indexed(lookup: &ClusterLookup, cluster: &KafkaCluster) -> IndexedCluster {
     let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());
     let (topics, problem) = match lookup.cluster(&key) {
-        Place::Cluster(served) => {
-            let all = served.reconciler.storage().topics().all().into_iter();
-            let declared = all.filter(|(_, managed)| managed.owner.is_some());
-            (declared.map(|(name, _)| name).collect(), None)
-        }
+        Place::Cluster(served) => (
+            served
+                .reconciler
+                .storage()
+                .declared_topics()
+                .into_keys()
+                .collect(),
+            None,
+        ),
         Place::Nowhere(blocked) => (Vec::new(), Some(blocked.message)),
         Place::Engine | Place::Unknown => (Vec::new(), Some(CONNECTING.to_owned())),
     };

@@ -54,6 +54,7 @@ pub(super) fn routes<S: Storage + InspectStorage>(find: FindStorage<S>) -> Route
         .route("/v1/events", get(event_stream::<S>))
         .route("/v1/events/history", get(history::<S>))
         .route("/v1/overview", get(overview::<S>))
+        .route("/v1/survey", get(survey::<S>))
         .route("/v1/readers", get(all_readers::<S>))
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .with_state(find)
@@ -203,6 +204,10 @@ async fn overview<S: InspectStorage>(request: StorageRequest<S>) -> JsonOrProble
 async fn all_readers<S: InspectStorage>(request: StorageRequest<S>) -> JsonOrProblem<ReaderOverviews> {
     let query = request.query()?;
     Ok(Json(request.storage.all_readers(query).await?))
+}
+
+async fn survey<S: InspectStorage>(request: StorageRequest<S>) -> Result<Response, ProblemResponse> {
+    Ok(Json(request.storage.survey().await?.as_deref()).into_response())
 }
 
 async fn history<S: InspectStorage>(request: StorageRequest<S>) -> JsonOrProblem<EventList> {

@@ -1,0 +1,97 @@
+//! `kubectl tidemark plan`: each Topic is planned where its topic is, on the engine or on its KafkaCluster.
+use anyhow::anyhow;
+use tidemark_core::contract::Verdict;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::no_engine::NoEngine;
+use tidemark_operator::backend::storage::Storage as _;
+use tidemark_operator::resource::desired::readers_policy;
+use tidemark_operator::resource::topic::Readers;
+
+use super::storages::SelectedStorages;
+use crate::plan::{Declared, Planner, Question, RunningEngine};
+
+impl SelectedStorages {
+    /// What the output calls them.
+    pub fn described(&self) -> String {
+        let clusters = self
+            .clusters
+            .iter()
+            .map(|(cluster, _)| format!("KafkaCluster {}", cluster.qualified_name()));
+        let all: Vec<String> = self
+            .engine
+            .iter()
+            .map(|_| "the engine".to_owned())
+            .chain(clusters)
+            .collect();
+        if all.is_empty() {
+            "the operator".to_owned()
+        } else {
+            all.join(", ")
+        }
+    }
+
+    /// The API of the storage of a Topic, and the defaults for its readers; `None` where it needs an engine and
+    /// there is none.
+    fn storage_of(&self, declared: &Declared) -> Result<Option<(&ControlClient, Option<&Readers>)>, String> {
+        let Some((namespace, name)) = declared.topic.cluster() else {
+            return Ok(self.engine.as_ref().map(|engine| (engine, None)));
+        };
+        let mut clusters = self.clusters.iter();
+        let found = clusters.find(|(cluster, _)| cluster.namespace == namespace && cluster.name == name);
+        let (cluster, api) = found.ok_or_else(|| {
+            format!("the operator has no KafkaCluster {name} in namespace {namespace}; create it first, or name its namespace with -n")
+        })?;
+        let from = declared.topic.metadata.namespace.as_deref().unwrap_or_default();
+        if !cluster.admits(from) {
+            return Err(format!(
+                "KafkaCluster {namespace}/{name} does not accept Topics from namespace {from}; add it to its spec.topicsFrom"
+            ));
+        }
+        match &cluster.problem {
+            Some(problem) => Err(format!("KafkaCluster {namespace}/{name}: {problem}")),
+            None => Ok(Some((api, cluster.readers.as_ref()))),
+        }
+    }
+}
+
+impl Planner for SelectedStorages {
+    async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict> {
+        match self.storage_of(declared).map_err(anyhow::Error::msg)? {
+            None => Ok(NoEngine
+                .plan(declared.topic.topic_name(), &declared.desired)
+                .await?),
+            Some((api, None)) => RunningEngine(api).declared(declared).await,
+            Some((api, Some(defaults))) => {
+                RunningEngine(api)
+                    .declared(&with_defaults(declared, defaults)?)
+                    .await
+            }
+        }
+    }
+
+    async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
+        match self.storage_of(deleted).map_err(anyhow::Error::msg)? {
+            None => RunningEngine(&NoEngine).deleted(deleted).await,
+            Some((api, _)) => RunningEngine(api).deleted(deleted).await,
+        }
+    }
+
+    fn cannot_plan(&self, question: &Question) -> Option<String> {
+        self.storage_of(question.manifest()).err()
+    }
+}
+
+/// The Topic as the operator reconciles it. What flags have added to its readers stays.
+fn with_defaults(declared: &Declared, defaults: &Readers) -> anyhow::Result<Declared> {
+    let mut merged = declared.clone();
+    merged.topic = merged.topic.with_reader_defaults(defaults);
+    let policy =
+        readers_policy(&merged.topic.spec.readers.clone().unwrap_or_default()).map_err(|violations| {
+            let first = violations.first().map(ToString::to_string).unwrap_or_default();
+            anyhow!("with the defaults of its KafkaCluster, {first}")
+        })?;
+    let own = &declared.desired.readers;
+    merged.desired.readers = policy.with_defaults(own);
+    merged.desired.readers.headroom_ms = own.headroom_ms.or(merged.desired.readers.headroom_ms);
+    Ok(merged)
+}

@@ -1,0 +1,125 @@
+//! The storages of one installation, as the read-only API of its operator has them: the engine and each
+//! KafkaCluster.
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use k8s_openapi::api::core::v1::Pod;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::storage::StorageError;
+use tidemark_operator::read_api::clusters::{IndexedCluster, StorageIndex};
+
+use crate::output;
+
+/// The longest that an answer about a Kafka cluster may take: the first one surveys it.
+const CLUSTER_DEADLINE: Duration = Duration::from_secs(60);
+
+/// One pod of an installation, behind a forwarded port.
+#[derive(Debug)]
+pub(super) struct Installation {
+    pub pod: Pod,
+    /// Its `/api`.
+    pub api: ControlClient,
+    pub token_file: Option<std::path::PathBuf>,
+    /// The value of `--kafka-cluster`.
+    pub only_cluster: Option<String>,
+}
+
+/// Where the topics are that a command is about.
+#[derive(Debug)]
+pub(super) struct SelectedStorages {
+    pub engine: Option<ControlClient>,
+    pub clusters: Vec<(IndexedCluster, ControlClient)>,
+    pub is_leader: bool,
+}
+
+impl Installation {
+    /// What the pod has; `None` from an operator of a release without that route.
+    pub async fn index(&self) -> Result<Option<StorageIndex>, StorageError> {
+        match self.api.get("/v1/storages").await {
+            Ok(index) => Ok(Some(index)),
+            Err(StorageError::Unreachable(answer)) if answer.starts_with("404") => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The storages as they are now, or the one of `--kafka-cluster`.
+    pub async fn storages(&self) -> anyhow::Result<SelectedStorages> {
+        let index = self
+            .index()
+            .await
+            .context("ask the operator for its KafkaClusters")?;
+        let mut index = index.unwrap_or_else(|| {
+            output::note("the operator is older than this plugin: only the topics of its engine are known");
+            StorageIndex {
+                engine: true,
+                ..StorageIndex::default()
+            }
+        });
+        if let Some(wanted) = &self.only_cluster {
+            index = only(index, wanted)?;
+        }
+        let client = |cluster: IndexedCluster| {
+            let client = ControlClient::new(
+                &format!("{}{}", self.api.url(), cluster.path()),
+                self.token_file.clone(),
+            )?;
+            anyhow::Ok((cluster, client.with_deadline(CLUSTER_DEADLINE)))
+        };
+        Ok(SelectedStorages {
+            engine: index.engine.then(|| self.api.clone()),
+            clusters: index
+                .clusters
+                .into_iter()
+                .map(client)
+                .collect::<anyhow::Result<_>>()?,
+            is_leader: index.leader,
+        })
+    }
+}
+
+/// The index with the one cluster that is called `NAME` or `NAMESPACE/NAME`.
+fn only(mut index: StorageIndex, wanted: &str) -> anyhow::Result<StorageIndex> {
+    let names = |index: &StorageIndex| {
+        let names: Vec<String> = index
+            .clusters
+            .iter()
+            .map(IndexedCluster::qualified_name)
+            .collect();
+        names.join(", ")
+    };
+    let all = names(&index);
+    index.engine = false;
+    index
+        .clusters
+        .retain(|cluster| cluster.name == wanted || cluster.qualified_name() == wanted);
+    match index.clusters.len() {
+        1 => Ok(index),
+        0 if all.is_empty() => bail!("--kafka-cluster {wanted}: the operator has no KafkaCluster"),
+        0 => bail!("--kafka-cluster {wanted}: the operator has no such KafkaCluster, only {all}"),
+        _ => bail!("--kafka-cluster {wanted}: name one of {}", names(&index)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_is_named_with_its_namespace_where_that_is_needed() {
+        let cluster = |(namespace, name): (&str, &str)| IndexedCluster {
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            ..IndexedCluster::default()
+        };
+        let index = StorageIndex {
+            engine: true,
+            leader: true,
+            clusters: [("a", "prod"), ("b", "prod"), ("b", "test")].map(cluster).into(),
+        };
+        let found = |wanted| only(index.clone(), wanted).map_err(|error| error.to_string());
+        assert_eq!(found("test").unwrap().clusters, [cluster(("b", "test"))]);
+        assert!(!found("a/prod").unwrap().engine);
+        assert!(found("prod").unwrap_err().ends_with("name one of a/prod, b/prod"));
+        assert!(found("dev").unwrap_err().ends_with("only a/prod, b/prod, b/test"));
+    }
+}

@@ -1,0 +1,102 @@
+//! One consumer group, or one reader without a group: its position on every partition that it reads.
+use axum::http::StatusCode;
+use maud::{Markup, html};
+use tidemark_core::contract::{ObservedReader, ReaderPosition};
+use tidemark_core::units;
+use tidemark_operator::backend::inspect::ReaderTopics;
+
+use super::figures::{self, Tone, column, plural};
+use super::{Page, ROWS, error_pages, first_row, pager, readers};
+use crate::address::PageAddress;
+
+/// The page.
+pub fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_exact: bool) -> Page {
+    let Some((_, first)) = found.topics.first() else {
+        return error_pages::no_reader(name, &found.incomplete, address);
+    };
+    let rows: Vec<(&String, &ObservedReader, &ReaderPosition)> = found
+        .topics
+        .iter()
+        .flat_map(|(topic, reader)| reader.positions.iter().map(move |on| (topic, reader, on)))
+        .collect();
+    let positions = || rows.iter().map(|(.., on)| *on);
+    let lost = positions().map(|on| on.already_lost).fold(0, i64::saturating_add);
+    let content = html! {
+        div #state {
+            div.row {
+                h1 { (figures::name(name)) }
+                @if lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(lost, "record")))) }
+                @else if found.topics.iter().any(|(_, reader)| reader.at_risk) { (Tone::Bad.mark("at risk")) }
+            }
+            p.note {
+                (first.kind.noun())
+                @if let Some(state) = readers::group_state(first, is_exact) { " · " (figures::name(&state)) }
+            }
+        }
+        (tiles(found, &positions().collect::<Vec<_>>(), is_exact))
+        section #positions .card {
+            h2 { "Positions" }
+            (figures::incomplete(&found.incomplete))
+            div.scroll tabindex="0" { table {
+                thead { tr {
+                    th { "Topic" } th.number { "Partition" } (column("Position", "tidemark_reader_committed_offset"))
+                    (column("Lag", "tidemark_reader_lag_records")) (column("Behind by", "tidemark_reader_behind_seconds"))
+                    (column("Headroom", "tidemark_reader_headroom_seconds")) th { "Note" }
+                } }
+                tbody { @for (topic, reader, on) in rows.iter().skip(first_row(address)).take(ROWS) {
+                    tr {
+                        th.name scope="row" { a href=(address.topic(topic, Some(&on.partition))) { (figures::name(topic)) } }
+                        td.number { (on.partition) }
+                        (readers::figures(on, is_exact))
+                        td.name { (note(reader, on)) }
+                    }
+                } }
+            } }
+            (pager(rows.len(), address))
+            @if found.omitted > 0 {
+                p.note { "The figures leave out " (plural(found.omitted, "topic")) " with more headroom." }
+            }
+        }
+        @if !is_exact { (figures::bounds_note()) }
+    };
+    Page::new(StatusCode::OK, name, content).following("")
+}
+
+fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], is_exact: bool) -> Markup {
+    let each = || positions.iter().copied();
+    let lag = each().filter_map(|on| on.lag).reduce(i64::saturating_add);
+    let without_lag = each().filter(|on| on.lag.is_none()).count();
+    let behind_ms = each().filter_map(|on| on.behind_ms).max();
+    let headroom_ms = each().filter_map(|on| on.headroom_ms).min();
+    let headroom_bytes = each().filter_map(|on| on.headroom_bytes).min();
+    html! {
+        dl #totals .tiles {
+            (figures::tile("Topics", &html! { (found.topics.len() + found.omitted) }, &html! {
+                (plural(positions.len(), "partition"))
+            }))
+            (figures::tile("Lag", &html! { (figures::count(lag)) }, &html! {
+                @if without_lag == 0 { "records" } @else { "records; unknown on " (plural(without_lag, "partition")) }
+            }))
+            (figures::tile("Behind by", &html! {
+                @match behind_ms {
+                    Some(ms) => (units::about_duration_ms(ms)),
+                    None if lag == Some(0) && without_lag == 0 => "–",
+                    None => "unknown",
+                }
+            }, &html! { "age of its oldest unread record" }))
+            (figures::tile("Least headroom", &html! {
+                @if each().any(readers::is_headroom_unknown) { "unknown" }
+                @else if !is_exact && lag == Some(0) && without_lag == 0 { "–" }
+                @else { (figures::headroom(headroom_ms, headroom_bytes.filter(|_| headroom_ms.is_none()), is_exact)) }
+            }, &html! { "until it may lose a record" }))
+        }
+    }
+}
+
+fn note(reader: &ObservedReader, on: &ReaderPosition) -> Markup {
+    html! {
+        @if on.already_lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(on.already_lost, "record")))) " " }
+        @if let Some(ignored) = readers::ignored(reader) { span.quiet { (figures::name(&ignored)) } " " }
+        @if let Some(cause) = &on.unknown { span.quiet { (figures::sentence(cause)) } }
+    }
+}
