@@ -35,8 +35,9 @@ mod subject;
 
 pub(crate) use engine::RunningEngine;
 use kafka::ClusterPlanner;
+pub(crate) use manifests::Declared;
 use manifests::Kinds;
-pub(crate) use planner::Planner;
+pub(crate) use planner::{Planner, Question};
 use reader_flags::WithReaderFlags;
 use report::{Output, Report};
 use selector::TopicSelector;
