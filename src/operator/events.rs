@@ -35,11 +35,11 @@ impl TopicEvent {
         }
     }
 
-    fn normal(reason: &'static str, action: &'static str, note: &str) -> Self {
+    pub(crate) fn normal(reason: &'static str, action: &'static str, note: &str) -> Self {
         Self::new(false, reason, action, note)
     }
 
-    fn warning(reason: &'static str, action: &'static str, note: &str) -> Self {
+    pub(crate) fn warning(reason: &'static str, action: &'static str, note: &str) -> Self {
         Self::new(true, reason, action, note)
     }
 }

@@ -19,3 +19,4 @@ pub mod reconcile;
 pub mod resource;
 pub mod source;
 pub mod status;
+pub mod strimzi;

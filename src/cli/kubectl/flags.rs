@@ -3,11 +3,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use clap::Args;
-use kube::api::{Api, ListParams};
+use kube::api::{Api, DynamicObject, ListParams};
 use kube::config::Kubeconfig;
 use kube::{Client, Config};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::topic::Topic;
+use tidemark_operator::strimzi;
 
 use super::forward;
 use super::storages::Installation;
@@ -86,6 +87,16 @@ impl ClusterFlags {
             config.default_namespace.clone_from(namespace);
         }
         Ok(config)
+    }
+
+    /// Strimzi's KafkaTopics in the same namespaces; none for a user who may not list them.
+    pub(super) async fn kafka_topics(&self) -> anyhow::Result<Vec<DynamicObject>> {
+        let client = Client::try_from(self.config().await?).context("create a Kubernetes client")?;
+        let namespace = (!self.all_namespaces).then(|| client.default_namespace());
+        match strimzi::api::kafka_topics(&client, namespace).await {
+            Err(kube::Error::Api(answer)) if answer.code == 403 => Ok(Vec::new()),
+            listed => listed.context("list Topics and KafkaTopics"),
+        }
     }
 
     /// The Topics of the namespace, or of all.

@@ -19,6 +19,7 @@ use crate::flags::shared::runtime;
 mod console;
 pub(crate) mod flags;
 mod forward;
+mod kafka_topics;
 mod plan;
 mod storages;
 
@@ -52,7 +53,7 @@ struct Plugin {
 
 #[derive(Debug, Subcommand)]
 enum PluginCommand {
-    /// Show Topics and their status, and why one is not ready
+    /// Show Topics and why one is not ready, and KafkaTopics of Strimzi and why one is held
     #[command(after_help = "Example:\n  kubectl tidemark status orders -n shop -o yaml")]
     Status(StatusView),
     /// Show the lag of readers, and how long they may stop before they lose a record
@@ -108,7 +109,7 @@ impl Plugin {
         match self.command {
             PluginCommand::Explain(command) => command.run(),
             PluginCommand::Status(view) => {
-                runtime()?.block_on(view.show(async || cluster.topics().await))?;
+                runtime()?.block_on(kafka_topics::show_status(&view, &cluster))?;
                 Ok(ExitStatus::Done)
             }
             PluginCommand::Readers(view) => runtime()?.block_on(async {

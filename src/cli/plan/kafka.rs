@@ -80,6 +80,9 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
     }
 
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
+        if deleted.removes_others {
+            return Ok(manifests::deleted_kafka_topic(&self.planner(), version(deleted)).await?);
+        }
         Ok(manifests::deleted(&self.planner(), version(deleted)).await?)
     }
 

@@ -163,7 +163,7 @@ impl<'a> StatusDirectory<'a> {
                 };
                 let topic: Topic =
                     serde_yaml::from_str(&text).with_context(|| format!("read {}", file.display()))?;
-                if self.view.wants(&topic) {
+                if self.view.wants(&topic.metadata) {
                     found.push(topic);
                 }
             }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use clap::{Args, ValueEnum};
+use kube::api::ObjectMeta;
 use tidemark_operator::resource::topic::Topic;
 
 use super::complete::resource_names;
@@ -55,7 +56,7 @@ pub struct StatusView {
     output: StatusFormat,
     /// Show changes until interrupted
     #[arg(short, long)]
-    watch: bool,
+    pub(crate) watch: bool,
 }
 
 /// Show Topics and their status
@@ -110,7 +111,7 @@ impl StatusView {
     pub async fn show(&self, read: impl AsyncFn() -> anyhow::Result<Vec<Topic>>) -> anyhow::Result<()> {
         let read = async || {
             let topics = read().await?.into_iter();
-            anyhow::Ok(screen::shown(topics.filter(|topic| self.wants(topic))))
+            anyhow::Ok(screen::shown(topics.filter(|topic| self.wants(&topic.metadata))))
         };
         let mut shown = read().await?;
         if let (Some(name), true) = (&self.name, shown.is_empty()) {
@@ -138,13 +139,13 @@ impl StatusView {
         Screen::new(self.output, self.name.is_some() || self.watch)
     }
 
-    fn is_for_people(&self) -> bool {
+    pub(crate) fn is_for_people(&self) -> bool {
         matches!(self.output, StatusFormat::Table | StatusFormat::Wide)
     }
 
-    fn wants(&self, topic: &Topic) -> bool {
-        let name = topic.metadata.name.as_deref().unwrap_or_default();
-        let namespace = topic.metadata.namespace.as_deref().unwrap_or_default();
+    pub(crate) fn wants(&self, metadata: &ObjectMeta) -> bool {
+        let name = metadata.name.as_deref().unwrap_or_default();
+        let namespace = metadata.namespace.as_deref().unwrap_or_default();
         self.name
             .as_deref()
             .is_none_or(|wanted| match wanted.split_once('/') {

@@ -5,6 +5,8 @@
 //! every change when it is applied. So every failure here (no engine, no certificate, too much at once) lets
 //! the change through, with a warning if possible. An answer has no side effect, and a dry run gets the same
 //! one.
+//!
+//! The same server answers for [Strimzi's KafkaTopics](crate::strimzi), where admission is the guard.
 pub mod answer;
 pub mod certificate;
 pub mod registration;
@@ -30,6 +32,7 @@ use self::webhook::Webhook;
 use super::metrics::OperatorMetrics;
 use super::source::kafka_clusters::ClusterLookup;
 use crate::backend::storage::Storage;
+use crate::strimzi::webhook::KafkaTopicWebhook;
 
 /// How often a certificate in files is read again.
 const LOADED_EVERY: Duration = Duration::from_secs(60);
@@ -92,6 +95,12 @@ pub fn start_replica<S: Storage>(
     secret: Option<CertificateSecret>,
     around: Surroundings<S>,
 ) -> Result<impl Future<Output = ()>, CertificateError> {
+    let kafka_topics = KafkaTopicWebhook::routes(
+        client.clone(),
+        around.clusters.clone(),
+        Arc::clone(&around.clock),
+        around.metrics.clone(),
+    );
     let registration = WebhookRegistration {
         api: Api::all(client.clone()),
         name: settings.configuration,
@@ -134,7 +143,7 @@ pub fn start_replica<S: Storage>(
         }
     };
     let webhook = Webhook::new(around.storage, around.clusters, settings.deny, around.metrics);
-    let serving = webhook.serve(listener, shown.tls()?, stop);
+    let serving = webhook.serve(listener, kafka_topics, shown.tls()?, stop);
     Ok(async move {
         future::join(serving, keeping).await;
     })

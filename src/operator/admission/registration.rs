@@ -7,8 +7,11 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use k8s_openapi::api::admissionregistration::v1::ValidatingWebhookConfiguration;
+use k8s_openapi::api::admissionregistration::v1::{
+    MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::ResourceExt as _;
 use kube::api::{Api, Patch, PatchParams};
 use kube::core::{Expression, Selector};
 use serde_json::{Value, json};
@@ -22,6 +25,10 @@ use crate::source::writes::MANAGER;
 
 /// Name of the webhook within its configuration.
 const WEBHOOK: &str = "topics.tidemark.dev";
+/// Name of the webhook for KafkaTopics.
+const KAFKA_TOPICS_WEBHOOK: &str = "kafkatopics.tidemark.dev";
+/// On our configuration where a `MutatingWebhookConfiguration` of the same name has that webhook.
+const KAFKA_TOPICS_ANNOTATION: &str = "tidemark.dev/guards-kafkatopics";
 /// How often the fields are written again.
 pub(super) const EVERY: Duration = Duration::from_secs(60);
 /// The label that Kubernetes gives every namespace.
@@ -134,6 +141,30 @@ impl WebhookRegistration {
         if let Err(error) = &written {
             let configuration = &self.name;
             tracing::warn!(configuration, %error, "cannot register the admission webhook; changes of Topics go through unchecked");
+        }
+        match (written, authorities) {
+            (Ok(written), Some(authorities))
+                if written.annotations().contains_key(KAFKA_TOPICS_ANNOTATION) =>
+            {
+                self.write_for_kafka_topics(authorities).await
+            }
+            (written, _) => written.is_ok(),
+        }
+    }
+
+    async fn write_for_kafka_topics(&self, authorities: &str) -> bool {
+        let body = json!({
+            "apiVersion": "admissionregistration.k8s.io/v1",
+            "kind": "MutatingWebhookConfiguration",
+            "metadata": {"name": self.name},
+            "webhooks": [{"name": KAFKA_TOPICS_WEBHOOK, "clientConfig": {"caBundle": STANDARD.encode(authorities)}}],
+        });
+        let api: Api<MutatingWebhookConfiguration> = Api::all(self.api.clone().into_client());
+        let parameters = PatchParams::apply(MANAGER).force();
+        let written = api.patch(&self.name, &parameters, &Patch::Apply(&body)).await;
+        self.metrics.request("webhook", written.is_ok());
+        if let Err(error) = &written {
+            tracing::warn!(configuration = self.name, %error, "cannot register the admission webhook for KafkaTopics");
         }
         written.is_ok()
     }

@@ -70,10 +70,17 @@ impl<S: Storage> Webhook<S> {
     }
 
     /// Serves until `stop`, then lets the requests under way finish.
-    pub(super) async fn serve(self, listener: TcpListener, tls: Arc<ServerConfig>, stop: CancellationToken) {
+    pub(super) async fn serve(
+        self,
+        listener: TcpListener,
+        other_routes: Router,
+        tls: Arc<ServerConfig>,
+        stop: CancellationToken,
+    ) {
         let routes = Router::new()
             .route("/topics", post(handle::<S>))
-            .with_state(Arc::new(self));
+            .with_state(Arc::new(self))
+            .merge(other_routes);
         let acceptor = TlsAcceptor::from(tls);
         let serve = |stream: TcpStream, peer| {
             let (acceptor, routes, stop) = (acceptor.clone(), routes.clone(), stop.clone());

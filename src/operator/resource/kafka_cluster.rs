@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::schema;
 use super::status::Condition;
+use super::strimzi_spec::StrimziSpec;
 use super::topic::Readers;
 use super::value::ConfigValue;
 
@@ -33,11 +34,18 @@ use super::value::ConfigValue;
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].message", priority = 1),
     validation = Rule::new("!has(self.spec.sasl) || self.spec.sasl.mechanism == 'AWS_MSK_IAM' || (self.spec.sasl.mechanism == 'OAUTHBEARER' ? has(self.spec.sasl.tokenFile) != has(self.spec.sasl.oauth) : has(self.spec.sasl.username) && has(self.spec.sasl.passwordSecretRef))")
-        .message("spec.sasl needs tokenFile with OAUTHBEARER, or else oauth, and username and passwordSecretRef with PLAIN and SCRAM")
+        .message("spec.sasl needs tokenFile with OAUTHBEARER, or else oauth, and username and passwordSecretRef with PLAIN and SCRAM"),
+    validation = Rule::new("has(self.spec.bootstrapServers) || has(self.spec.strimzi)")
+        .message("spec needs bootstrapServers, or strimzi to find them"),
+    validation = Rule::new("has(self.spec.bootstrapServers) || !(has(self.spec.tls) || has(self.spec.sasl))")
+        .message("spec.tls and spec.sasl need spec.bootstrapServers; without them spec.strimzi.listener and spec.strimzi.user give the login"),
+    validation = Rule::new("!has(self.spec.bootstrapServers) || !has(self.spec.strimzi) || !(has(self.spec.strimzi.listener) || has(self.spec.strimzi.user))")
+        .message("spec.strimzi.listener and spec.strimzi.user have no effect beside spec.bootstrapServers; remove one or the other")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KafkaClusterSpec {
-    /// Brokers to begin with, as HOST:PORT. They name the others.
+    /// Brokers to begin with, as HOST:PORT. They name the others. Without them, spec.strimzi finds them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::bootstrap_servers")]
     pub bootstrap_servers: Vec<String>,
 
@@ -77,6 +85,10 @@ pub struct KafkaClusterSpec {
     /// then assumes Apache Kafka's retention rules. Without it such a cluster is only observed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assume_apache_kafka: Option<bool>,
+
+    /// Guard the KafkaTopics of a Kafka of Strimzi. It needs the webhook for them, in either mode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub strimzi: Option<StrimziSpec>,
 }
 
 /// Whether changes are applied to a cluster.

@@ -13,11 +13,13 @@ use super::check;
 use super::contents::{InvalidResource, TopicKind};
 use super::desired::{self, Path, Violation, Violations};
 use super::document::{self, Node};
+use super::hold::Pause;
 use super::manifest::ValidationError;
 use super::object::{self, DocumentMeta};
 use super::strimzi::STRIMZI_GROUP;
 use super::target::{self, Target};
 use super::topic::{ConfigValue, PAUSED_ANNOTATION, Readers, Topic, TopicSpec};
+use super::waiver::WAIVER_ANNOTATION;
 
 /// Ours: the YAML of a Topic's `spec.readers`.
 pub const READERS_ANNOTATION: &str = "tidemark.dev/readers";
@@ -39,6 +41,7 @@ pub struct StrimziHandling {
     /// The label [`CLUSTER_LABEL`].
     pub cluster: Option<String>,
     pub is_managed: bool,
+    /// Whether a user has paused it. A hold is no pause in this sense: it ends by itself.
     pub is_paused: bool,
     /// `status.topicName`, if that is another topic: Strimzi then neither applies nor deletes anything.
     pub renamed_from: Option<String>,
@@ -60,7 +63,7 @@ impl StrimziHandling {
             topic_name: topic_name.to_owned(),
             cluster: text(&["metadata", "labels", CLUSTER_LABEL]).map(str::to_owned),
             is_managed: annotation(MANAGED_ANNOTATION) != Some("false"),
-            is_paused: annotation(PAUSE_ANNOTATION).is_some_and(|pause| pause.eq_ignore_ascii_case("true")),
+            is_paused: Pause::of_lookup(annotation) == Pause::User,
             renamed_from: text(&["status", "topicName"])
                 .filter(|name| *name != topic_name)
                 .map(str::to_owned),
@@ -289,10 +292,10 @@ fn readers_of(text: &str) -> Result<(Readers, ReadersPolicy), Vec<String>> {
         violations.add(|| Violation {
             path: Path::of(&["onLoss"]),
             value: format!("{on_loss:?}"),
-            message:
+            message: format!(
                 "is not possible on a KafkaTopic: Strimzi applies no clamp, and a permission to lose records \
-                      would outlast the change; remove it"
-                    .to_owned(),
+                      would outlast the change; remove it, or use the annotation {WAIVER_ANNOTATION}"
+            ),
         });
     }
     let policy = desired::readers(Some(&readers), &Path::default(), &mut violations);

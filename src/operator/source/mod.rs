@@ -4,7 +4,7 @@
 pub mod directory;
 pub(crate) mod kafka_clusters;
 pub mod kubernetes;
-mod publisher;
+pub(crate) mod publisher;
 mod watch_backoff;
 pub(crate) mod writes;
 

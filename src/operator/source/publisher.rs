@@ -1,9 +1,10 @@
-//! Kubernetes events about Topics.
+//! Kubernetes events about Topics and KafkaTopics.
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
+use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
-use kube::{Client, Resource as _, ResourceExt as _};
+use kube::{Client, Resource as _};
 use parking_lot::Mutex;
 
 use crate::events::TopicEvent;
@@ -17,10 +18,10 @@ const SERIES: Duration = Duration::from_secs(360);
 /// Publishes events. One that is repeated word for word is a series; one with another text is another event,
 /// whose note has to be read: a [`Recorder`] counts it on the first and keeps that one's note, so each note
 /// has a recorder of its own.
-pub(super) struct EventPublisher {
+pub(crate) struct EventPublisher {
     client: Client,
     reporter: Reporter,
-    /// By the Topic's uid and the reason.
+    /// By the resource's uid and the reason.
     published: Mutex<HashMap<(String, &'static str), Published>>,
 }
 
@@ -41,6 +42,19 @@ impl EventPublisher {
 
     /// Publishes an event. In a namespace that is being deleted that is forbidden, and nothing depends on it.
     pub async fn publish(&self, topic: &Topic, event: &TopicEvent, metrics: &OperatorMetrics) {
+        let note = topic.without_name(&event.note);
+        self.publish_about(&topic.object_ref(&()), event, note, metrics)
+            .await;
+    }
+
+    /// The same for any resource, with this note.
+    pub async fn publish_about(
+        &self,
+        resource: &ObjectReference,
+        event: &TopicEvent,
+        note: &str,
+        metrics: &OperatorMetrics,
+    ) {
         let body = Event {
             type_: if event.warning {
                 EventType::Warning
@@ -48,20 +62,20 @@ impl EventPublisher {
                 EventType::Normal
             },
             reason: event.reason.to_owned(),
-            note: Some(topic.without_name(&event.note).to_owned()),
+            note: Some(note.to_owned()),
             action: event.action.to_owned(),
             secondary: None,
         };
-        let recorder = self.recorder(topic, event);
-        let published = recorder.publish(&body, &topic.object_ref(&())).await;
+        let recorder = self.recorder(resource, event);
+        let published = recorder.publish(&body, resource).await;
         metrics.request("event", published.is_ok());
         if let Err(error) = published {
             tracing::debug!(%error, reason = event.reason, "cannot publish event");
         }
     }
 
-    fn recorder(&self, topic: &Topic, event: &TopicEvent) -> Recorder {
-        let key = (topic.uid().unwrap_or_default(), event.reason);
+    fn recorder(&self, resource: &ObjectReference, event: &TopicEvent) -> Recorder {
+        let key = (resource.uid.clone().unwrap_or_default(), event.reason);
         let mut published = self.published.lock();
         let recorder = match published.get(&key) {
             Some(before) if before.note == event.note => before.recorder.clone(),

@@ -2,7 +2,7 @@
 //! has stored: for `tidemark plan --kafka`, and for resources that another operator applies.
 use std::sync::Arc;
 
-use tidemark_core::contract::{DesiredTopic, Outcome, ProblemCode, ReadersPolicy, Verdict, WhenNone};
+use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ProblemCode, ReadersPolicy, Verdict, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{self, DeclaredPolicies};
 use tidemark_kafka::PlanError;
@@ -14,6 +14,7 @@ use crate::backend::storage::StorageError;
 use crate::plan::blocked_by_error;
 use crate::preview;
 use crate::resource::topic::Topic;
+use crate::resource::waiver::Waiver;
 
 /// One version of a manifest.
 #[derive(Debug, Clone, Copy)]
@@ -83,10 +84,16 @@ pub async fn declared<C: ClusterClient>(
 ) -> Result<Verdict, StorageError> {
     let AppliedManifest { now, earlier, .. } = manifest;
     let name = now.topic.topic_name();
-    let desired = DesiredTopic {
+    let mut desired = DesiredTopic {
         readers: now.readers(),
         ..now.desired.clone()
     };
+    let waiver = manifest
+        .removes_others
+        .then(|| Waiver::of_settings(&desired.config));
+    if waiver.as_ref().is_some_and(|waiver| waiver.is_on(now.topic)) {
+        desired.readers.on_loss = OnLoss::Allow;
+    }
     let (managed, earlier_name) = match earlier {
         EarlierManifest::Was(earlier) => (earlier.applied(), earlier.topic.topic_name()),
         EarlierManifest::Unknown | EarlierManifest::Absent => {
@@ -108,6 +115,9 @@ pub async fn declared<C: ClusterClient>(
     if !known.has_policies && !manifest.removes_others && !verdict.topic_id.is_empty() {
         note_policies(&mut verdict, &managed, &desired);
     }
+    if let Some(waiver) = waiver {
+        waiver.offer(&mut verdict);
+    }
     Ok(verdict)
 }
 
@@ -124,6 +134,24 @@ pub async fn deleted<C: ClusterClient>(
         .deletion(&topic, &manifest.readers())
         .await
         .or_else(condition)
+}
+
+/// The same for a KafkaTopic, which accepts a loss by a waiver.
+///
+/// # Errors
+/// The cluster cannot be asked.
+pub async fn deleted_kafka_topic<C: ClusterClient>(
+    planner: &TopicPlanner<'_, C>,
+    manifest: ManifestVersion<'_>,
+) -> Result<Verdict, StorageError> {
+    let (waiver, mut desired) = (Waiver::of_deletion(), manifest.desired.clone());
+    if waiver.is_on(manifest.topic) {
+        desired.readers.on_loss = OnLoss::Allow;
+    }
+    let desired = &desired;
+    let mut verdict = deleted(planner, ManifestVersion { desired, ..manifest }).await?;
+    waiver.offer(&mut verdict);
+    Ok(verdict)
 }
 
 /// Names the policies that are not the defaults: the cluster does not store them, so they may be new.

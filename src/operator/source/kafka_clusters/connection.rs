@@ -78,6 +78,32 @@ impl SecretData {
         }
         Ok(data)
     }
+
+    /// Trusts every `*.crt` of a Secret in the namespace of `cluster`, and these certificates in PEM.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub async fn trust_every_certificate(
+        &mut self,
+        client: &Client,
+        cluster: &KafkaCluster,
+        name: &str,
+        others: &[String],
+        metrics: &OperatorMetrics,
+    ) -> Result<(), NotApplied> {
+        let namespace = &cluster.namespace().unwrap_or_default();
+        let secrets = Secrets {
+            api: Api::namespaced(client.clone(), namespace),
+            namespace,
+            metrics,
+        };
+        let data = secrets.get(name).await?.data.unwrap_or_default();
+        let stored = data.iter().filter(|(key, _)| key.ends_with(".crt"));
+        let stored = stored.map(|(_, pem)| pem.0.as_slice());
+        let all: Vec<&[u8]> = stored.chain(others.iter().map(String::as_bytes)).collect();
+        self.authorities = Some(all.join(&b'\n'));
+        Ok(())
+    }
 }
 
 impl Secrets<'_> {

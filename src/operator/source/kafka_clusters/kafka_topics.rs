@@ -3,17 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
+use kube::api::DynamicObject;
 use kube::{Client, ResourceExt as _};
 use tidemark_core::names;
 use tidemark_kafka::client::{ClusterClient, ClusterError};
 use tidemark_log::fs::checkpoints::format_id;
 
-use crate::resource::strimzi::{STRIMZI_GROUP, STRIMZI_KIND, is_managed};
-
-/// Versions of Strimzi's API, newest first.
-const VERSIONS: [&str; 2] = ["v1", "v1beta2"];
-const PAGE: u32 = 500;
+use crate::resource::strimzi::is_managed;
+use crate::strimzi::api;
 
 /// A KafkaTopic that Strimzi applies.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,30 +37,8 @@ impl KafkaTopic {
 
 /// The KafkaTopics of a namespace, or of all; none where Strimzi is not installed.
 pub async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec<KafkaTopic>, kube::Error> {
-    for version in VERSIONS {
-        let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(STRIMZI_GROUP, version, STRIMZI_KIND));
-        let api = match namespace {
-            Some(namespace) => Api::namespaced_with(client.clone(), namespace, &resource),
-            None => Api::all_with(client.clone(), &resource),
-        };
-        match list_pages(&api).await {
-            Err(kube::Error::Api(answer)) if answer.code == 404 => {}
-            listed => return listed,
-        }
-    }
-    Ok(Vec::new())
-}
-
-async fn list_pages(api: &Api<DynamicObject>) -> Result<Vec<KafkaTopic>, kube::Error> {
-    let (mut all, mut parameters) = (Vec::new(), ListParams::default().limit(PAGE));
-    loop {
-        let page = api.list(&parameters).await?;
-        all.extend(page.items.iter().filter_map(KafkaTopic::of));
-        parameters.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
-        if parameters.continue_token.is_none() {
-            return Ok(all);
-        }
-    }
+    let objects = api::kafka_topics(client, namespace).await?;
+    Ok(objects.iter().filter_map(KafkaTopic::of).collect())
 }
 
 /// By topic, the KafkaTopic that manages it on this cluster. One with the id of another topic is about

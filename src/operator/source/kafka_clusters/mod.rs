@@ -1,6 +1,7 @@
 //! The Kafka clusters of KafkaCluster resources, each served by a worker of its own: one that is slow or away
 //! delays no other.
 mod connection;
+mod discovery;
 mod kafka_topics;
 mod lookup;
 mod records;

@@ -19,11 +19,12 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::connection::{SecretData, options};
+use super::discovery::{self, Discovered};
 use super::kafka_topics::{self, KafkaTopic};
 use super::records::StatusRecords;
 use super::served_cluster::{ServedCluster, owner};
 use super::status::{CheckInterval, status};
-use super::{ConnectionState, Shared, WorkerRole};
+use super::{ConnectionState, Place, Shared, WorkerRole};
 use crate::backend::kafka::ClusterStorage;
 use crate::backend::storage::Storage as _;
 use crate::plan::blocked_by_error;
@@ -32,6 +33,7 @@ use crate::resource::schema::{self, POLL_MS};
 use crate::resource::topic::Topic;
 use crate::source::directory::scan::Key;
 use crate::source::writes;
+use crate::strimzi::releaser::{HoldReleaser, ListedKafkaTopics};
 
 /// The default poll interval of a cluster, ms.
 const POLL_EVERY_MS: i64 = 10_000;
@@ -46,7 +48,7 @@ pub struct Worker {
     topics: Vec<Store<Topic>>,
     secrets: SecretData,
     /// The connection settings that are in use, without what Secrets hold.
-    connected_as: Option<Arc<KafkaCluster>>,
+    connected_as: Option<KafkaCluster>,
     /// The spec that Topics were last reconciled under.
     configured_as: Option<Arc<KafkaCluster>>,
     served: Option<Arc<ServedCluster>>,
@@ -56,6 +58,8 @@ pub struct Worker {
     kafka_topics: Vec<KafkaTopic>,
     /// Why they may not be listed.
     kafka_topics_denied: Option<String>,
+    /// The KafkaTopics that `spec.strimzi` guards.
+    holds: Arc<HoldReleaser>,
     written: KafkaClusterStatus,
 }
 
@@ -68,7 +72,13 @@ impl Worker {
         topics: Vec<Store<Topic>>,
     ) -> Self {
         let present = resource.borrow().clone();
+        let holds = HoldReleaser::new(
+            shared.client.clone(),
+            Arc::clone(&shared.clock),
+            shared.metrics.clone(),
+        );
         Self {
+            holds: Arc::new(holds),
             shared,
             key,
             resource,
@@ -94,12 +104,19 @@ impl Worker {
         }
         while !stop.is_cancelled() {
             let cluster = self.resource.borrow_and_update().clone();
+            let guarded = self.holds.list(&cluster).await;
             match self.shared.role {
                 WorkerRole::Leader => {
-                    let polled = self.poll(&cluster, &stop).await;
+                    let polled = self.poll(&cluster, guarded.as_ref(), &stop).await;
+                    if let Some(guarded) = &guarded {
+                        let place = polled.as_ref().ok().and(self.served.clone());
+                        self.holds
+                            .release(guarded, &place.map_or(Place::Unknown, Place::Cluster))
+                            .await;
+                    }
                     self.report(&cluster, polled).await;
                 }
-                WorkerRole::Standby => self.follow(&cluster, &stop).await,
+                WorkerRole::Standby => self.follow(&cluster, guarded.as_ref(), &stop).await,
             }
             let every = poll_every(&cluster);
             tokio::select! {
@@ -114,19 +131,25 @@ impl Worker {
     async fn poll(
         &mut self,
         cluster: &Arc<KafkaCluster>,
+        guarded: Option<&ListedKafkaTopics>,
         stop: &CancellationToken,
     ) -> Result<Arc<ClusterState>, NotApplied> {
         let connected = self.connect(cluster, stop).await;
         let served = self.served_or_blocked(&connected)?;
         let storage = served.reconciler.storage();
-        self.configure(cluster, storage).await;
+        self.configure(cluster, guarded, storage).await;
         let polled = storage.poll().await.map_err(|error| blocked_by_error(&error));
         self.set_connection(ConnectionState::Serving(served));
         connected.and(polled)
     }
 
     /// The poll of a standby: it reads what an answer needs, and resumes, repairs and reports nothing.
-    async fn follow(&mut self, cluster: &Arc<KafkaCluster>, stop: &CancellationToken) {
+    async fn follow(
+        &mut self,
+        cluster: &Arc<KafkaCluster>,
+        guarded: Option<&ListedKafkaTopics>,
+        stop: &CancellationToken,
+    ) {
         let connected = self.connect(cluster, stop).await;
         let Ok(served) = self.served_or_blocked(&connected) else {
             return;
@@ -141,7 +164,7 @@ impl Worker {
         // A cluster that does not answer must not keep the process from being ready.
         storage.set_manages(cluster.spec.mode == Some(ClusterMode::Manage));
         self.set_connection(ConnectionState::Serving(Arc::clone(&served)));
-        self.configure(cluster, storage).await;
+        self.configure(cluster, guarded, storage).await;
         if let Err(error) = storage.refresh().await {
             tracing::debug!(cluster = self.name(), %error, "a standby cannot poll the cluster");
         }
@@ -161,11 +184,19 @@ impl Worker {
     }
 
     /// Passes on what the spec says about the cluster's topics, and has them reconciled if that is new.
-    async fn configure(&mut self, cluster: &Arc<KafkaCluster>, storage: &ClusterStorage<KafkaClient>) {
+    async fn configure(
+        &mut self,
+        cluster: &Arc<KafkaCluster>,
+        guarded: Option<&ListedKafkaTopics>,
+        storage: &ClusterStorage<KafkaClient>,
+    ) {
+        if let Some(guarded) = guarded {
+            storage.set_watched(guarded.readers.clone());
+        }
         let manages = cluster.spec.mode == Some(ClusterMode::Manage);
         self.kafka_topics_denied = None;
         if manages {
-            self.read_kafka_topics(storage).await;
+            self.read_kafka_topics(cluster, storage).await;
         }
         storage.set_manages(manages);
         storage.set_assumes_apache_kafka(cluster.spec.assume_apache_kafka == Some(true));
@@ -186,9 +217,13 @@ impl Worker {
     }
 
     /// Finds out which topics Strimzi manages. Where that fails, what is known stays.
-    async fn read_kafka_topics(&mut self, storage: &ClusterStorage<KafkaClient>) {
-        let mut all = Vec::new();
-        for namespace in &self.shared.namespaces {
+    async fn read_kafka_topics(&mut self, cluster: &KafkaCluster, storage: &ClusterStorage<KafkaClient>) {
+        let (mut all, mut namespaces) = (Vec::new(), self.shared.namespaces.clone());
+        let of_strimzi = cluster.kafka_topic_scope().map(|scope| scope.namespace);
+        if of_strimzi.is_some() && !namespaces.contains(&None) && !namespaces.contains(&of_strimzi) {
+            namespaces.push(of_strimzi);
+        }
+        for namespace in &namespaces {
             let listed = kafka_topics::list(&self.shared.client, namespace.as_deref()).await;
             self.shared.metrics.request("kafkatopics", listed.is_ok());
             match listed {
@@ -229,9 +264,12 @@ impl Worker {
         cluster: &Arc<KafkaCluster>,
         stop: &CancellationToken,
     ) -> Result<(), NotApplied> {
-        let secrets = SecretData::read(&self.shared.client, cluster, &self.shared.metrics).await?;
+        let Discovered {
+            cluster: resolved,
+            secrets,
+        } = discovery::resolve(&self.shared.client, cluster, &self.shared.metrics).await?;
         let same = self.connected_as.as_ref().is_some_and(|known| {
-            let (known, spec) = (&known.spec, &cluster.spec);
+            let (known, spec) = (&known.spec, &resolved.spec);
             known.bootstrap_servers == spec.bootstrap_servers
                 && known.tls == spec.tls
                 && known.sasl == spec.sasl
@@ -239,7 +277,7 @@ impl Worker {
         if same && self.secrets == secrets {
             return Ok(());
         }
-        let options = options(&cluster.spec, &secrets)?;
+        let options = options(&resolved.spec, &secrets)?;
         match &self.served {
             Some(served) => {
                 tracing::info!(
@@ -248,24 +286,28 @@ impl Worker {
                 );
                 served.reconciler.storage().client().reconnect(options);
             }
-            None => self.served = Some(self.serve(cluster, KafkaClient::new(options), stop).await),
+            None => {
+                let id = resolved
+                    .status
+                    .as_ref()
+                    .and_then(|status| status.cluster_id.clone());
+                self.served = Some(self.serve(cluster, id, KafkaClient::new(options), stop).await);
+            }
         }
         self.secrets = secrets;
-        self.connected_as = Some(Arc::clone(cluster));
+        self.connected_as = Some(resolved);
         Ok(())
     }
 
-    /// Begins to serve, with what the statuses of its Topics have kept.
+    /// Begins to serve, with what the statuses of its Topics have kept. Only a cluster with the `known` id is
+    /// taken for this one.
     async fn serve(
         &self,
         cluster: &KafkaCluster,
+        known: Option<String>,
         client: KafkaClient,
         stop: &CancellationToken,
     ) -> Arc<ServedCluster> {
-        let known = cluster
-            .status
-            .as_ref()
-            .and_then(|status| status.cluster_id.clone());
         let (clock, resource, role) = (
             Arc::clone(&self.shared.clock),
             self.resource.clone(),
@@ -293,10 +335,12 @@ impl Worker {
         tokio::spawn(async move { lowering.run_lowerings(until).await });
         if let Ok(mut events) = served.reconciler.storage().watch().await {
             let (key, sender, stop) = (self.key.clone(), self.shared.events.clone(), stop.clone());
+            let holds = Arc::clone(&self.holds);
             tokio::spawn(async move {
                 while let Some(Some(event)) = stop.run_until_cancelled(events.next()).await {
                     // A listener that was too slow observes everything again.
                     let event = event.unwrap_or_else(|_| every_topic());
+                    holds.report(&event).await;
                     if sender.unbounded_send((key.clone(), event)).is_err() {
                         return;
                     }
@@ -324,6 +368,7 @@ impl Worker {
         let mut status = status(cluster, &self.written, known, self.shared.clock.wall_ms());
         if polled.is_ok() {
             status.missing_rights.extend(self.kafka_topics_denied.clone());
+            status.missing_rights.extend(self.holds.missing_right());
         }
         if let Some(served) = &self.served {
             status.topic_owners = served.owners();

@@ -1,0 +1,72 @@
+//! A hold: Strimzi's own pause, marked as ours.
+//!
+//! Strimzi applies nothing of a paused KafkaTopic, and applies its spec when the pause ends. All state of a
+//! hold is in the annotations, so it needs no process to stay alive.
+use std::collections::BTreeMap;
+
+use tidemark_core::contract::Verdict;
+use tidemark_core::telemetry::text;
+
+use super::kafka_topic::PAUSE_ANNOTATION as PAUSE;
+
+/// Marks the pause as a hold. Its value is the reason of the verdict.
+pub const HELD: &str = "tidemark.dev/held";
+/// The message of the verdict.
+pub const VERDICT: &str = "tidemark.dev/verdict";
+
+/// Strimzi takes `true` in any letter case. With a spelling of our own, the `true` of a user who pauses a held
+/// KafkaTopic is a change that shows, and the pause becomes theirs.
+const OUR_PAUSE: &str = "True";
+
+/// The most characters of [`VERDICT`].
+const MAX_VERDICT_CHARS: usize = 2_000;
+
+/// The annotations of a resource.
+pub type Annotations = BTreeMap<String, String>;
+
+/// Who has paused a KafkaTopic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pause {
+    /// Nobody.
+    None,
+    /// Tidemark, which ends the pause when no reader is at risk any more.
+    Hold,
+    /// A user. Tidemark never ends it.
+    User,
+}
+
+impl Pause {
+    /// The pause that these annotations make.
+    pub fn of(annotations: &Annotations) -> Self {
+        Self::of_lookup(|name| annotations.get(name).map(String::as_str))
+    }
+
+    pub(super) fn of_lookup<'a>(annotation: impl Fn(&'static str) -> Option<&'a str>) -> Self {
+        match annotation(PAUSE) {
+            Some(OUR_PAUSE) if annotation(HELD).is_some() => Self::Hold,
+            Some(value) if value.eq_ignore_ascii_case("true") => Self::User,
+            _ => Self::None,
+        }
+    }
+}
+
+/// The annotations with a hold for this verdict.
+pub fn held(annotations: &Annotations, verdict: &Verdict) -> Annotations {
+    let message = text::truncated(&text::escaped(&verdict.message), MAX_VERDICT_CHARS);
+    let mut annotations = annotations.clone();
+    annotations.insert(PAUSE.to_owned(), OUR_PAUSE.to_owned());
+    annotations.insert(HELD.to_owned(), verdict.reason.to_string());
+    annotations.insert(VERDICT.to_owned(), message);
+    annotations
+}
+
+/// The annotations without a hold. A user's pause stays.
+pub fn released(annotations: &Annotations) -> Annotations {
+    let mut annotations = annotations.clone();
+    if Pause::of(&annotations) == Pause::Hold {
+        annotations.remove(PAUSE);
+    }
+    annotations.remove(HELD);
+    annotations.remove(VERDICT);
+    annotations
+}

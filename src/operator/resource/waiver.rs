@@ -1,0 +1,105 @@
+//! The permission to lose records by one change of a KafkaTopic.
+//!
+//! It names what it permits, so it ends with the next edit of a setting that deletes.
+use kube::ResourceExt as _;
+use tidemark_core::contract::{Outcome, Verdict};
+use tidemark_core::keys::effects::{Effect, effect};
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+
+use super::topic::Topic;
+
+/// The annotation. Its value is that of a [`Waiver`].
+pub const WAIVER_ANNOTATION: &str = "tidemark.dev/accept-loss";
+
+/// The value of [`WAIVER_ANNOTATION`] that permits one change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Waiver(Vec<String>);
+
+impl Waiver {
+    /// For the deletion of the topic.
+    pub fn of_deletion() -> Self {
+        Self(vec!["deletion".to_owned()])
+    }
+
+    /// For a change to these settings: `KEY=VALUE` of each one that decides what is deleted, or `defaults`.
+    pub fn of_settings(config: &Overrides) -> Self {
+        let deciding = config
+            .iter()
+            .filter(|(key, _)| effect(key).is_some_and(Effect::decides));
+        let mut words: Vec<String> = deciding
+            .map(|(key, value)| format!("{key}={}", value.replace(' ', "")))
+            .collect();
+        if words.is_empty() {
+            words.push("defaults".to_owned());
+        }
+        words.sort();
+        Self(words)
+    }
+
+    /// Whether the resource carries this waiver, with its words in any order.
+    pub fn is_on(&self, topic: &Topic) -> bool {
+        let written = topic.annotations().get(WAIVER_ANNOTATION);
+        let mut words: Vec<&str> = written
+            .into_iter()
+            .flat_map(|text| text.split_whitespace())
+            .collect();
+        words.sort_unstable();
+        words == self.0
+    }
+
+    /// Names this waiver in a verdict that it would lift.
+    pub fn offer(&self, verdict: &mut Verdict) {
+        let is_about_loss = matches!(
+            verdict.reason,
+            Reason::SlowReader | Reason::ReaderUnknown | Reason::NoReadersKnown | Reason::CompactedData
+        );
+        if verdict.verdict == Outcome::Refused && is_about_loss {
+            verdict.add_sentence(&format!(
+                "To accept the loss on a KafkaTopic, annotate it with {WAIVER_ANNOTATION}: \"{}\".",
+                self.0.join(" ")
+            ));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::resource::topic::TopicSpec;
+
+    #[test]
+    fn a_waiver_ends_with_the_next_edit_of_a_setting_that_deletes() {
+        let is_on = |written: &str, config: &[(&str, &str)]| {
+            let mut topic = Topic::new("orders", TopicSpec::default());
+            topic
+                .annotations_mut()
+                .insert(WAIVER_ANNOTATION.to_owned(), written.to_owned());
+            let config = config
+                .iter()
+                .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+            (
+                Waiver::of_settings(&config.collect()).is_on(&topic),
+                Waiver::of_deletion().is_on(&topic),
+            )
+        };
+        let (day, size) = (("retention.ms", "86400000"), ("retention.bytes", "1024"));
+        assert_eq!(
+            is_on("retention.ms=86400000", &[day, ("compression.type", "lz4")]),
+            (true, false)
+        );
+        assert_eq!(
+            is_on("retention.ms=86400000\n retention.bytes=1024", &[day, size]),
+            (true, false)
+        );
+        assert_eq!(
+            is_on("retention.ms=86400000", &[("retention.ms", "1000")]),
+            (false, false)
+        );
+        assert_eq!(is_on("retention.ms=86400000", &[day, size]), (false, false));
+        assert_eq!(is_on("retention.ms=86400000", &[]), (false, false));
+        assert_eq!(is_on("defaults", &[]), (true, false));
+        assert_eq!(is_on("", &[]), (false, false));
+        assert_eq!(is_on("deletion", &[day]), (false, true));
+    }
+}

@@ -1,0 +1,105 @@
+//! Strimzi's resources on the API server, in whichever version it serves.
+use kube::Client;
+use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
+use serde_json::Value;
+
+use crate::resource::kafka_topic::CLUSTER_LABEL;
+use crate::resource::strimzi::{STRIMZI_GROUP, STRIMZI_KIND};
+use crate::resource::strimzi_spec::KafkaTopicScope;
+
+/// Versions of Strimzi's API, newest first.
+const VERSIONS: [&str; 2] = ["v1", "v1beta2"];
+const PAGE: u32 = 500;
+
+fn api(client: &Client, namespace: Option<&str>, version: &str, kind: &str) -> Api<DynamicObject> {
+    let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(STRIMZI_GROUP, version, kind));
+    match namespace {
+        Some(namespace) => Api::namespaced_with(client.clone(), namespace, &resource),
+        None => Api::all_with(client.clone(), &resource),
+    }
+}
+
+/// The KafkaTopics of a namespace, or of all; none where Strimzi is not installed.
+///
+/// # Errors
+/// The API server does not answer, or refuses.
+pub async fn kafka_topics(
+    client: &Client,
+    namespace: Option<&str>,
+) -> Result<Vec<DynamicObject>, kube::Error> {
+    list(client, namespace, ListParams::default()).await
+}
+
+pub(super) async fn kafka_topics_of(
+    client: &Client,
+    scope: &KafkaTopicScope,
+) -> Result<Vec<DynamicObject>, kube::Error> {
+    let parameters = ListParams::default().labels(&format!("{CLUSTER_LABEL}={}", scope.kafka));
+    list(client, Some(&scope.namespace), parameters).await
+}
+
+async fn list(
+    client: &Client,
+    namespace: Option<&str>,
+    parameters: ListParams,
+) -> Result<Vec<DynamicObject>, kube::Error> {
+    for version in VERSIONS {
+        let api = api(client, namespace, version, STRIMZI_KIND);
+        match list_pages(&api, parameters.clone().limit(PAGE)).await {
+            Err(kube::Error::Api(answer)) if answer.code == 404 => {}
+            listed => return listed,
+        }
+    }
+    Ok(Vec::new())
+}
+
+async fn list_pages(
+    api: &Api<DynamicObject>,
+    mut parameters: ListParams,
+) -> Result<Vec<DynamicObject>, kube::Error> {
+    let mut all = Vec::new();
+    loop {
+        let page = api.list(&parameters).await?;
+        all.extend(page.items);
+        parameters.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
+        if parameters.continue_token.is_none() {
+            return Ok(all);
+        }
+    }
+}
+
+/// The API of a KafkaTopic that was listed.
+pub(super) fn api_of(client: &Client, kafka_topic: &DynamicObject) -> Api<DynamicObject> {
+    let version = kafka_topic
+        .types
+        .as_ref()
+        .and_then(|types| types.api_version.split_once('/'));
+    let version = version.map_or(VERSIONS[0], |(_, version)| version);
+    api(
+        client,
+        kafka_topic.metadata.namespace.as_deref(),
+        version,
+        STRIMZI_KIND,
+    )
+}
+
+/// The Kafka resource of this name.
+pub(crate) async fn kafka(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<DynamicObject>, kube::Error> {
+    for version in VERSIONS {
+        match api(client, Some(namespace), version, "Kafka").get(name).await {
+            Err(kube::Error::Api(answer)) if answer.code == 404 => {}
+            found => return found.map(Some),
+        }
+    }
+    Ok(None)
+}
+
+/// The object as the API server has sent it.
+pub fn json(object: &DynamicObject) -> Value {
+    // It was read from JSON.
+    serde_json::to_value(object).unwrap_or_default()
+}

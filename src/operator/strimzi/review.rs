@@ -1,0 +1,139 @@
+//! What becomes of a write of a KafkaTopic: pure decisions before and after the check.
+use kube::ResourceExt as _;
+use kube::api::DynamicObject;
+use tidemark_core::contract::{Outcome, Verdict};
+
+use super::api;
+use crate::resource::hold::{self, Annotations, HELD, Pause, VERDICT};
+use crate::resource::kafka_topic::{
+    CLUSTER_LABEL, MANAGED_ANNOTATION, PAUSE_ANNOTATION, READERS_ANNOTATION, StrimziHandling,
+};
+use crate::resource::strimzi::is_managed;
+use crate::resource::strimzi_spec::{KafkaTopicScope, StrimziEffect};
+use crate::resource::waiver::WAIVER_ANNOTATION;
+
+/// The annotations on which an admission depends. The match condition in `deploy/strimzi/webhook.yaml` has
+/// the same.
+const REVIEWED_ANNOTATIONS: [&str; 5] = [
+    PAUSE_ANNOTATION,
+    MANAGED_ANNOTATION,
+    READERS_ANNOTATION,
+    WAIVER_ANNOTATION,
+    HELD,
+];
+
+/// A creation or an update.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct KafkaTopicWrite<'a> {
+    pub old: Option<&'a DynamicObject>,
+    pub new: &'a DynamicObject,
+}
+
+/// The answer to a request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Admission {
+    /// It is stored as it is.
+    Allow,
+    /// It is stored with these annotations, which make no hold.
+    Release(Annotations),
+    /// It is stored with these annotations, which make a hold.
+    Hold(Annotations),
+    /// It is refused.
+    Deny,
+}
+
+/// The Topic Operator that watches a KafkaTopic; `None` without its label.
+pub(super) fn scope(object: &DynamicObject) -> Option<KafkaTopicScope> {
+    Some(KafkaTopicScope {
+        namespace: object.namespace()?,
+        kafka: object.labels().get(CLUSTER_LABEL)?.clone(),
+    })
+}
+
+/// Whether deleting this KafkaTopic makes Strimzi delete a topic. One that is terminating has done so.
+pub(super) fn deletes_topic(object: &DynamicObject) -> bool {
+    object.metadata.deletion_timestamp.is_none() && StrimziHandling::of(&api::json(object)).deletes_topic()
+}
+
+impl<'a> KafkaTopicWrite<'a> {
+    /// The answer where Kafka need not be asked.
+    pub(super) fn without_check(self) -> Option<Admission> {
+        let is_terminating = self.new.metadata.deletion_timestamp.is_some();
+        if is_terminating || self.old.is_some_and(|old| self.changes_nothing_since(old)) {
+            return Some(Admission::Allow);
+        }
+        let is_ignored = !is_managed(&self.new.metadata) || Pause::of(self.new.annotations()) == Pause::User;
+        is_ignored.then(|| self.admitted())
+    }
+
+    fn changes_nothing_since(self, old: &DynamicObject) -> bool {
+        let is_same = |name: &&str| old.annotations().get(*name) == self.new.annotations().get(*name);
+        self.keeps_spec_of(old) && scope(old) == scope(self.new) && REVIEWED_ANNOTATIONS.iter().all(is_same)
+    }
+
+    fn keeps_spec_of(self, old: &DynamicObject) -> bool {
+        old.data.get("spec") == self.new.data.get("spec")
+    }
+
+    /// The version before, if Strimzi applies that one to the same topic unless this write goes in.
+    pub(super) fn applied_before(self) -> Option<&'a DynamicObject> {
+        let topic = |object| StrimziHandling::of(&api::json(object)).topic_name;
+        self.old.filter(|old| {
+            is_managed(&old.metadata)
+                && Pause::of(old.annotations()) == Pause::None
+                && scope(old) == scope(self.new)
+                && topic(old) == topic(self.new)
+        })
+    }
+
+    /// The answer that a verdict comes to.
+    pub(super) fn decide(self, verdict: &Verdict, effect: StrimziEffect) -> Admission {
+        if !is_blocked(verdict) {
+            return self.admitted();
+        }
+        match effect {
+            StrimziEffect::Warn => Admission::Allow,
+            StrimziEffect::Deny => Admission::Deny,
+            StrimziEffect::Hold => Admission::Hold(self.held(verdict)),
+        }
+    }
+
+    /// The same spec keeps the text of its hold: figures that move would show as a diff at every apply.
+    fn held(self, verdict: &Verdict) -> Annotations {
+        let mut annotations = hold::held(self.new.annotations(), verdict);
+        let before = self
+            .old
+            .filter(|old| self.keeps_spec_of(old) && Pause::of(old.annotations()) == Pause::Hold);
+        if let Some(before) = before.map(DynamicObject::annotations)
+            && before.get(HELD) == annotations.get(HELD)
+            && let Some(text) = before.get(VERDICT)
+        {
+            annotations.insert(VERDICT.to_owned(), text.clone());
+        }
+        annotations
+    }
+
+    fn admitted(self) -> Admission {
+        let released = hold::released(self.new.annotations());
+        if released == *self.new.annotations() {
+            return Admission::Allow;
+        }
+        Admission::Release(released)
+    }
+}
+
+/// The answer to a deletion. Strimzi deletes the topic of a paused KafkaTopic too, so none can be held.
+pub(super) fn decide_deletion(verdict: &Verdict, effect: StrimziEffect) -> Admission {
+    if is_blocked(verdict) && effect != StrimziEffect::Warn {
+        return Admission::Deny;
+    }
+    Admission::Allow
+}
+
+/// Strimzi would apply all of a change that is safe only in part.
+pub(super) fn is_blocked(verdict: &Verdict) -> bool {
+    matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped)
+}
+
+#[cfg(test)]
+mod tests;

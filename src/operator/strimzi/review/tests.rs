@@ -1,0 +1,99 @@
+use serde_json::{Value, json};
+use tidemark_core::reason::Reason;
+
+use super::*;
+
+fn object(retention_ms: i64, annotations: &Value) -> DynamicObject {
+    let metadata = json!({"name": "orders", "namespace": "kafka", "labels": {CLUSTER_LABEL: "prod"}, "annotations": annotations});
+    let object = json!({"apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic", "metadata": metadata,
+        "spec": {"config": {"retention.ms": retention_ms}}});
+    serde_json::from_value(object).unwrap()
+}
+
+fn annotations(value: Value) -> Annotations {
+    serde_json::from_value(value).unwrap()
+}
+
+fn hold(message: &str) -> Value {
+    json!({PAUSE_ANNOTATION: "True", HELD: "SlowReader", VERDICT: message})
+}
+
+fn update<'a>(old: &'a DynamicObject, new: &'a DynamicObject) -> KafkaTopicWrite<'a> {
+    KafkaTopicWrite { old: Some(old), new }
+}
+
+#[test]
+fn what_strimzi_does_not_apply_needs_no_check() {
+    let old = object(7, &json!({}));
+    for (retention_ms, written, expected) in [
+        (7, json!({"team": "shop"}), Some(Admission::Allow)),
+        (1, json!({PAUSE_ANNOTATION: "TRUE"}), Some(Admission::Allow)),
+        (1, json!({MANAGED_ANNOTATION: "false"}), Some(Admission::Allow)),
+        (1, json!({MANAGED_ANNOTATION: "False"}), None),
+        (1, json!({PAUSE_ANNOTATION: "yes"}), None),
+        (7, json!({READERS_ANNOTATION: "required: [billing]"}), None),
+        (1, hold("written by hand"), None),
+    ] {
+        let new = object(retention_ms, &written);
+        assert_eq!(update(&old, &new).without_check(), expected, "{written}");
+    }
+}
+
+#[test]
+fn a_user_who_pauses_a_held_topic_owns_the_pause() {
+    let (old, mut written) = (object(1, &hold("billing")), hold("billing"));
+    written[PAUSE_ANNOTATION] = json!("true");
+    let kept = annotations(json!({PAUSE_ANNOTATION: "true"}));
+    assert_eq!(
+        update(&old, &object(1, &written)).without_check(),
+        Some(Admission::Release(kept))
+    );
+}
+
+#[test]
+fn a_verdict_holds_denies_or_ends_a_hold() {
+    let blocked = Verdict::of(Outcome::Refused, Reason::SlowReader, "now".to_owned());
+    let safe = Verdict::of(Outcome::Applied, Reason::Applied, String::new());
+    let old = object(1, &hold("before"));
+    let (unpaused, edited) = (object(1, &json!({})), object(2, &hold("before")));
+    for (new, verdict, effect, expected) in [
+        (
+            &unpaused,
+            &blocked,
+            StrimziEffect::Hold,
+            Admission::Hold(annotations(hold("before"))),
+        ),
+        (
+            &edited,
+            &blocked,
+            StrimziEffect::Hold,
+            Admission::Hold(annotations(hold("now"))),
+        ),
+        (&edited, &blocked, StrimziEffect::Deny, Admission::Deny),
+        (&edited, &blocked, StrimziEffect::Warn, Admission::Allow),
+        (
+            &edited,
+            &safe,
+            StrimziEffect::Hold,
+            Admission::Release(Annotations::new()),
+        ),
+        (&unpaused, &safe, StrimziEffect::Deny, Admission::Allow),
+    ] {
+        assert_eq!(update(&old, new).decide(verdict, effect), expected);
+    }
+}
+
+#[test]
+fn a_held_spec_is_no_measure_for_a_raise() {
+    let (applied, held, new) = (object(1, &json!({})), object(1, &hold("")), object(2, &json!({})));
+    assert!(update(&applied, &new).applied_before().is_some());
+    assert!(update(&held, &new).applied_before().is_none());
+}
+
+#[test]
+fn the_match_condition_names_what_a_review_depends_on() {
+    let webhook = include_str!("../../../../deploy/strimzi/webhook.yaml");
+    for name in REVIEWED_ANNOTATIONS {
+        assert!(webhook.contains(&format!("'{name}'")), "{name}");
+    }
+}
