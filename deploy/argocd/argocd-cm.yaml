@@ -77,3 +77,24 @@ data:
       health.status = "Healthy"
     end
     return health
+  resource.customizations.health.kafka.strimzi.io_KafkaTopic: |
+    -- Health of a KafkaTopic for Argo CD. A held one has no Ready condition, so the reason comes from its annotations.
+    local annotations = obj.metadata.annotations or {}
+    if annotations["tidemark.dev/held"] ~= nil then
+      return {status = "Suspended", message = "held by Tidemark: " .. (annotations["tidemark.dev/verdict"] or annotations["tidemark.dev/held"])}
+    end
+    local status = obj.status or {}
+    for _, condition in ipairs(status.conditions or {}) do
+      if status.observedGeneration == obj.metadata.generation then
+        if condition.type == "Ready" then
+          return {status = condition.status == "True" and "Healthy" or "Degraded", message = condition.message}
+        end
+        if condition.type == "Unmanaged" and condition.status == "True" then
+          return {status = "Healthy", message = "not managed by Strimzi"}
+        end
+      end
+      if condition.type == "ReconciliationPaused" and string.lower(annotations["strimzi.io/pause-reconciliation"] or "") == "true" then
+        return {status = "Suspended", message = "paused"}
+      end
+    end
+    return {status = "Progressing", message = "waiting for Strimzi's Topic Operator"}

@@ -113,8 +113,21 @@ admission:
   # generated: the operator makes its certificate; without an engine its pods share it in the Secret NAME-generated.
   # mounted: it is in the Secret NAME-admission, from cert-manager for example.
   certificate: generated
-  # Of the ValidatingWebhookConfiguration: {cert-manager.io/inject-ca-from: tidemark/tidemark-admission}
+  # Of the webhook configurations: {cert-manager.io/inject-ca-from: tidemark/tidemark-admission}
   annotations: {}
+
+# The guard on Strimzi's KafkaTopics, for a KafkaCluster with spec.strimzi. It switches `admission` on, and uses its port and certificate.
+strimzi:
+  enabled: false
+  # The Kafka resource, and its namespace, which must exist. The operator may read that Kafka and the certificate of its CA.
+  kafka: prod
+  namespace: kafka
+  # Where the KafkaTopics are, if the Topic Operator watches another namespace.
+  topicNamespace: ""
+  # The KafkaUser whose Secret the operator may read; empty for a listener without authentication.
+  user: tidemark
+  # While no operator answers. Fail: KafkaTopics cannot be changed. Ignore: changes go through unchecked.
+  failurePolicy: Fail
 
 # Segments, readers and what a change would delete, behind the Service NAME-console. It asks for the key `token` of the Secret NAME-console.
 console:

@@ -75,7 +75,7 @@
 {{- if .Values.operator.allNamespaces }}
 - {name: TIDEMARK_ALL_NAMESPACES, value: "true"}
 {{- end }}
-{{- if .Values.admission.enabled }}
+{{- if include "tidemark.hasAdmission" . }}
 - {name: TIDEMARK_ADMISSION, value: "0.0.0.0:{{ include "tidemark.admissionPort" . }}"}
 - {name: TIDEMARK_ADMISSION_EFFECT, value: {{ .Values.admission.effect }}}
 - {name: TIDEMARK_ADMISSION_SERVICE, value: {{ $name }}-admission}

@@ -19,6 +19,16 @@ What every object is called, by Helm's convention: the release, with the chart's
 {{ dig "enabled" true .Values.engine | ternary "true" "" }}
 {{- end }}
 
+{{/* Empty unless KafkaTopics are guarded. */}}
+{{- define "tidemark.hasStrimzi" -}}
+{{ dig "enabled" false (.Values.strimzi | default dict) | ternary "true" "" }}
+{{- end }}
+
+{{/* Empty without a webhook. The one for KafkaTopics brings the one for Topics along. */}}
+{{- define "tidemark.hasAdmission" -}}
+{{ if .Values.admission.enabled }}true{{ else }}{{ include "tidemark.hasStrimzi" . }}{{ end }}
+{{- end }}
+
 {{/* What selects the pods of this release. */}}
 {{- define "tidemark.selector" -}}
 app.kubernetes.io/name: tidemark

@@ -1,5 +1,5 @@
 {{- with .Values.admission }}
-{{- if .enabled }}
+{{- if include "tidemark.hasAdmission" $ }}
 {{- $name := include "tidemark.name" $ }}
 {{- $global := printf "%s-%s-admission" $.Release.Namespace $name }}
 # Warnings at `kubectl apply`; deploy/admission/ explains why each part is as it is.
@@ -8,7 +8,9 @@ kind: ValidatingWebhookConfiguration
 metadata:
   name: {{ $global }}
   labels: {{- include "tidemark.labels" $ | nindent 4 }}
-  {{- with .annotations }}
+  {{- $guards := dict }}
+  {{- if include "tidemark.hasStrimzi" $ }}{{ $guards = dict "tidemark.dev/guards-kafkatopics" "true" }}{{ end }}
+  {{- with merge $guards (.annotations | default dict) }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 webhooks:
@@ -23,7 +25,7 @@ metadata:
   labels: {{- include "tidemark.labels" $ | nindent 4 }}
 rules:
   - apiGroups: [admissionregistration.k8s.io]
-    resources: [validatingwebhookconfigurations]
+    resources: [validatingwebhookconfigurations{{ if include "tidemark.hasStrimzi" $ }}, mutatingwebhookconfigurations{{ end }}]
     resourceNames: [{{ $global }}]
     verbs: [patch]
 ---

@@ -22,7 +22,7 @@ spec:
     - ports:
         - {protocol: TCP, port: 9094}
     {{- end }}
-    {{- if .Values.admission.enabled }}
+    {{- if include "tidemark.hasAdmission" . }}
     # From anywhere: API servers have no namespace, and no address that is known here.
     - ports:
         - {protocol: TCP, port: {{ include "tidemark.admissionPort" . }}}

@@ -99,7 +99,7 @@ spec:
           env: {{- include "tidemark.env" (list (include "tidemark.operatorEnv" .) .Values.operator.env) | nindent 12 }}
           ports:
             - {name: metrics, containerPort: 9098}
-            {{- if .Values.admission.enabled }}
+            {{- if include "tidemark.hasAdmission" . }}
             - {name: admission, containerPort: {{ include "tidemark.admissionPort" . }}}
             {{- end }}
             {{- if .Values.console.enabled }}
@@ -119,7 +119,7 @@ spec:
             - {name: console, mountPath: /console, readOnly: true}
             {{- end }}
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
-            {{- if and .Values.admission.enabled (eq .Values.admission.certificate "mounted") }}
+            {{- if and (include "tidemark.hasAdmission" .) (eq .Values.admission.certificate "mounted") }}
             - {name: certificate, mountPath: /certificate, readOnly: true}
             {{- end }}
             {{- with .Values.operator.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
@@ -141,7 +141,7 @@ spec:
         - name: console
           secret: {secretName: {{ $name }}-console, defaultMode: 288, optional: true}
         {{- end }}
-        {{- if and .Values.admission.enabled (eq .Values.admission.certificate "mounted") }}
+        {{- if and (include "tidemark.hasAdmission" .) (eq .Values.admission.certificate "mounted") }}
         # Optional: the engine does not wait for it.
         - name: certificate
           secret: {secretName: {{ $name }}-admission, defaultMode: 288, optional: true}

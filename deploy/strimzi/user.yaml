@@ -1,0 +1,19 @@
+# A user of the Kafka `prod` that can change nothing. `authentication` is that of the listener; leave `authorization` out where the Kafka has none.
+apiVersion: kafka.strimzi.io/v1
+kind: KafkaUser
+metadata:
+  name: tidemark
+  labels:
+    strimzi.io/cluster: prod
+spec:
+  authentication: {type: tls}
+  authorization:
+    type: simple
+    acls:
+      - resource: {type: cluster}
+        operations: [Describe, DescribeConfigs]
+      - resource: {type: group, name: "*"}
+        operations: [Describe]
+      # Read is for the timestamp of a reader's next record. Without it more changes are held.
+      - resource: {type: topic, name: "*"}
+        operations: [Describe, DescribeConfigs, Read]
