@@ -1,5 +1,5 @@
-//! What Topics cost: `cargo bench --bench operator [-- [ready | costs] TOPICS…]`, by default
-//! both parts with 1,000 and 10,000.
+//! What Topics cost: `cargo bench --bench operator [-- [ready | costs | strimzi] TOPICS…]`, by default
+//! the first two parts with 1,000 and 10,000.
 //!
 //! A real API server and etcd, and the operator as a process under its Role. `ready` takes the time from each
 //! Topic's creation to its Ready, with a real engine. `costs` has a control API in memory, so that the figures
@@ -18,10 +18,12 @@ use std::time::{Duration, Instant};
 
 use kube::ResourceExt as _;
 use serde::Deserialize;
+use serde_json::json;
 use tidemark_operator::resource::topic::Topic;
 
 use crate::running::{NAMESPACE, Operator};
 use crate::support::kube::KubeApi;
+use crate::support::operator::strimzi::{Strimzi, kafka_topic};
 use crate::support::tidemark::Tidemark;
 
 use tidemark_testkit as support;
@@ -32,6 +34,9 @@ fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let is_named = |part: &str| arguments.iter().any(|argument| argument == part);
     let mut sizes: Vec<usize> = arguments.iter().filter_map(|size| size.parse().ok()).collect();
+    if is_named("strimzi") {
+        return strimzi(sizes.first().copied().unwrap_or(1_000));
+    }
     if sizes.is_empty() {
         sizes = vec![1_000, 10_000];
     }
@@ -41,6 +46,78 @@ fn main() {
     if is_named("costs") || !is_named("ready") {
         costs(&sizes);
     }
+}
+
+/// Reviews of KafkaTopics on a real broker with half as many groups, as kubectl times its requests: the API
+/// server's own work is in the figures.
+fn strimzi(topics: usize) {
+    const REVIEWS: usize = 200;
+    let strimzi = Strimzi::start();
+    let names: Vec<String> = (0..topics).map(|number| format!("topic-{number}")).collect();
+    for name in &names[..topics / 2] {
+        strimzi.set_topic(
+            name,
+            &[("retention.ms".to_owned(), "2592000000".to_owned())].into(),
+        );
+        strimzi.fill(name);
+        strimzi.commit(&format!("of-{name}"), name, 3);
+    }
+    let manifests = |count: usize, retention_ms: i64| {
+        let of = |name: &String| kafka_topic(name, &json!({"retention.ms": retention_ms}), &json!({}));
+        let items: Vec<_> = names.iter().take(count).map(of).collect();
+        json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string()
+    };
+    let port = support::ports::free_port();
+    let operator = strimzi.operator("operator", port, &[]);
+    strimzi.route_to(port);
+    let usual_poll = [
+        "-n",
+        NAMESPACE,
+        "patch",
+        "kafkacluster",
+        "prod",
+        "--type=merge",
+        r#"--patch={"spec": {"poll": null}}"#,
+    ];
+    strimzi.kube.kubectl(usual_poll).run();
+    let apply = strimzi.kubectl(&["apply", "--server-side", "-f", "-"]);
+    let unchanged = manifests(topics, 2_592_000_000);
+    support::wait::until("all KafkaTopics", running::TIMEOUT, || {
+        apply.output_with(unchanged.as_bytes()).status.success()
+    });
+
+    let reviews = || {
+        let results = ["safe", "held", "denied", "warned"].into_iter();
+        let series =
+            results.map(|result| format!("tidemark_operator_admission_reviews_total{{result=\"{result}\"}}"));
+        series.map(|series| operator.metric(&series)).sum::<f64>()
+    };
+    let before = reviews();
+    apply.run_with(unchanged.as_bytes());
+    println!(
+        "a sync of {topics} unchanged KafkaTopics: {} reviews",
+        reviews() - before
+    );
+
+    let lowered = manifests(REVIEWS.min(topics / 2), 86_400_000);
+    let log = apply
+        .args(["--dry-run=server", "-v=6"])
+        .output_with(lowered.as_bytes())
+        .stderr;
+    let log = String::from_utf8_lossy(&log);
+    let patches = log.lines().filter(|line| line.contains("PATCH"));
+    let mut ms: Vec<u64> = patches
+        .filter_map(|line| line.rsplit_once("milliseconds=")?.1.trim().parse().ok())
+        .collect();
+    ms.sort_unstable();
+    let percentile = |share: usize| ms[(ms.len() * share).div_ceil(100) - 1];
+    println!(
+        "{} lowerings, {} held: median {} ms, 99th percentile {} ms",
+        ms.len(),
+        log.matches("Warning: held: ").count(),
+        percentile(50),
+        percentile(99)
+    );
 }
 
 /// Creates so many Topics with one command. How long kubectl takes for all is no part of a Topic's time.

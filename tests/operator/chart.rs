@@ -116,6 +116,33 @@ fn the_chart_gives_the_objects_of_the_kustomizations() {
     );
 }
 
+#[test]
+fn the_chart_guards_kafka_topics_as_the_component_does() {
+    let overlay = overlay_folder(
+        "resources: [../deploy]\ncomponents: [../deploy/admission, ../deploy/strimzi, ../deploy/without-engine]\n",
+    );
+    let built = Start::new("kubectl", peers::executable("kubectl"))
+        .arg("kustomize")
+        .arg(overlay.path())
+        .run();
+    let charted = objects(&template("tidemark", &["--set=strimzi.enabled=true,engine.enabled=false"]).run());
+    let mut expected = objects(&built);
+    expected.retain(|name, _| name.contains("admission") || name.contains("Deployment"));
+    assert!(
+        expected
+            .keys()
+            .any(|name| name.contains("MutatingWebhookConfiguration"))
+    );
+    for (name, object) in &expected {
+        assert_eq!(charted.get(name), Some(object), "{name}");
+    }
+    let rights = objects(&std::fs::read_to_string(peers::source("deploy/strimzi/rights.yaml")).unwrap());
+    assert_eq!(
+        charted[r#""Role" "tidemark-tidemark-strimzi""#]["rules"],
+        rights[r#""Role" "tidemark-strimzi""#]["rules"]
+    );
+}
+
 /// Compares an overlay with what the chart makes of these arguments.
 #[track_caller]
 fn compare(overlay: &str, args: &[&str]) {

@@ -25,6 +25,41 @@ pub fn argocd(object: &Value) -> String {
     ask(object, Some("deploy/argocd/health.lua")).0
 }
 
+#[test]
+fn argocd_shows_why_a_kafka_topic_is_held() {
+    let script = "deploy/argocd/kafkatopic-health.lua";
+    let read = |path: &str| std::fs::read_to_string(peers::source(path)).expect("a file of the tree");
+    let map: Value = serde_yaml::from_str(&read("deploy/argocd/argocd-cm.yaml")).expect("YAML");
+    assert_eq!(
+        map["data"]["resource.customizations.health.kafka.strimzi.io_KafkaTopic"],
+        read(script)
+    );
+    let held = json!({"tidemark.dev/held": "SlowReader", "tidemark.dev/verdict": "billing is behind"});
+    let paused = json!({"strimzi.io/pause-reconciliation": "true"});
+    for (annotations, observed, condition, expected) in [
+        (
+            held,
+            1,
+            "ReconciliationPaused",
+            ("Suspended", "held by Tidemark: billing is behind"),
+        ),
+        (paused, 1, "ReconciliationPaused", ("Suspended", "paused")),
+        (
+            json!({}),
+            1,
+            "Ready",
+            ("Progressing", "waiting for Strimzi's Topic Operator"),
+        ),
+        (json!({}), 2, "Ready", ("Healthy", "done")),
+    ] {
+        let object = json!({"apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic",
+            "metadata": {"name": "orders", "generation": 2, "annotations": annotations},
+            "status": {"observedGeneration": observed, "conditions": [{"type": condition, "status": "True", "message": "done"}]}});
+        let (health, message) = ask(&object, Some(script));
+        assert_eq!((health.as_str(), message.as_str()), expected);
+    }
+}
+
 /// The script is in two files; they are the same.
 #[test]
 fn the_config_map_holds_the_health_script() {

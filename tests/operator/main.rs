@@ -37,6 +37,7 @@ mod scale;
 mod scenes;
 mod schema;
 mod scraped;
+mod strimzi;
 mod uninstall;
 mod volume;
 mod with_engine;

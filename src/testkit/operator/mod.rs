@@ -2,4 +2,5 @@
 pub mod fleet;
 pub mod proxy;
 pub mod running;
+pub mod strimzi;
 pub mod stub;
