@@ -40,6 +40,17 @@ impl ScramClient {
         Self::with_nonce(mechanism, username, password, BASE64.encode(random))
     }
 
+    /// The same for a delegation token (KIP-48), whose id and HMAC stand for name and password.
+    ///
+    /// # Errors
+    /// As for [`start`](Self::start).
+    pub fn start_with_token(mechanism: &str, id: &str, hmac: &str) -> Result<(Self, String), String> {
+        const EXTENSION: &str = ",tokenauth=true";
+        let (mut client, first) = Self::start(mechanism, id, hmac)?;
+        client.transcript.push_str(EXTENSION);
+        Ok((client, first + EXTENSION))
+    }
+
     fn with_nonce(
         mechanism: &str,
         username: &str,

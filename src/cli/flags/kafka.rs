@@ -1,10 +1,11 @@
 //! The flags by which a command finds an Apache Kafka cluster.
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
-use tidemark_kafka::client::{CommandConfig, ConnectOptions, KafkaClient};
+use tidemark_kafka::client::{ClientProperties, ConnectOptions, KafkaClient, bootstrap_addresses};
 
 use crate::output;
 
@@ -28,10 +29,12 @@ pub async fn with_progress<T>(bootstrap: &str, work: impl Future<Output = T>) ->
 /// How to connect to an Apache Kafka cluster.
 #[derive(Debug, Clone, Args)]
 pub struct KafkaConnection {
-    /// Kafka client properties, as `kafka-topics.sh --command-config` takes them: security.protocol, sasl.*,
-    /// PEM stores
+    /// Kafka client properties, as `kafka-topics.sh --command-config` or `kcat -F` takes them: security.protocol,
+    /// sasl.*, ssl.*
     #[arg(long, env = "TIDEMARK_COMMAND_CONFIG", value_name = "FILE")]
     command_config: Option<PathBuf>,
+    #[arg(skip)]
+    of_file: OnceLock<Option<String>>,
 }
 
 impl KafkaConnection {
@@ -41,14 +44,26 @@ impl KafkaConnection {
     /// When the properties cannot be read or used.
     pub fn client(&self, bootstrap: &str) -> anyhow::Result<KafkaClient> {
         let Some(file) = &self.command_config else {
-            return Ok(KafkaClient::new(ConnectOptions::new(
-                bootstrap.split(',').map(str::trim),
-            )));
+            let addresses = bootstrap_addresses(bootstrap).map_err(anyhow::Error::msg)?;
+            return Ok(KafkaClient::new(ConnectOptions::new(addresses)));
         };
-        let config = CommandConfig::read(bootstrap, file)?;
-        for ignored in &config.ignored {
+        let properties = ClientProperties::read(bootstrap, file)?;
+        for ignored in &properties.ignored {
             output::note(&format!("{ignored} has no effect here"));
         }
-        Ok(KafkaClient::new(config.options))
+        for warning in &properties.warnings {
+            output::note(warning);
+        }
+        Ok(KafkaClient::with_connector(properties.connector))
+    }
+
+    /// `bootstrap.servers` of the file that `--command-config` names. It is empty if the file is invalid, which
+    /// [`client`](Self::client) then reports.
+    pub fn bootstrap_servers(&self) -> Option<&str> {
+        let read = || match ClientProperties::bootstrap_servers(self.command_config.as_ref()?) {
+            Ok(addresses) => Some(addresses?.join(",")),
+            Err(_) => Some(String::new()),
+        };
+        self.of_file.get_or_init(read).as_deref()
     }
 }

@@ -28,7 +28,24 @@ impl fmt::Display for NeededAcl<'_> {
         write!(
             formatter,
             "grant it with `kafka-acls.sh --bootstrap-server HOST:PORT --add --allow-principal User:NAME \
-             --operation {operation} {resource}`"
+             --operation {operation} {resource}` (MSK IAM: kafka-cluster:{})",
+            self.iam_action()
         )
+    }
+}
+
+impl NeededAcl<'_> {
+    /// The action that stands for it where Amazon MSK checks IAM policies and no ACLs.
+    fn iam_action(self) -> String {
+        let (operation, resource) = match self {
+            Self::Cluster(operation) => (operation, "Cluster"),
+            Self::Groups(operation) => (operation, "Group"),
+            Self::Topic("Read", _) => return "ReadData".to_owned(),
+            Self::Topic(operation, _) => (operation, "Topic"),
+        };
+        match operation.strip_suffix("Configs") {
+            Some(operation) => format!("{operation}{resource}DynamicConfiguration"),
+            None => format!("{operation}{resource}"),
+        }
     }
 }

@@ -1,27 +1,31 @@
-//! One broker and the one connection to it.
+//! One broker and the connections to it.
 use std::fmt;
 use std::time::Duration;
 
-use bytes::Bytes;
+use futures::FutureExt as _;
+use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::protocol::Request;
 use tokio::sync::Mutex;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 
 use super::ClusterError;
-use super::connection::{BrokerConnection, LARGEST_ANSWER};
-use super::options::ConnectOptions;
-use super::requests::{Api, Ask, decode};
+use super::connection::BrokerConnection;
+use super::options::Connector;
+use super::requests::{Api, RawResponse, TypedRequest, decode};
+use super::throttle::throttle_time;
 
 /// How long a connection may take to be ready, credentials included; another broker may answer meanwhile.
 const CONNECT: Duration = Duration::from_secs(10);
 
-/// A broker. Requests to it go one after the other over one connection, which is made when it is needed.
+/// A broker. Requests go one after the other over a connection, which is made when it is needed.
 pub(super) struct BrokerClient {
     /// `host:port`.
     pub address: String,
     /// The node id by which the cluster advertises this address.
     id: Option<i32>,
     connection: Mutex<Option<BrokerConnection>>,
+    /// Fetches have their own, so that a quota on bytes or a slow remote read does not hold up a rollback.
+    fetch_connection: Mutex<Option<BrokerConnection>>,
 }
 
 impl fmt::Debug for BrokerClient {
@@ -37,6 +41,7 @@ impl BrokerClient {
             address,
             id,
             connection: Mutex::default(),
+            fetch_connection: Mutex::default(),
         }
     }
 
@@ -48,69 +53,94 @@ impl BrokerClient {
     }
 
     /// Connects unless there is a connection. A write that follows has then not been sent yet if this fails.
-    pub async fn connect(&self, options: &ConnectOptions, deadline: Instant) -> Result<(), ClusterError> {
-        let connected = timeout_at(deadline, async {
+    pub async fn connect(&self, connector: &Connector, deadline: Instant) -> Result<(), ClusterError> {
+        let connected = connector.throttle.timeout(deadline, async {
             let mut slot = self.connection.lock().await;
-            let connection = self.usable(slot.take(), options).await?;
+            let connection = self.usable(slot.take(), connector).await?;
             *slot = Some(connection);
             Ok(())
         });
-        connected.await.unwrap_or_else(|_| Err(self.no_connection()))
+        connected.await.unwrap_or_else(|| Err(self.no_connection()))
     }
 
-    /// Sends a request and reads its answer.
-    pub async fn ask<R: Ask>(
+    /// Sends a request in a version of `api` and reads its response. After [`ClusterError::Unsupported`]
+    /// nothing was sent.
+    pub async fn send<R: TypedRequest>(
         &self,
-        options: &ConnectOptions,
+        connector: &Connector,
         deadline: Instant,
+        api: Api,
         request: &R,
     ) -> Result<R::Response, ClusterError> {
-        let body = self
-            .exchange(options, deadline, (&R::API, LARGEST_ANSWER), request)
-            .await?;
-        decode::<R>(body).map_err(|problem| self.invalid(R::API.name, problem))
+        let response = self.exchange(connector, deadline, api, request).await?;
+        decode::<R>(response).map_err(|problem| self.invalid(api.name, problem))
     }
 
-    /// Sends a request and returns the body of its answer, which may have so many bytes, as it came.
+    /// The same with the response as it came.
     pub async fn exchange<R: Request + Sync>(
         &self,
-        options: &ConnectOptions,
+        connector: &Connector,
         deadline: Instant,
-        (api, limit): (&Api, usize),
+        api: Api,
         request: &R,
-    ) -> Result<Bytes, ClusterError> {
-        let exchanged = timeout_at(deadline, async {
-            let mut slot = self.connection.lock().await;
-            let mut connection = self.usable(slot.take(), options).await?;
-            options.traffic.asked();
-            let answer = connection.exchange_within(limit, api, request).await;
-            // After any other error, or when this call is dropped, what comes next on the connection is not
-            // known.
-            if matches!(answer, Ok(_) | Err(ClusterError::Unsupported { .. })) {
+    ) -> Result<RawResponse, ClusterError> {
+        let slot = if api.key == FetchRequest::KEY {
+            &self.fetch_connection
+        } else {
+            &self.connection
+        };
+        let exchange = async {
+            let mut slot = slot.lock().await;
+            let mut connection = self.usable(slot.take(), connector).await?;
+            if let Err(unsupported) = connection.version(&api) {
                 *slot = Some(connection);
+                return Err(unsupported);
             }
-            answer
-        });
-        exchanged.await.unwrap_or_else(|_| {
-            Err(ClusterError::TimedOut {
-                broker: self.address.clone(),
-                api: api.name,
-                after_ms: u64::try_from(options.deadline.as_millis()).unwrap_or(u64::MAX),
-            })
-        })
+            connector.options.traffic.asked();
+            // After an error, or when this call is dropped, what comes next on the connection is not known.
+            let response = connection.exchange(&api, request).await?;
+            let muted = throttle_time(&response.body);
+            if !muted.is_zero() {
+                tracing::debug!(
+                    broker = self.address,
+                    api = api.name,
+                    ?muted,
+                    "throttled by a quota"
+                );
+                connection.mute(muted);
+                connector.throttle.record(muted);
+            }
+            *slot = Some(connection);
+            Ok(response)
+        };
+        connector
+            .throttle
+            .timeout(deadline, exchange.boxed())
+            .await
+            .unwrap_or_else(|| Err(self.timed_out(api, connector)))
     }
 
+    /// No response by the deadline.
+    pub fn timed_out(&self, api: Api, connector: &Connector) -> ClusterError {
+        ClusterError::TimedOut {
+            broker: self.address.clone(),
+            api: api.name,
+            after_ms: u64::try_from(connector.options.deadline.as_millis()).unwrap_or(u64::MAX),
+        }
+    }
+
+    /// Boxes its futures, or the type of every caller's would hold a TLS handshake and an HTTP client.
     async fn usable(
         &self,
         connection: Option<BrokerConnection>,
-        options: &ConnectOptions,
+        connector: &Connector,
     ) -> Result<BrokerConnection, ClusterError> {
         if let Some(mut connection) = connection
-            && connection.is_usable(options).await
+            && connection.is_usable(connector).boxed().await
         {
             return Ok(connection);
         }
-        let opened = timeout(CONNECT, BrokerConnection::open(&self.address, options)).await;
+        let opened = timeout(CONNECT, BrokerConnection::open(&self.address, connector).boxed()).await;
         opened
             .unwrap_or_else(|_| Err(self.no_connection()))
             .map_err(|error| match (error, self.id) {

@@ -1,32 +1,37 @@
 //! One connection to one broker: network, TLS, credentials and versions.
 use std::collections::HashMap;
-use std::time::{Duration, Instant};
+use std::net::SocketAddr;
+use std::time::Duration;
 use std::{fmt, io};
 
-use bytes::Bytes;
 use kafka_protocol::messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::{Request, StrBytes};
+use tidemark_core::telemetry::text::escaped;
+use tidemark_net::tls::client::explain_failure;
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
 use tidemark_protocol::client::{Client, ClientError};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::{Instant, sleep_until};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::ClusterError;
-use super::options::ConnectOptions;
-use super::requests::{API_VERSIONS, Api, Ask, decode};
-use super::sasl::Credentials;
+use super::address::host_of;
+use super::login::Login;
+use super::options::Connector;
+use super::race::first_success;
+use super::requests::{API_VERSIONS, Api, RawResponse, TypedRequest, decode};
 
-/// Answers that carry no records have at most so many bytes.
-pub(super) const LARGEST_ANSWER: usize = 32 << 20;
+/// How long one of the addresses of a name is tried alone.
+const HEAD_START: Duration = Duration::from_millis(300);
 
 /// How this client names itself to brokers.
 const CLIENT_ID: &str = "tidemark";
 
 /// Messages that one exchange may take; SCRAM needs two.
-const MOST_MESSAGES: usize = 4;
+const MAX_SASL_MESSAGES: usize = 4;
 
 trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
@@ -39,6 +44,8 @@ pub(super) struct BrokerConnection {
     versions: HashMap<i16, (i16, i16)>,
     /// When the broker wants to see the credentials again (KIP-368).
     authenticate_at: Option<Instant>,
+    /// Until when the broker reads nothing from this connection, because of a quota.
+    muted_until: Option<Instant>,
     /// Why the broker may hang up at the next request.
     suspicion: Option<&'static str>,
 }
@@ -50,15 +57,14 @@ impl fmt::Debug for BrokerConnection {
 }
 
 impl BrokerConnection {
-    /// Connects to `broker` (`host:port`) and shows it the credentials.
-    pub async fn open(broker: &str, options: &ConnectOptions) -> Result<Self, ClusterError> {
+    /// Connects to `broker` (`host:port`) and authenticates.
+    pub async fn open(broker: &str, connector: &Connector) -> Result<Self, ClusterError> {
+        let (options, login) = (&connector.options, connector.effective_login());
         let unreachable = |problem: String| ClusterError::Unreachable {
             broker: broker.to_owned(),
             problem,
         };
-        let stream = TcpStream::connect(broker)
-            .await
-            .map_err(|error| unreachable(error.to_string()))?;
+        let stream = connect(broker).await.map_err(unreachable)?;
         stream
             .set_nodelay(true)
             .map_err(|error| unreachable(error.to_string()))?;
@@ -66,8 +72,11 @@ impl BrokerConnection {
             .peer_addr()
             .map_err(|error| unreachable(error.to_string()))?
             .ip();
-        let credentials = options.credentials.as_ref().filter(|_| options.tls.is_none());
-        if credentials.is_some_and(|credentials| credentials.are_readable_on_the_way_to(peer)) {
+        if options.tls.is_none()
+            && login
+                .as_ref()
+                .is_some_and(|login| login.is_readable_on_the_way_to(peer))
+        {
             let problem = "PLAIN without TLS would send the password in clear text; set security.protocol to SASL_SSL, or sasl.mechanism to \
                            SCRAM-SHA-512";
             return Err(unreachable(problem.to_owned()));
@@ -79,20 +88,21 @@ impl BrokerConnection {
         let mut connection = Self {
             client: Client::new(stream, CLIENT_ID),
             broker: broker.to_owned(),
-            versions: HashMap::from([(API_VERSIONS.key, (API_VERSIONS.version, API_VERSIONS.version))]),
+            versions: HashMap::from([(API_VERSIONS.key, (API_VERSIONS.oldest, API_VERSIONS.newest))]),
             authenticate_at: None,
+            muted_until: None,
             suspicion: options
                 .tls
                 .is_none()
                 .then_some("if this listener uses TLS, set security.protocol to SSL or SASL_SSL"),
         };
         connection.learn_versions().await?;
-        if options.credentials.is_none() {
+        if login.is_none() {
             connection.suspicion = Some(
                 "if this listener asks for credentials, set security.protocol to SASL_PLAINTEXT or SASL_SSL",
             );
         }
-        connection.authenticate(options).await?;
+        connection.authenticate(connector).await?;
         Ok(connection)
     }
 
@@ -100,15 +110,15 @@ impl BrokerConnection {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str("tidemark"))
             .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
-        let body = self.exchange(&API_VERSIONS, &request).await?;
+        let body = self.exchange(&API_VERSIONS, &request).await?.body;
         self.versions = versions(&body).map_err(|error| self.invalid(&API_VERSIONS, error.to_string()))?;
         Ok(())
     }
 
-    async fn authenticate(&mut self, options: &ConnectOptions) -> Result<(), ClusterError> {
-        if let Some(credentials) = &options.credentials {
+    async fn authenticate(&mut self, connector: &Connector) -> Result<(), ClusterError> {
+        if let Some(login) = connector.effective_login() {
             let began = Instant::now();
-            let lifetime = self.run_sasl(credentials).await?;
+            let lifetime = self.run_sasl(&login).await?;
             // As Kafka's own clients do, well before the end, when the broker would hang up.
             self.authenticate_at = lifetime.map(|lifetime| began + lifetime.mul_f64(0.85));
         }
@@ -117,10 +127,10 @@ impl BrokerConnection {
 
     /// Runs a SASL exchange, for the first time or again; returns how long the broker takes requests on this
     /// connection, if that ends.
-    async fn run_sasl(&mut self, credentials: &Credentials) -> Result<Option<Duration>, ClusterError> {
-        let mechanism = StrBytes::from_static_str(credentials.mechanism());
+    async fn run_sasl(&mut self, login: &Login) -> Result<Option<Duration>, ClusterError> {
+        let mechanism = StrBytes::from_static_str(login.mechanism());
         let request = SaslHandshakeRequest::default().with_mechanism(mechanism);
-        let answer = self.ask(&request).await?;
+        let answer = self.send(&request).await?;
         match ErrorCode::try_from_code(answer.error_code) {
             None => {}
             Some(ErrorCode::IllegalSaslState) => {
@@ -130,22 +140,27 @@ impl BrokerConnection {
             _ => {
                 let offered: Vec<&str> = answer.mechanisms.iter().map(StrBytes::as_str).collect();
                 let problem = format!(
-                    "it offers {}, not {}",
-                    offered.join(", "),
-                    credentials.mechanism()
+                    "it offers {}, not {}; set sasl.mechanism to one of those",
+                    escaped(&offered.join(", ")),
+                    login.mechanism()
                 );
                 return Err(self.refused(problem));
             }
         }
-        let (mut exchange, mut message) = credentials.start().map_err(|problem| self.refused(problem))?;
-        for _ in 0..MOST_MESSAGES {
+        let (mut exchange, mut message) =
+            login.start().await.map_err(|problem| ClusterError::Unreachable {
+                broker: self.broker.clone(),
+                problem: format!("there are no credentials to send: {problem}"),
+            })?;
+        for _ in 0..MAX_SASL_MESSAGES {
             let request = SaslAuthenticateRequest::default().with_auth_bytes(message);
-            let answer = self.ask(&request).await?;
+            let answer = self.send(&request).await?;
             if answer.error_code != 0 {
                 let reason = answer
                     .error_message
                     .map_or_else(|| "without a reason".to_owned(), |text| text.to_string());
-                return Err(self.refused(reason));
+                login.forget_token();
+                return Err(self.refused(escaped(&exchange.explain_refusal(&reason))));
             }
             let next = exchange.next(&answer.auth_bytes);
             match next.map_err(|problem| self.refused(problem))? {
@@ -159,46 +174,51 @@ impl BrokerConnection {
         Err(self.refused("it sends too many SASL challenges"))
     }
 
-    /// Whether the connection can take a request, after showing the credentials again where that is due.
-    pub async fn is_usable(&mut self, options: &ConnectOptions) -> bool {
+    /// Whether the connection can take a request, after waiting out a quota and authenticating again where
+    /// that is due.
+    pub async fn is_usable(&mut self, connector: &Connector) -> bool {
+        if let Some(end) = self.muted_until.take() {
+            sleep_until(end).await;
+        }
         let due = self.authenticate_at.is_some_and(|at| at <= Instant::now());
-        self.client.is_idle() && (!due || self.authenticate(options).await.is_ok())
+        self.client.is_idle() && (!due || self.authenticate(connector).await.is_ok())
     }
 
-    /// Sends a request and reads its answer.
-    pub async fn ask<R: Ask>(&mut self, request: &R) -> Result<R::Response, ClusterError> {
-        let body = self.exchange(&R::API, request).await?;
-        decode::<R>(body).map_err(|problem| self.invalid(&R::API, problem))
+    /// The broker reads no request for so long.
+    pub fn mute(&mut self, time: Duration) {
+        self.muted_until = Some(Instant::now() + time);
     }
 
-    /// Sends a request and returns the body of its answer as it came.
-    pub async fn exchange<R: Request>(&mut self, api: &Api, request: &R) -> Result<Bytes, ClusterError> {
-        self.exchange_within(LARGEST_ANSWER, api, request).await
+    async fn send<R: TypedRequest>(&mut self, request: &R) -> Result<R::Response, ClusterError> {
+        let response = self.exchange(&R::API, request).await?;
+        decode::<R>(response).map_err(|problem| self.invalid(&R::API, problem))
     }
 
-    /// The same with another limit for the answer, bytes.
-    pub async fn exchange_within<R: Request>(
+    /// The version in which a request would be sent.
+    pub fn version(&self, api: &Api) -> Result<i16, ClusterError> {
+        let known = self.versions.get(&api.key).copied();
+        known
+            .and_then(|known| api.negotiate(known))
+            .ok_or_else(|| ClusterError::Unsupported {
+                broker: self.broker.clone(),
+                api: api.name,
+                wanted: api.oldest,
+                known,
+            })
+    }
+
+    /// Sends a request and returns its response as it came.
+    pub async fn exchange<R: Request>(
         &mut self,
-        limit: usize,
         api: &Api,
         request: &R,
-    ) -> Result<Bytes, ClusterError> {
-        for api in api.prerequisite().into_iter().chain([api]) {
-            let known = self.versions.get(&api.key);
-            if !known.is_some_and(|(first, last)| (*first..=*last).contains(&api.version)) {
-                return Err(ClusterError::Unsupported {
-                    broker: self.broker.clone(),
-                    api: api.name,
-                    wanted: api.version,
-                    known: known.copied(),
-                });
-            }
-        }
-        self.client.limit_responses(limit);
-        let answer = self.client.exchange(api.key, api.version, request).await;
-        let body = answer.map_err(|error| self.failed(api, error))?;
+    ) -> Result<RawResponse, ClusterError> {
+        let version = self.version(api)?;
+        self.client.limit_responses(api.max_bytes);
+        let response = self.client.exchange(api.key, version, request).await;
+        let body = response.map_err(|error| self.failed(api, error))?;
         self.suspicion = None;
-        Ok(body)
+        Ok(RawResponse { version, body })
     }
 
     fn failed(&self, api: &Api, error: ClientError) -> ClusterError {
@@ -212,7 +232,8 @@ impl BrokerConnection {
                     (io::ErrorKind::UnexpectedEof, None) => {
                         format!("it closed the connection at {}", api.name)
                     }
-                    _ => error.to_string(),
+                    // With TLS 1.3 a broker refuses the client's certificate after the handshake.
+                    _ => explain_failure(&error),
                 },
             },
             ClientError::Length { length, .. } if other_protocol(length).is_some() => {
@@ -249,14 +270,25 @@ impl BrokerConnection {
     }
 }
 
+/// Connects to the first address of the name that accepts.
+async fn connect(broker: &str) -> Result<TcpStream, String> {
+    let addresses = lookup_host(broker).await.map_err(|error| error.to_string())?;
+    let attempt = |address: SocketAddr| (TcpStream::connect(address), HEAD_START);
+    let attempts = addresses.map(attempt).collect();
+    let connected = first_success(attempts, |_| false).await;
+    connected.map_err(|errors| {
+        errors
+            .last()
+            .map_or_else(|| "the name has no address".to_owned(), io::Error::to_string)
+    })
+}
+
 async fn handshake(
     broker: &str,
     stream: TcpStream,
     tls: &TlsConnector,
 ) -> Result<tokio_rustls::client::TlsStream<TcpStream>, String> {
-    let host = broker.rsplit_once(':').map_or(broker, |(host, _)| host);
-    let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
-    let name = ServerName::try_from(host).map_err(|error| error.to_string())?;
+    let name = ServerName::try_from(host_of(broker).to_owned()).map_err(|error| error.to_string())?;
     tls.connect(name, stream).await.map_err(|error| match error.kind() {
         // A plaintext listener takes the greeting for a request of 369 MB and hangs up.
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
@@ -264,7 +296,7 @@ async fn handshake(
              SASL_PLAINTEXT"
                 .to_owned()
         }
-        _ => format!("TLS: {error}"),
+        _ => format!("TLS: {}", explain_failure(&error)),
     })
 }
 

@@ -37,7 +37,7 @@ pub enum ClusterError {
         problem: String,
     },
     /// The broker is too old, or no Apache Kafka.
-    #[error("the broker at {broker} has {api} {}, and version {wanted} is needed; Apache Kafka 3.9 to 4.4 is supported", range(*known))]
+    #[error("the broker at {broker} has {api} {}, and version {wanted} is needed; Apache Kafka 2.8 to 4.4 is supported", range(*known))]
     Unsupported {
         /// The address.
         broker: String,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kafka_protocol::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
-use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
+use kafka_protocol::messages::offset_fetch_response::{OffsetFetchResponse, OffsetFetchResponseGroup};
 use kafka_protocol::messages::{
     consumer_group_describe_response as consumer, describe_groups_response as classic,
     share_group_describe_response as share,
@@ -68,7 +68,8 @@ impl GroupType {
     fn named(name: &str) -> Option<Self> {
         // Names are compared without regard to case, as Kafka does.
         match name.to_ascii_lowercase().as_str() {
-            "classic" => Some(GroupType::Classic),
+            // A broker that lists no types (before KIP-848) has only this one.
+            "classic" | "" => Some(GroupType::Classic),
             "consumer" => Some(GroupType::Consumer),
             "share" => Some(GroupType::Share),
             "streams" => Some(GroupType::Streams),
@@ -195,6 +196,27 @@ pub(super) fn committed(group: OffsetFetchResponseGroup) -> Result<Positions, Cl
                 partition: partition.partition_index,
             };
             (key, position)
+        }));
+    }
+    Ok(positions)
+}
+
+/// The same from a response for one group, before version 8.
+pub(super) fn committed_of_one(response: OffsetFetchResponse) -> Result<Positions, ClusterError> {
+    ClusterError::check(response.error_code, None)?;
+    let mut positions = Positions::new();
+    for topic in response.topics {
+        let name: Arc<str> = Arc::from(topic.name.as_str());
+        positions.extend(topic.partitions.into_iter().map(|partition| {
+            let position =
+                ClusterError::check(partition.error_code, None).map(|()| Some(partition.committed_offset));
+            (
+                TopicPartition {
+                    topic: Arc::clone(&name),
+                    partition: partition.partition_index,
+                },
+                position,
+            )
         }));
     }
     Ok(positions)

@@ -85,8 +85,8 @@ async fn an_answer_that_lies_is_an_error_that_names_the_broker() {
             "response to request 2",
         ),
         (
-            |key, correlation| Some(frame(key, correlation, &versions(0))),
-            "has DescribeCluster in versions 0 to 0",
+            |key, correlation| Some(frame(key, correlation, &[0, 0, 1, 0, 0, 0, 0, 0])),
+            "has DescribeCluster in no version",
         ),
         (
             |key, correlation| match key {
@@ -118,22 +118,6 @@ async fn an_answer_that_lies_is_an_error_that_names_the_broker() {
             "{error}"
         );
     }
-}
-
-#[tokio::test]
-async fn nothing_is_changed_on_a_broker_older_than_3_9() {
-    /// Fetch up to version 16, and DeleteTopics.
-    const OF_3_8: [u8; 22] = [0, 0, 3, 0, 1, 0, 0, 0, 16, 0, 0, 20, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0];
-    let address = listener(|key, correlation| (key == 18).then(|| frame(key, correlation, &OF_3_8))).await;
-    let options = ConnectOptions::new([address.clone()]);
-    let mut broker = connection::BrokerConnection::open(&address, &options)
-        .await
-        .unwrap();
-    let error = broker
-        .ask(&kafka_protocol::messages::DeleteTopicsRequest::default())
-        .await
-        .unwrap_err();
-    assert!(error.to_string().contains("Apache Kafka 3.9 to 4.4"), "{error}");
 }
 
 #[tokio::test]

@@ -1,150 +1,138 @@
 //! [`ClusterClient`] over connections to real brokers.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
-use bytes::Bytes;
 use kafka_protocol::messages as m;
-use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{GroupId, TopicName};
-use kafka_protocol::protocol::Request;
-use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource, NewTopic};
+use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
-use tokio::sync::Semaphore;
-use tokio::time::timeout_at;
 use uuid::Uuid;
 
 use super::broker::BrokerClient;
-use super::connection::LARGEST_ANSWER;
+use super::fetch::Fetcher;
 use super::loaded::{Coordinators, Loaded, probes};
-use super::requests::{Api, Ask, CREATE_TOPICS, STREAMS_GROUP_DESCRIBE, decode};
+use super::offsets::by_topic;
+use super::requests::{Api, STREAMS_GROUP_DESCRIBE, TypedRequest};
 use super::routing::{Routing, text};
-use super::topics::created;
+use super::settings::{BROKER, TOPIC};
 use super::{
-    Answers, ClusterClient, ClusterDescription, ClusterError, ConnectOptions, FetchedBatches,
+    Answers, ClusterClient, ClusterDescription, ClusterError, ConnectOptions, Connector, FetchedBatches,
     GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt, Positions, ReplicaOnDisk,
     Setting, TopicMetadata, TopicPartition, Traffic, groups, streams_groups,
 };
 use crate::observe::memory::LogMemory;
 
-/// Bytes of record batches that may be on their way from all brokers together.
-const FETCH_BUDGET: usize = 8 << 20;
+/// Groups, partitions, and topics or brokers in one request.
+const MAX_GROUPS: usize = 250;
+const MAX_PARTITIONS: usize = 50_000;
+const MAX_RESOURCES: usize = 1_000;
 
-/// Bytes that a fetch reserves at least: a batch of the default `max.message.bytes` comes whole, whatever is
-/// asked for.
-const FETCH_LEAST: usize = (1 << 20) + (64 << 10);
+/// The size of a response for several groups, bytes; beyond it, fewer are requested at once.
+const MAX_BYTES_OF_GROUPS: usize = 2 << 20;
 
-/// Groups in one request.
-const GROUPS_AT_ONCE: usize = 250;
+/// The first version of `OffsetFetch` that takes several groups (KIP-709).
+const BATCHED_OFFSET_FETCH: i16 = 8;
 
-/// `ConfigResource.Type` of Kafka.
-const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
-
-/// A client of one cluster. It keeps one connection to each broker that it needs.
+/// A client of one cluster. It keeps a connection to each broker that it needs, and another for fetches.
 #[derive(Debug)]
 pub struct KafkaClient {
     routing: Routing,
     loaded: Loaded,
     memory: LogMemory,
-    fetches: Semaphore,
+    fetcher: Fetcher,
+    /// Falls when the responses turn out too large.
+    groups_per_request: AtomicUsize,
 }
 
 impl KafkaClient {
     /// Connects with the first call.
     pub fn new(options: ConnectOptions) -> Self {
+        Self::with_connector(options.into())
+    }
+
+    /// The same with any login.
+    pub fn with_connector(connector: Connector) -> Self {
         Self {
-            routing: Routing::new(options),
+            routing: Routing::new(connector),
             loaded: Loaded::default(),
             memory: LogMemory::default(),
-            fetches: Semaphore::new(FETCH_BUDGET),
+            fetcher: Fetcher::default(),
+            groups_per_request: AtomicUsize::new(MAX_GROUPS),
         }
     }
 
     /// What this client has asked so far.
     pub fn traffic(&self) -> Arc<Traffic> {
-        Arc::clone(&self.routing.options().traffic)
+        Arc::clone(&self.routing.connector().options.traffic)
     }
 
     /// Connects like this from now on, for example with other credentials. Requests that are under way are
     /// finished.
     pub fn reconnect(&self, options: ConnectOptions) {
-        self.routing.reconnect(options);
+        self.reconnect_with(options.into());
     }
 
-    async fn ask<R: Ask>(&self, broker: &BrokerClient, request: &R) -> Result<R::Response, ClusterError> {
-        let deadline = self.routing.deadline();
-        broker.ask(&self.routing.options(), deadline, request).await
+    /// The same with any login.
+    pub fn reconnect_with(&self, connector: Connector) {
+        self.routing.reconnect(connector);
     }
 
-    async fn ask_node<R: Ask>(&self, broker: i32, request: &R) -> Result<R::Response, ClusterError> {
-        let broker = self.routing.broker(broker, self.routing.deadline()).await?;
-        self.ask(&broker, request).await
-    }
-
-    async fn exchange<R: Request + Sync>(
+    /// Sends a request about so many groups.
+    async fn send_for_groups<R: TypedRequest>(
         &self,
         broker: &BrokerClient,
-        api: &Api,
+        groups: usize,
         request: &R,
-    ) -> Result<Bytes, ClusterError> {
-        let deadline = self.routing.deadline();
-        broker
-            .exchange(&self.routing.options(), deadline, (api, LARGEST_ANSWER), request)
+    ) -> Result<R::Response, ClusterError> {
+        self.routing
+            .send_as(broker, for_groups(R::API, groups), request)
             .await
     }
 
-    /// Reserves what the answer may take. A batch larger than that comes whole nevertheless, and is asked for
-    /// again with more reserved.
-    async fn fetch_within_budget(
+    /// Offsets of partitions whose leader is `broker`.
+    async fn offsets_at_leader(
         &self,
         broker: &BrokerClient,
-        max_bytes: i32,
-        request: &m::FetchRequest,
-    ) -> Result<m::FetchResponse, ClusterError> {
-        let deadline = self.routing.deadline();
-        let asked = usize::try_from(max_bytes).unwrap_or(0);
-        let mut reserved = asked.saturating_add(FETCH_LEAST).min(FETCH_BUDGET);
-        loop {
-            let permits = u32::try_from(reserved).unwrap_or(u32::MAX);
-            let reservation = timeout_at(deadline, self.fetches.acquire_many(permits)).await;
-            let api = &<m::FetchRequest as Ask>::API;
-            let answer = broker
-                .exchange(&self.routing.options(), deadline, (api, reserved), request)
-                .await;
-            drop(reservation);
-            match answer {
-                Err(ClusterError::TooLarge { .. }) if reserved < FETCH_BUDGET => reserved = FETCH_BUDGET,
-                answer => {
-                    self.traffic().fetched(answer.as_ref().map_or(0, Bytes::len));
-                    return decode::<m::FetchRequest>(answer?)
-                        .map_err(|problem| broker.invalid(api.name, problem));
+        keys: Vec<TopicPartition>,
+        wanted: &BTreeMap<TopicPartition, OffsetAt>,
+    ) -> Result<Answers<TopicPartition, Option<ListedOffset>>, ClusterError> {
+        let mut by_version: BTreeMap<i16, Vec<TopicPartition>> = BTreeMap::new();
+        for key in keys {
+            let version = wanted.get(&key).map_or(0, |at| at.first_version());
+            by_version.entry(version).or_default().push(key);
+        }
+        let mut listed = Answers::new();
+        for (version, keys) in &by_version {
+            for keys in keys.chunks(MAX_PARTITIONS) {
+                let api = m::ListOffsetsRequest::API.since(*version);
+                let response = match self
+                    .routing
+                    .send_as(broker, api, &list_offsets_request(keys, wanted))
+                    .await
+                {
+                    Err(error @ ClusterError::Unsupported { .. }) => {
+                        listed.extend(keys.iter().map(|key| (key.clone(), Err(error.clone()))));
+                        continue;
+                    }
+                    response => response?,
+                };
+                for topic in response.topics {
+                    let name: Arc<str> = Arc::from(topic.name.as_str());
+                    let partitions = topic.partitions.iter();
+                    listed.extend(
+                        partitions
+                            .map(|found| (key(&name, found.partition_index), ListedOffset::found(found))),
+                    );
                 }
             }
         }
-    }
-
-    /// The broker that takes changes of the cluster; with KRaft every broker passes them on.
-    async fn controller(&self) -> Result<Arc<BrokerClient>, ClusterError> {
-        let deadline = self.routing.deadline();
-        let cluster = self.describe_cluster().await?;
-        let controller = cluster.controller.ok_or(ErrorCode::BrokerNotAvailable)?;
-        let broker = self.routing.broker(controller, deadline).await?;
-        broker.connect(&self.routing.options(), deadline).await?;
-        Ok(broker)
-    }
-
-    fn timeout_ms(&self) -> i32 {
-        // The broker gives up before this client does, so that its answer still arrives.
-        i32::try_from(self.routing.options().deadline.as_millis() / 2).unwrap_or(i32::MAX)
+        Ok(listed)
     }
 
     async fn by_coordinator<V, Asker, Asked>(&self, groups: Vec<Arc<str>>, ask: Asker) -> Answers<Arc<str>, V>
@@ -156,8 +144,21 @@ impl KafkaClient {
         let ask = &ask;
         let in_parts = |broker: Arc<BrokerClient>, groups: Vec<Arc<str>>| async move {
             let mut answers = Answers::new();
-            for groups in groups.chunks(GROUPS_AT_ONCE) {
-                answers.extend(ask(Arc::clone(&broker), groups.to_vec()).await?);
+            let mut rest = groups.as_slice();
+            while !rest.is_empty() {
+                let count = self.groups_per_request.load(Ordering::Relaxed).min(rest.len());
+                let (now, later) = rest.split_at(count);
+                match ask(Arc::clone(&broker), now.to_vec()).await {
+                    Err(ClusterError::TooLarge { bytes, limit, .. }) if count > 1 => {
+                        let parts = usize::try_from(bytes).unwrap_or(usize::MAX) / limit.max(1) + 1;
+                        self.groups_per_request
+                            .fetch_min((count / parts).max(1), Ordering::Relaxed);
+                    }
+                    part => {
+                        answers.extend(part?);
+                        rest = later;
+                    }
+                }
             }
             Ok(answers)
         };
@@ -177,11 +178,33 @@ impl KafkaClient {
                 .with_topics(None)
         };
         let request = m::OffsetFetchRequest::default().with_groups(ids.iter().map(group).collect());
-        let answer = self.ask(&broker, &request).await?;
-        let groups = answer.groups.into_iter();
-        Ok(groups
-            .map(|group| (Arc::from(group.group_id.as_str()), groups::committed(group)))
-            .collect())
+        let api = for_groups(m::OffsetFetchRequest::API.since(BATCHED_OFFSET_FETCH), ids.len());
+        match self.routing.send_as(&broker, api, &request).await {
+            Err(ClusterError::Unsupported { .. }) => self.committed_one_by_one(&broker, ids).await,
+            response => {
+                let groups = response?.groups.into_iter();
+                Ok(groups
+                    .map(|group| (Arc::from(group.group_id.as_str()), groups::committed(group)))
+                    .collect())
+            }
+        }
+    }
+
+    async fn committed_one_by_one(
+        &self,
+        broker: &BrokerClient,
+        ids: Vec<Arc<str>>,
+    ) -> Result<Answers<Arc<str>, Positions>, ClusterError> {
+        let api = m::OffsetFetchRequest::API.until(BATCHED_OFFSET_FETCH - 1);
+        let mut committed = Answers::new();
+        for id in ids {
+            let request = m::OffsetFetchRequest::default()
+                .with_group_id(GroupId(text(&id)))
+                .with_topics(None);
+            let response = self.routing.send_as(broker, api, &request).await?;
+            committed.insert(id, groups::committed_of_one(response));
+        }
+        Ok(committed)
     }
 
     /// Describes groups of one type at their coordinator.
@@ -198,24 +221,25 @@ impl KafkaClient {
             let named = groups.into_iter().map(read);
             named.map(|(id, group)| (Arc::from(id.as_str()), group)).collect()
         }
+        let count = ids.len();
         Ok(match kind {
             GroupType::Classic => {
                 let request = m::DescribeGroupsRequest::default().with_groups(ids);
-                let answer = self.ask(broker, &request).await?;
+                let answer = self.send_for_groups(broker, count, &request).await?;
                 named(answer.groups, |group| {
                     (group.group_id.clone(), GroupDescription::classic(group))
                 })
             }
             GroupType::Consumer => {
                 let request = m::ConsumerGroupDescribeRequest::default().with_group_ids(ids);
-                let answer = self.ask(broker, &request).await?;
+                let answer = self.send_for_groups(broker, count, &request).await?;
                 named(answer.groups, |group| {
                     (group.group_id.clone(), GroupDescription::consumer(group))
                 })
             }
             GroupType::Share => {
                 let request = m::ShareGroupDescribeRequest::default().with_group_ids(ids);
-                let answer = self.ask(broker, &request).await?;
+                let answer = self.send_for_groups(broker, count, &request).await?;
                 named(answer.groups, |group| {
                     (group.group_id.clone(), GroupDescription::share(group))
                 })
@@ -223,8 +247,14 @@ impl KafkaClient {
             GroupType::Streams => {
                 // The two requests have the same fields.
                 let request = m::ConsumerGroupDescribeRequest::default().with_group_ids(ids);
-                let body = self.exchange(broker, &STREAMS_GROUP_DESCRIBE, &request).await?;
-                let read = streams_groups::read(&body);
+                let (connector, api) = (
+                    self.routing.connector(),
+                    for_groups(STREAMS_GROUP_DESCRIBE, count),
+                );
+                let response = broker
+                    .exchange(&connector, self.routing.deadline(), api, &request)
+                    .await?;
+                let read = streams_groups::read(&response.body);
                 read.map_err(|error| broker.invalid(STREAMS_GROUP_DESCRIBE.name, error.to_string()))?
             }
         })
@@ -255,35 +285,7 @@ impl ClusterClient for KafkaClient {
             .collect();
         let route = |keys, refresh| self.routing.leaders(keys, refresh);
         let ask = async |broker: Arc<BrokerClient>, keys: Vec<TopicPartition>| {
-            let topics = by_topic(&keys, |key| {
-                let at = partitions.get(key).and_then(|at| at.timestamp()).unwrap_or(-1);
-                ListOffsetsPartition::default()
-                    .with_partition_index(key.partition)
-                    .with_current_leader_epoch(-1)
-                    .with_timestamp(at)
-            });
-            let topics = topics.into_iter().map(|(topic, partitions)| {
-                ListOffsetsTopic::default()
-                    .with_name(TopicName(text(&topic)))
-                    .with_partitions(partitions)
-            });
-            let request = m::ListOffsetsRequest::default()
-                .with_replica_id((-1).into())
-                .with_topics(topics.collect());
-            let answer = self.ask(&broker, &request).await?;
-            Ok(answer
-                .topics
-                .iter()
-                .flat_map(|topic| {
-                    let name: Arc<str> = Arc::from(topic.name.as_str());
-                    topic.partitions.iter().map(move |partition| {
-                        (
-                            key(&name, partition.partition_index),
-                            ListedOffset::found(partition),
-                        )
-                    })
-                })
-                .collect())
+            self.offsets_at_leader(&broker, keys, partitions).await
         };
         let mut answers = self.routing.by_broker(keys, route, ask).await;
         let refused = refused.into_iter().map(|(partition, _)| partition.clone());
@@ -303,9 +305,15 @@ impl ClusterClient for KafkaClient {
         };
         let topics = topics.map(|topics| topics.iter().map(topic).collect());
         let request = m::DescribeLogDirsRequest::default().with_topics(topics);
-        let answer = self.ask_node(broker, &request).await?;
-        ClusterError::check(answer.error_code, None)
-            .map_err(|error| error.needing(NeededAcl::Cluster("Describe")))?;
+        let answer = self.routing.send_to_node(broker, &request).await?;
+        // Every broker has a directory. Before version 3, none is how Kafka denies the request.
+        let is_denied = answer.error_code == 0 && answer.results.is_empty();
+        let code = if is_denied {
+            ErrorCode::ClusterAuthorizationFailed.code()
+        } else {
+            answer.error_code
+        };
+        ClusterError::check(code, None).map_err(|error| error.needing(NeededAcl::Cluster("Describe")))?;
         let directories = answer.results.into_iter();
         Ok(directories
             .map(|directory| (directory.log_dir.to_string(), ReplicaOnDisk::all(directory)))
@@ -324,18 +332,20 @@ impl ClusterClient for KafkaClient {
             ConfigResource::BrokerDefaults => (BROKER, String::new()),
         };
         let keys = (!keys.is_empty()).then(|| keys.iter().map(|key| text(key)).collect::<Vec<_>>());
-        let asked = resources.iter().map(resource).map(|(kind, name)| {
-            DescribeConfigsResource::default()
-                .with_resource_type(kind)
-                .with_resource_name(text(&name))
-                .with_configuration_keys(keys.clone())
-        });
-        let request = m::DescribeConfigsRequest::default()
-            .with_resources(asked.collect())
-            .with_include_synonyms(true);
-        let answer = self.ask_node(broker, &request).await?;
-        let mut answers: BTreeMap<_, _> = answer
-            .results
+        let mut results = Vec::new();
+        for part in resources.chunks(MAX_RESOURCES) {
+            let requested = part.iter().map(resource).map(|(kind, name)| {
+                DescribeConfigsResource::default()
+                    .with_resource_type(kind)
+                    .with_resource_name(text(&name))
+                    .with_configuration_keys(keys.clone())
+            });
+            let request = m::DescribeConfigsRequest::default()
+                .with_resources(requested.collect())
+                .with_include_synonyms(true);
+            results.extend(self.routing.send_to_node(broker, &request).await?.results);
+        }
+        let mut answers: BTreeMap<_, _> = results
             .into_iter()
             .map(|result| {
                 let settings = ClusterError::check(result.error_code, result.error_message.as_ref());
@@ -356,7 +366,10 @@ impl ClusterClient for KafkaClient {
     }
 
     async fn list_groups(&self, broker: i32) -> Result<Vec<GroupListing>, ClusterError> {
-        let answer = self.ask_node(broker, &m::ListGroupsRequest::default()).await?;
+        let answer = self
+            .routing
+            .send_to_node(broker, &m::ListGroupsRequest::default())
+            .await?;
         ClusterError::check(answer.error_code, None)?;
         let groups: Vec<GroupListing> = answer.groups.into_iter().map(GroupListing::from).collect();
         self.routing
@@ -414,6 +427,7 @@ impl ClusterClient for KafkaClient {
             for (kind, ids) in by_type {
                 match self.describe(&broker, kind, ids.clone()).await {
                     Ok(described) => answers.extend(described),
+                    Err(error @ ClusterError::TooLarge { .. }) if ids.len() > 1 => return Err(error),
                     // An old broker that does not know one type still describes the others.
                     Err(error) => {
                         answers.extend(ids.iter().map(|id| (Arc::from(id.as_str()), Err(error.clone()))));
@@ -439,7 +453,7 @@ impl ClusterClient for KafkaClient {
             };
             let request =
                 m::DescribeShareGroupOffsetsRequest::default().with_groups(ids.iter().map(group).collect());
-            let answer = self.ask(&broker, &request).await?;
+            let answer = self.send_for_groups(&broker, ids.len(), &request).await?;
             let groups = answer.groups.into_iter();
             Ok(groups
                 .map(|group| (Arc::from(group.group_id.as_str()), groups::shared(group)))
@@ -454,35 +468,17 @@ impl ClusterClient for KafkaClient {
         offset: i64,
         max_bytes: i32,
     ) -> Result<FetchedBatches, ClusterError> {
-        let wanted = FetchPartition::default()
-            .with_partition(partition.partition)
-            .with_current_leader_epoch(-1)
-            .with_fetch_offset(offset)
-            .with_partition_max_bytes(max_bytes);
-        let topic = FetchTopic::default()
-            .with_topic(TopicName(text(&partition.topic)))
-            .with_partitions(vec![wanted]);
-        let request = m::FetchRequest::default()
-            .with_replica_id((-1).into())
-            .with_max_bytes(max_bytes)
-            .with_session_epoch(-1)
-            .with_topics(vec![topic]);
-        let route = |keys, refresh| self.routing.leaders(keys, refresh);
-        let ask = async |broker: Arc<BrokerClient>, _: Vec<TopicPartition>| {
-            let answer = self.fetch_within_budget(&broker, max_bytes, &request).await?;
-            ClusterError::check(answer.error_code, None)?;
-            let mut topics = answer.responses.into_iter();
-            let found = topics
-                .next()
-                .and_then(|topic| topic.partitions.into_iter().next());
-            let fetched = found.map(|found| (partition.clone(), FetchedBatches::read(found)));
-            Ok(fetched.into_iter().collect())
-        };
-        let mut answers = self.routing.by_broker(vec![partition.clone()], route, ask).await;
-        answers
-            .remove(partition)
-            .unwrap_or_else(|| Err(ErrorCode::UnknownTopicOrPartition.into()))
-            .map_err(|error| error.needing(NeededAcl::Topic("Read", &partition.topic)))
+        self.fetcher
+            .one(&self.routing, partition, offset, max_bytes)
+            .await
+    }
+
+    async fn fetch_each(
+        &self,
+        offsets: &BTreeMap<TopicPartition, i64>,
+        max_bytes_each: i32,
+    ) -> Answers<TopicPartition, FetchedBatches> {
+        self.fetcher.each(&self.routing, offsets, max_bytes_each).await
     }
 
     async fn alter_topic(
@@ -491,81 +487,44 @@ impl ClusterClient for KafkaClient {
         edits: &[ConfigEdit],
         validate_only: bool,
     ) -> Result<(), ClusterError> {
-        let edits = edits.iter().map(|edit| {
-            AlterableConfig::default()
-                .with_name(text(&edit.name))
-                .with_config_operation(match edit.operation {
-                    ConfigOperation::Set => 0,
-                    ConfigOperation::Delete => 1,
-                    ConfigOperation::Append => 2,
-                    ConfigOperation::Subtract => 3,
-                })
-                .with_value(edit.value.as_deref().map(text))
-        });
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(TOPIC)
-            .with_resource_name(text(topic))
-            .with_configs(edits.collect());
-        let request = m::IncrementalAlterConfigsRequest::default()
-            .with_resources(vec![resource])
-            .with_validate_only(validate_only);
-        let broker = self.routing.connected(self.routing.deadline()).await?;
-        let answer = self.ask(&broker, &request).await?;
-        let result = answer.responses.first();
-        let result =
-            result.ok_or_else(|| broker.invalid("IncrementalAlterConfigs", "the topic is missing"))?;
-        ClusterError::check(result.error_code, result.error_message.as_ref())
-            .map_err(|error| error.needing(NeededAcl::Topic("AlterConfigs", topic)))
+        let edits = BTreeMap::from([(Arc::from(topic), edits.to_vec())]);
+        self.alter_topics(&edits, validate_only)
+            .await
+            .into_values()
+            .collect()
+    }
+
+    async fn alter_topics(
+        &self,
+        edits: &BTreeMap<Arc<str>, Vec<ConfigEdit>>,
+        validate_only: bool,
+    ) -> Answers<Arc<str>, ()> {
+        self.routing.alter_topics(edits, validate_only).await
     }
 
     async fn create_topic(&self, topic: &NewTopic, replicas: Option<i16>) -> Result<Uuid, ClusterError> {
-        let settings = topic.config.iter().map(|(name, value)| {
-            CreatableTopicConfig::default()
-                .with_name(text(name))
-                .with_value(value.as_deref().map(text))
-        });
-        let acl = NeededAcl::Topic("Create", &topic.name);
-        let topic = CreatableTopic::default()
-            .with_name(TopicName(text(&topic.name)))
-            .with_num_partitions(topic.partitions.unwrap_or(-1))
-            .with_replication_factor(replicas.unwrap_or(-1))
-            .with_configs(settings.collect());
-        let request = m::CreateTopicsRequest::default()
-            .with_topics(vec![topic])
-            .with_timeout_ms(self.timeout_ms());
-        let broker = self.controller().await?;
-        let body = self.exchange(&broker, &CREATE_TOPICS, &request).await?;
-        let created = created(&body).map(|id| id.map_err(|error| error.needing(acl)));
-        created.map_err(|error| broker.invalid(CREATE_TOPICS.name, error.to_string()))?
+        self.routing.create_topic(topic, replicas, false).await
+    }
+
+    async fn validate_topic(&self, topic: &NewTopic, replicas: Option<i16>) -> Result<(), ClusterError> {
+        self.routing.create_topic(topic, replicas, true).await.map(drop)
     }
 
     async fn create_partitions(&self, topic: &str, count: i32) -> Result<(), ClusterError> {
-        let acl = NeededAcl::Topic("Alter", topic);
-        let topic = CreatePartitionsTopic::default()
-            .with_name(TopicName(text(topic)))
-            .with_count(count)
-            .with_assignments(None);
-        let request = m::CreatePartitionsRequest::default()
-            .with_topics(vec![topic])
-            .with_timeout_ms(self.timeout_ms());
-        let broker = self.controller().await?;
-        let answer = self.ask(&broker, &request).await?;
-        let result = answer.results.first();
-        let result = result.ok_or_else(|| broker.invalid("CreatePartitions", "the topic is missing"))?;
-        ClusterError::check(result.error_code, result.error_message.as_ref())
-            .map_err(|error| error.needing(acl))
+        self.routing.create_partitions(topic, count).await
     }
 
     async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
-        let topic = DeleteTopicState::default().with_name(None).with_topic_id(id);
-        let request = m::DeleteTopicsRequest::default()
-            .with_topics(vec![topic])
-            .with_timeout_ms(self.timeout_ms());
-        let broker = self.controller().await?;
-        let answer = self.ask(&broker, &request).await?;
-        let result = answer.responses.first();
-        let result = result.ok_or_else(|| broker.invalid("DeleteTopics", "the topic is missing"))?;
-        ClusterError::check(result.error_code, result.error_message.as_ref())
+        self.routing.delete_topic(id).await
+    }
+}
+
+/// One group cannot be split, and has the usual limit.
+fn for_groups(api: Api, groups: usize) -> Api {
+    if groups > 1 {
+        api.limited_to(MAX_BYTES_OF_GROUPS)
+    } else {
+        api
     }
 }
 
@@ -576,16 +535,23 @@ fn key(topic: &Arc<str>, partition: i32) -> TopicPartition {
     }
 }
 
-fn by_topic<T>(
-    partitions: &[TopicPartition],
-    request: impl Fn(&TopicPartition) -> T,
-) -> BTreeMap<Arc<str>, Vec<T>> {
-    let mut topics: BTreeMap<Arc<str>, Vec<T>> = BTreeMap::new();
-    for partition in partitions {
-        topics
-            .entry(Arc::clone(&partition.topic))
-            .or_default()
-            .push(request(partition));
-    }
-    topics
+fn list_offsets_request(
+    keys: &[TopicPartition],
+    wanted: &BTreeMap<TopicPartition, OffsetAt>,
+) -> m::ListOffsetsRequest {
+    let topics = by_topic(keys, |key| {
+        let at = wanted.get(key).and_then(|at| at.timestamp()).unwrap_or(-1);
+        ListOffsetsPartition::default()
+            .with_partition_index(key.partition)
+            .with_current_leader_epoch(-1)
+            .with_timestamp(at)
+    });
+    let topics = topics.into_iter().map(|(topic, partitions)| {
+        ListOffsetsTopic::default()
+            .with_name(TopicName(text(&topic)))
+            .with_partitions(partitions)
+    });
+    m::ListOffsetsRequest::default()
+        .with_replica_id((-1).into())
+        .with_topics(topics.collect())
 }

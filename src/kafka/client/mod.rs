@@ -1,25 +1,31 @@
 //! What is asked of an Apache Kafka cluster, and of which broker.
 //!
 //! [`ClusterClient`] is the only way to a cluster; nothing above it knows connections, versions or messages.
-//! Brokers: Apache Kafka 3.9 to 4.4. No call joins a group, commits a position or deletes records.
+//! Brokers: Apache Kafka 2.8 to 4.4. No call joins a group, commits a position or deletes records.
 mod acl;
+mod address;
 mod broker;
+mod changes;
 mod command_config;
 mod connection;
 mod error;
+mod fetch;
 mod groups;
 #[cfg(test)]
 mod hostile_tests;
 mod kafka_client;
 mod loaded;
+mod login;
 mod offsets;
 mod options;
 mod properties;
+mod race;
 mod requests;
 mod routing;
 mod sasl;
 mod settings;
 mod streams_groups;
+mod throttle;
 mod topics;
 mod traffic;
 
@@ -28,13 +34,18 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 pub use acl::NeededAcl;
-pub use command_config::{CommandConfig, CommandConfigError};
+pub use address::bootstrap_addresses;
+pub use command_config::{ClientProperties, CommandConfig, CommandConfigError};
 pub use error::ClusterError;
 pub use groups::{GroupDescription, GroupListing, GroupMember, GroupType, Positions};
 pub use kafka_client::KafkaClient;
 pub use loaded::Coordinators;
+pub use login::{
+    AwsCredentials, AwsIdentity, ClientCredentials, Extensions, Login, MskSigner, TokenEndpoint, TokenSource,
+    msk_region,
+};
 pub use offsets::{FetchedBatches, ListedOffset, OffsetAt, TopicPartition};
-pub use options::ConnectOptions;
+pub use options::{ConnectOptions, Connector};
 pub use requests::read_as_any_answer;
 pub use sasl::{Credentials, PasswordMechanism};
 pub use settings::{DEFAULTS_IN_OTHER_UNITS, Setting};
@@ -53,7 +64,8 @@ pub type Answers<K, V> = BTreeMap<K, Result<V, ClusterError>>;
 
 /// One Apache Kafka cluster.
 ///
-/// Every call ends by its deadline. Reads are repeated on another leader, coordinator or controller when
+/// Every request ends by its deadline, not counting the time for which a quota holds it up.
+/// Reads are repeated on another leader, coordinator or controller when
 /// theirs has moved; an error that is left after that is the caller's to read, per partition, group or
 /// resource. A write whose error is no [refusal](ClusterError::is_refusal) may still be in force: read back.
 /// Brokers learn of a change a moment after it was taken.

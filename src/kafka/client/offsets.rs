@@ -1,4 +1,5 @@
 //! Partitions, and offsets and batches in them.
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -50,6 +51,15 @@ impl OffsetAt {
             OffsetAt::Time(ms) => (ms >= 0).then_some(ms),
         }
     }
+
+    /// The first version of `ListOffsets` that has it. An older broker would take it for a time.
+    pub(super) fn first_version(self) -> i16 {
+        match self {
+            OffsetAt::MaxTimestamp => 7,
+            OffsetAt::EarliestLocal => 8,
+            OffsetAt::Latest | OffsetAt::Earliest | OffsetAt::Time(_) => 0,
+        }
+    }
 }
 
 /// An offset that a leader named.
@@ -96,4 +106,19 @@ impl FetchedBatches {
             high_watermark: answer.high_watermark,
         })
     }
+}
+
+/// The entries of a request for these partitions, by topic.
+pub(super) fn by_topic<T>(
+    partitions: &[TopicPartition],
+    request: impl Fn(&TopicPartition) -> T,
+) -> BTreeMap<Arc<str>, Vec<T>> {
+    let mut topics: BTreeMap<Arc<str>, Vec<T>> = BTreeMap::new();
+    for partition in partitions {
+        topics
+            .entry(Arc::clone(&partition.topic))
+            .or_default()
+            .push(request(partition));
+    }
+    topics
 }

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use tokio_rustls::TlsConnector;
 
+use super::login::Login;
 use super::sasl::Credentials;
+use super::throttle::Throttle;
 use super::traffic::Traffic;
 
 /// The default timeout of a call.
@@ -47,5 +49,34 @@ impl std::fmt::Debug for ConnectOptions {
             .field("credentials", &self.credentials)
             .field("deadline", &self.deadline)
             .finish()
+    }
+}
+
+/// [`ConnectOptions`] with any [`Login`], also one that [`Credentials`] cannot express.
+#[derive(Debug, Clone)]
+pub struct Connector {
+    /// Addresses, TLS and deadline. Its credentials count unless there is a `login`.
+    pub options: ConnectOptions,
+    /// Who this client is.
+    pub login: Option<Login>,
+    pub(super) throttle: Arc<Throttle>,
+}
+
+impl From<ConnectOptions> for Connector {
+    fn from(options: ConnectOptions) -> Self {
+        Self {
+            options,
+            login: None,
+            throttle: Arc::default(),
+        }
+    }
+}
+
+impl Connector {
+    /// The login in effect.
+    pub fn effective_login(&self) -> Option<Login> {
+        self.login
+            .clone()
+            .or_else(|| self.options.credentials.clone().map(Login::from))
     }
 }

@@ -1,4 +1,26 @@
-//! The format of Java's properties files.
+//! The formats of client properties: Java's, and that of kcat and other programs on librdkafka.
+
+/// Keys that only librdkafka has, and the beginnings of those that only Java has.
+const OF_LIBRDKAFKA: [&str; 12] = [
+    "metadata.broker.list",
+    "sasl.mechanisms",
+    "sasl.username",
+    "sasl.password",
+    "sasl.oauthbearer.method",
+    "sasl.oauthbearer.client.secret",
+    "ssl.ca.location",
+    "ssl.ca.pem",
+    "ssl.certificate.location",
+    "ssl.certificate.pem",
+    "ssl.key.location",
+    "ssl.key.pem",
+];
+const OF_JAVA: [&str; 4] = [
+    "sasl.jaas.config",
+    "ssl.truststore.",
+    "ssl.keystore.type",
+    "config.providers",
+];
 
 /// A key and its value, at the line where the key is. Not `Debug`: the value may be a password.
 #[derive(Clone, PartialEq, Eq)]
@@ -8,11 +30,59 @@ pub(super) struct Property {
     pub value: String,
 }
 
-/// Reads a file as `java.util.Properties.load` does: comments, continued lines, escapes, and bytes as ISO
-/// 8859-1.
+/// Reads a file in the format that its keys are of. The difference matters for a password with a backslash or
+/// with a letter outside ASCII.
 pub(super) fn properties(content: &[u8]) -> Vec<Property> {
-    let text: String = content.iter().map(|byte| char::from(*byte)).collect();
-    let mut lines = text.lines().enumerate();
+    let marked = with_byte_order_mark(content);
+    let literal = librdkafka(
+        &marked
+            .clone()
+            .unwrap_or_else(|| String::from_utf8_lossy(content).into_owned()),
+    );
+    let keys = || literal.iter().map(|property| property.key.as_str());
+    let is_of_java = keys().any(|key| OF_JAVA.iter().any(|start| key.starts_with(start)));
+    if !is_of_java && keys().any(|key| OF_LIBRDKAFKA.contains(&key)) {
+        return literal;
+    }
+    java(&marked.unwrap_or_else(|| content.iter().copied().map(char::from).collect()))
+}
+
+/// The text of a file that begins with a byte order mark, as editors on Windows write it.
+fn with_byte_order_mark(content: &[u8]) -> Option<String> {
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
+        String::from_utf16_lossy(&units)
+    };
+    match content {
+        [0xef, 0xbb, 0xbf, rest @ ..] => Some(String::from_utf8_lossy(rest).into_owned()),
+        [0xff, 0xfe, rest @ ..] => Some(utf16(rest, u16::from_le_bytes)),
+        [0xfe, 0xff, rest @ ..] => Some(utf16(rest, u16::from_be_bytes)),
+        _ => None,
+    }
+}
+
+/// The lines with their numbers; they end in LF, CRLF or CR.
+fn numbered_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    (1..).zip(text.lines().flat_map(|line| line.split('\r')))
+}
+
+/// `key=value`, without escapes.
+fn librdkafka(text: &str) -> Vec<Property> {
+    let lines = numbered_lines(text).filter(|(_, line)| !line.trim_start().starts_with('#'));
+    let properties = lines.filter_map(|(line, text)| {
+        let (key, value) = text.split_once('=')?;
+        Some(Property {
+            line,
+            key: key.trim().to_owned(),
+            value: value.trim().to_owned(),
+        })
+    });
+    properties.collect()
+}
+
+/// As `java.util.Properties.load` reads them: with comments, continued lines and escapes.
+fn java(text: &str) -> Vec<Property> {
+    let mut lines = numbered_lines(text);
     let mut properties = Vec::new();
     while let Some((number, line)) = lines.next() {
         let mut logical = line.trim_start_matches(is_blank).to_owned();
@@ -28,7 +98,7 @@ pub(super) fn properties(content: &[u8]) -> Vec<Property> {
         }
         let (key, value) = split(&logical);
         properties.push(Property {
-            line: number + 1,
+            line: number,
             key: unescaped(key),
             value: unescaped(value),
         });
@@ -64,27 +134,30 @@ fn split(line: &str) -> (&str, &str) {
 }
 
 fn unescaped(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
+    // Escapes are units of UTF-16, two for some characters.
+    let mut units = Vec::with_capacity(text.len());
     let mut characters = text.chars();
     while let Some(character) = characters.next() {
-        if character != '\\' {
-            out.push(character);
-            continue;
-        }
-        match characters.next() {
-            Some('n') => out.push('\n'),
-            Some('r') => out.push('\r'),
-            Some('t') => out.push('\t'),
-            Some('f') => out.push('\x0c'),
-            Some('u') => {
+        let escaped = if character == '\\' {
+            characters.next()
+        } else {
+            None
+        };
+        let character = match (character, escaped) {
+            (_, Some('n')) => '\n',
+            (_, Some('r')) => '\r',
+            (_, Some('t')) => '\t',
+            (_, Some('f')) => '\x0c',
+            (_, Some('u')) => {
                 let digits: String = characters.by_ref().take(4).collect();
-                let code = u32::from_str_radix(&digits, 16).ok().and_then(char::from_u32);
-                out.push(code.unwrap_or(char::REPLACEMENT_CHARACTER));
+                units.push(u16::from_str_radix(&digits, 16).unwrap_or(0xfffd));
+                continue;
             }
-            other => out.extend(other),
-        }
+            (character, escaped) => escaped.unwrap_or(character),
+        };
+        units.extend_from_slice(character.encode_utf16(&mut [0; 2]));
     }
-    out
+    String::from_utf16_lossy(&units)
 }
 
 #[cfg(test)]

@@ -1,5 +1,4 @@
-//! The requests that are sent, each in the one version that every broker from Apache Kafka 3.9 to 4.4 knows,
-//! and how answers are read.
+//! The requests that are sent, the versions in which each can be, and how responses are read.
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::{Decodable, Request};
@@ -7,87 +6,118 @@ use tidemark_protocol::schema::{Schema, responses, walk};
 
 use super::streams_groups;
 
-/// Array elements that one answer may hold; decoded they take about 100 bytes each.
-const MOST_ELEMENTS: usize = 500_000;
+/// Array elements that one response may hold; decoded they take about 100 bytes each.
+const MAX_ELEMENTS: usize = 500_000;
+
+/// The same for metadata, which cannot be requested in parts. A partition with three replicas has seven
+/// elements, six of them of four bytes.
+const MAX_METADATA_ELEMENTS: usize = 2_500_000;
+
+/// The size of a response without records, bytes.
+pub(super) const MAX_RESPONSE_BYTES: usize = 32 << 20;
 
 /// An API as this client speaks it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Api {
     pub name: &'static str,
     pub key: i16,
-    pub version: i16,
+    /// The versions that the request can be sent in. The newest that the broker has is used.
+    pub oldest: i16,
+    pub newest: i16,
+    /// The largest response that is read.
+    pub max_bytes: usize,
 }
 
 impl Api {
-    /// What else a broker must have. Topics are changed on Kafka 3.9 and newer only, whose retention rules
-    /// are tested; 3.9 is the first with version 17 of Fetch (KIP-853).
-    pub fn prerequisite(&self) -> Option<&'static Self> {
-        use m::ApiKey::{CreatePartitions, CreateTopics, DeleteTopics, IncrementalAlterConfigs};
-        let changes = [
-            CreateTopics,
-            DeleteTopics,
-            CreatePartitions,
-            IncrementalAlterConfigs,
-        ];
-        changes
-            .map(|api| api as i16)
-            .contains(&self.key)
-            .then_some(&Self {
-                name: "Fetch",
-                key: 1,
-                version: 17,
-            })
+    const fn new(name: &'static str, key: i16, oldest: i16, newest: i16) -> Self {
+        Self {
+            name,
+            key,
+            oldest,
+            newest,
+            max_bytes: MAX_RESPONSE_BYTES,
+        }
+    }
+
+    /// For a request that older versions cannot express.
+    pub fn since(self, version: i16) -> Self {
+        Self {
+            oldest: self.oldest.max(version),
+            ..self
+        }
+    }
+
+    /// For a request that newer versions cannot express.
+    pub fn until(self, version: i16) -> Self {
+        Self {
+            newest: self.newest.min(version),
+            ..self
+        }
+    }
+
+    pub fn limited_to(self, max_bytes: usize) -> Self {
+        Self { max_bytes, ..self }
+    }
+
+    /// The version for a broker that has those from `first` to `last`.
+    pub fn negotiate(self, (first, last): (i16, i16)) -> Option<i16> {
+        let version = self.newest.min(last);
+        (version >= self.oldest.max(first)).then_some(version)
     }
 }
 
 /// Version 0 of `ApiVersions` is not enough: newer ones name the client.
-pub(super) const API_VERSIONS: Api = Api {
-    name: "ApiVersions",
-    key: 18,
-    version: 3,
-};
+pub(super) const API_VERSIONS: Api = Api::new("ApiVersions", 18, 3, 3);
 
 /// Kafka 4.1 has it first.
-pub(super) const STREAMS_GROUP_DESCRIBE: Api = Api {
-    name: "StreamsGroupDescribe",
-    key: 89,
-    version: 0,
-};
+pub(super) const STREAMS_GROUP_DESCRIBE: Api = Api::new("StreamsGroupDescribe", 89, 0, 0);
 
-/// Its answer has a tagged field that the protocol crate knows, so it is read by hand.
-pub(super) const CREATE_TOPICS: Api = Api {
-    name: "CreateTopics",
-    key: 19,
-    version: 7,
-};
+/// Its response has a tagged field that the protocol crate knows, so it is read by hand.
+pub(super) const CREATE_TOPICS: Api = Api::new("CreateTopics", 19, 5, 7);
 
-/// A request whose answer the protocol crate decodes.
-pub(super) trait Ask: Request + Sync {
-    const API: Api;
-    const ANSWER: Schema;
+/// A response that nothing has checked yet.
+#[derive(Debug, Clone)]
+pub(super) struct RawResponse {
+    pub version: i16,
+    pub body: Bytes,
 }
 
-/// Walks the answer, then decodes it: memory is in proportion to the bytes that came.
-pub(super) fn decode<R: Ask>(mut body: Bytes) -> Result<R::Response, String> {
-    let version = R::API.version;
+/// A request whose response the protocol crate decodes.
+pub(super) trait TypedRequest: Request + Sync {
+    const API: Api;
+    const RESPONSE: Schema;
+}
+
+/// Walks the response, then decodes it: memory is in proportion to the bytes that came.
+pub(super) fn decode<R: TypedRequest>(response: RawResponse) -> Result<R::Response, String> {
+    let RawResponse { version, mut body } = response;
     let flexible = R::header_version(version) >= 2;
-    walk(R::ANSWER, version, flexible, &body, MOST_ELEMENTS).map_err(|error| error.to_string())?;
+    let limit = if R::KEY == m::MetadataRequest::KEY {
+        MAX_METADATA_ELEMENTS
+    } else {
+        MAX_ELEMENTS
+    };
+    walk(R::RESPONSE, version, flexible, &body, limit).map_err(|error| error.to_string())?;
     R::Response::decode(&mut body, version).map_err(|error| error.to_string())
 }
 
-macro_rules! asks {
-    ($($name:literal $request:ident $version:literal $answer:ident,)*) => {
-        $(impl Ask for m::$request {
-            const API: Api = Api { name: $name, key: <m::$request as Request>::KEY, version: $version };
-            const ANSWER: Schema = responses::$answer;
+macro_rules! requests {
+    ($($name:literal $request:ident $oldest:literal $newest:literal $response:ident,)*) => {
+        $(impl TypedRequest for m::$request {
+            const API: Api = Api::new($name, <m::$request as Request>::KEY, $oldest, $newest);
+            const RESPONSE: Schema = responses::$response;
         })*
 
-        /// Reads `body` as the answer to each request in turn, and returns to how many it is one; for hostile
-        /// input.
+        /// Reads `body` as the response to each request in each version, and returns to how many requests it is
+        /// one; for hostile input.
         pub fn read_as_any_answer(body: &[u8]) -> usize {
             let streams = streams_groups::read(body).is_ok();
             let body = Bytes::copy_from_slice(body);
-            let read = [streams, $(decode::<m::$request>(body.clone()).is_ok(),)*];
+            let response = |version| RawResponse { version, body: body.clone() };
+            let read = [
+                streams,
+                $(($oldest..=$newest).filter(|version| decode::<m::$request>(response(*version)).is_ok()).count() > 0,)*
+            ];
             read.into_iter().filter(|read| *read).count()
         }
 
@@ -101,37 +131,42 @@ macro_rules! asks {
             /// What the walk passes, the decoder consumes to the same byte.
             #[test]
             fn shapes_are_those_the_decoder_reads() {
-                $(for seed in 0..200 {
-                    let flexible = m::$request::header_version($version) >= 2;
-                    let mut body = Vec::new();
-                    sample(responses::$answer, $version, flexible, &mut fastrand::Rng::with_seed(seed), &mut body);
-                    let mut rest = Bytes::from(body);
-                    decode::<m::$request>(rest.clone()).unwrap_or_else(|error| panic!("{}: {error}", $name));
-                    <m::$request as Request>::Response::decode(&mut rest, $version).unwrap();
-                    assert_eq!(rest.len(), 0, "{} leaves bytes", $name);
+                $(for version in $oldest..=$newest {
+                    for seed in 0..100 {
+                        let flexible = m::$request::header_version(version) >= 2;
+                        let mut body = Vec::new();
+                        sample(responses::$response, version, flexible, &mut fastrand::Rng::with_seed(seed), &mut body);
+                        let mut rest = Bytes::from(body);
+                        let decoded = decode::<m::$request>(RawResponse { version, body: rest.clone() });
+                        decoded.unwrap_or_else(|error| panic!("{} {version}: {error}", $name));
+                        <m::$request as Request>::Response::decode(&mut rest, version).unwrap();
+                        assert_eq!(rest.len(), 0, "{} {version} leaves bytes", $name);
+                    }
                 })*
             }
         }
     };
 }
 
-asks! {
-    "DescribeCluster" DescribeClusterRequest 1 DESCRIBE_CLUSTER,
-    "Metadata" MetadataRequest 12 METADATA,
-    "ListOffsets" ListOffsetsRequest 8 LIST_OFFSETS,
-    "DescribeLogDirs" DescribeLogDirsRequest 4 DESCRIBE_LOG_DIRS,
-    "DescribeConfigs" DescribeConfigsRequest 4 DESCRIBE_CONFIGS,
-    "ListGroups" ListGroupsRequest 5 LIST_GROUPS,
-    "DescribeGroups" DescribeGroupsRequest 5 DESCRIBE_GROUPS,
-    "ConsumerGroupDescribe" ConsumerGroupDescribeRequest 0 CONSUMER_GROUP_DESCRIBE,
-    "ShareGroupDescribe" ShareGroupDescribeRequest 1 SHARE_GROUP_DESCRIBE,
-    "OffsetFetch" OffsetFetchRequest 9 OFFSET_FETCH,
-    "DescribeShareGroupOffsets" DescribeShareGroupOffsetsRequest 0 DESCRIBE_SHARE_GROUP_OFFSETS,
-    "Fetch" FetchRequest 11 FETCH,
-    "IncrementalAlterConfigs" IncrementalAlterConfigsRequest 1 INCREMENTAL_ALTER_CONFIGS,
-    "CreatePartitions" CreatePartitionsRequest 3 CREATE_PARTITIONS,
-    "DeleteTopics" DeleteTopicsRequest 6 DELETE_TOPICS,
-    "FindCoordinator" FindCoordinatorRequest 4 FIND_COORDINATOR,
-    "SaslHandshake" SaslHandshakeRequest 1 SASL_HANDSHAKE,
-    "SaslAuthenticate" SaslAuthenticateRequest 2 SASL_AUTHENTICATE,
+// Apache Kafka 2.8 has a version of each, but for those of newer group types. Older versions are for brokers
+// that are not Apache Kafka.
+requests! {
+    "DescribeCluster" DescribeClusterRequest 0 1 DESCRIBE_CLUSTER,
+    "Metadata" MetadataRequest 8 12 METADATA,
+    "ListOffsets" ListOffsetsRequest 4 8 LIST_OFFSETS,
+    "DescribeLogDirs" DescribeLogDirsRequest 1 4 DESCRIBE_LOG_DIRS,
+    "DescribeConfigs" DescribeConfigsRequest 2 4 DESCRIBE_CONFIGS,
+    "ListGroups" ListGroupsRequest 4 5 LIST_GROUPS,
+    "DescribeGroups" DescribeGroupsRequest 4 5 DESCRIBE_GROUPS,
+    "ConsumerGroupDescribe" ConsumerGroupDescribeRequest 0 0 CONSUMER_GROUP_DESCRIBE,
+    "ShareGroupDescribe" ShareGroupDescribeRequest 1 1 SHARE_GROUP_DESCRIBE,
+    "OffsetFetch" OffsetFetchRequest 5 9 OFFSET_FETCH,
+    "DescribeShareGroupOffsets" DescribeShareGroupOffsetsRequest 0 0 DESCRIBE_SHARE_GROUP_OFFSETS,
+    "Fetch" FetchRequest 11 11 FETCH,
+    "IncrementalAlterConfigs" IncrementalAlterConfigsRequest 0 1 INCREMENTAL_ALTER_CONFIGS,
+    "CreatePartitions" CreatePartitionsRequest 1 3 CREATE_PARTITIONS,
+    "DeleteTopics" DeleteTopicsRequest 6 6 DELETE_TOPICS,
+    "FindCoordinator" FindCoordinatorRequest 2 4 FIND_COORDINATOR,
+    "SaslHandshake" SaslHandshakeRequest 1 1 SASL_HANDSHAKE,
+    "SaslAuthenticate" SaslAuthenticateRequest 1 2 SASL_AUTHENTICATE,
 }

@@ -5,25 +5,35 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
+use futures::FutureExt as _;
 use futures::future::join_all;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
-    DescribeClusterRequest, DescribeClusterResponse, FindCoordinatorRequest, MetadataRequest, TopicName,
+    DescribeClusterRequest, DescribeClusterResponse, FindCoordinatorRequest, MetadataRequest,
+    MetadataResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 use parking_lot::Mutex;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::{Instant, sleep};
 
+use super::address::{address, bootstrap_addresses};
 use super::broker::BrokerClient;
-use super::options::ConnectOptions;
-use super::requests::Ask;
+use super::options::Connector;
+use super::race::first_success;
+use super::requests::{Api, TypedRequest};
 use super::{Answers, ClusterError, TopicMetadata, TopicPartition};
 
 /// How often a key is asked for again while its broker moves, and the first pause; each pause is
 /// twice the one before.
 const RETRIES: usize = 3;
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// How long a new connection is tried before the next address is tried as well.
+const HEAD_START: Duration = Duration::from_secs(1);
+
+/// The first version of `FindCoordinator` that takes several keys (KIP-699).
+const BATCHED_COORDINATORS: i16 = 4;
 
 /// Where things were when they were last asked for.
 #[derive(Debug, Default)]
@@ -36,113 +46,158 @@ struct RouteCache {
 /// Finds the broker for each request and asks again where it has moved.
 #[derive(Debug)]
 pub(super) struct Routing {
-    options: Mutex<Arc<ConnectOptions>>,
+    connector: Mutex<Arc<Connector>>,
     known: Mutex<RouteCache>,
 }
 
 impl Routing {
-    pub fn new(options: ConnectOptions) -> Self {
+    pub fn new(connector: Connector) -> Self {
         Self {
-            options: Mutex::new(Arc::new(options)),
+            connector: Mutex::new(Arc::new(connector)),
             known: Mutex::default(),
         }
     }
 
     /// How to connect.
-    pub fn options(&self) -> Arc<ConnectOptions> {
-        Arc::clone(&self.options.lock())
+    pub fn connector(&self) -> Arc<Connector> {
+        Arc::clone(&self.connector.lock())
     }
 
     /// Forgets every connection and connects like this from now on.
-    pub fn reconnect(&self, mut options: ConnectOptions) {
-        options.traffic = Arc::clone(&self.options().traffic);
-        *self.options.lock() = Arc::new(options);
+    pub fn reconnect(&self, mut connector: Connector) {
+        connector.options.traffic = Arc::clone(&self.connector().options.traffic);
+        *self.connector.lock() = Arc::new(connector);
         *self.known.lock() = RouteCache::default();
+    }
+
+    /// How long a call may take.
+    pub fn timeout(&self) -> Duration {
+        self.connector().options.deadline
     }
 
     /// When a call that begins now ends.
     pub fn deadline(&self) -> Instant {
-        Instant::now() + self.options().deadline
+        Instant::now() + self.timeout()
     }
 
-    /// Asks brokers in turn until one answers, those with a connection first.
-    pub async fn any<R: Ask>(&self, deadline: Instant, request: &R) -> Result<R::Response, ClusterError> {
-        self.connected(deadline)
-            .await?
-            .ask(&self.options(), deadline, request)
+    /// Sends a request to `broker`.
+    pub async fn send<R: TypedRequest>(
+        &self,
+        broker: &BrokerClient,
+        request: &R,
+    ) -> Result<R::Response, ClusterError> {
+        self.send_as(broker, R::API, request).await
+    }
+
+    /// The same with other versions or another limit than usual.
+    pub async fn send_as<R: TypedRequest>(
+        &self,
+        broker: &BrokerClient,
+        api: Api,
+        request: &R,
+    ) -> Result<R::Response, ClusterError> {
+        broker
+            .send(&self.connector(), self.deadline(), api, request)
             .await
+    }
+
+    /// Sends a request to the broker with this node id.
+    pub async fn send_to_node<R: TypedRequest>(
+        &self,
+        id: i32,
+        request: &R,
+    ) -> Result<R::Response, ClusterError> {
+        let broker = self.broker(id, self.deadline()).await?;
+        self.send(&broker, request).await
     }
 
     /// The cluster and its brokers, which are remembered.
     pub async fn describe(&self) -> Result<DescribeClusterResponse, ClusterError> {
-        let deadline = self.deadline();
-        let Some(broker) = self.connect_to_known(deadline).await else {
-            return Ok(self.bootstrap(deadline).await?.1);
-        };
-        let answer = broker.ask(&self.options(), deadline, &describe_cluster()).await?;
-        self.learn_brokers(&answer, None)?;
-        Ok(answer)
+        self.describe_by(self.deadline()).await
+    }
+
+    async fn describe_by(&self, deadline: Instant) -> Result<DescribeClusterResponse, ClusterError> {
+        let (_, description) = self.reach(deadline, true).await?;
+        description.ok_or_else(|| ErrorCode::BrokerNotAvailable.into())
     }
 
     /// Any broker that is connected by now.
     pub async fn connected(&self, deadline: Instant) -> Result<Arc<BrokerClient>, ClusterError> {
-        match self.connect_to_known(deadline).await {
-            Some(broker) => Ok(broker),
-            None => Ok(self.bootstrap(deadline).await?.0),
-        }
+        Ok(self.reach(deadline, false).await?.0)
     }
 
-    async fn connect_to_known(&self, deadline: Instant) -> Option<Arc<BrokerClient>> {
-        let mut brokers: Vec<_> = self.known.lock().brokers.values().cloned().collect();
-        brokers.sort_by_cached_key(|broker| !broker.is_connected());
-        for broker in brokers {
-            if broker.connect(&self.options(), deadline).await.is_ok() {
-                return Some(broker);
-            }
-        }
-        None
-    }
-
-    /// Learns the brokers from the first bootstrap address that answers.
-    async fn bootstrap(
+    /// Finds a broker that responds. One known broker is tried first, then the bootstrap addresses, because
+    /// all brokers may have moved (KIP-899), then the other known ones; none waits long for a silent one.
+    /// A bootstrap address, and with `describe` any broker, also describes the cluster.
+    async fn reach(
         &self,
         deadline: Instant,
-    ) -> Result<(Arc<BrokerClient>, DescribeClusterResponse), ClusterError> {
-        let mut failure = ClusterError::Unreachable {
+        describe: bool,
+    ) -> Result<(Arc<BrokerClient>, Option<DescribeClusterResponse>), ClusterError> {
+        let connector = self.connector();
+        let addresses = bootstrap_addresses(&connector.options.bootstrap.join(","));
+        let addresses = addresses.map_err(|problem| ClusterError::Unreachable {
             broker: "(none)".to_owned(),
-            problem: "no bootstrap address is given".to_owned(),
+            problem,
+        })?;
+        let mut known: Vec<_> = self.known.lock().brokers.values().cloned().collect();
+        known.sort_by_cached_key(|broker| !broker.is_connected());
+        let others = known.split_off(known.len().min(1));
+        let mut attempts = Vec::new();
+        let mut add = |broker: Arc<BrokerClient>, is_seed: bool| {
+            // A connection that is open is probably just busy.
+            let head_start = if broker.is_connected() {
+                self.timeout() / 4
+            } else {
+                HEAD_START.min(self.timeout() / 8)
+            };
+            attempts.push((
+                attempt(broker, &connector, deadline, is_seed, describe).boxed(),
+                head_start,
+            ));
         };
-        let options = self.options();
-        for address in &options.bootstrap {
-            let seed = Arc::new(BrokerClient::new(address.clone(), None));
-            match seed.ask(&options, deadline, &describe_cluster()).await {
-                Ok(answer) => {
-                    self.learn_brokers(&answer, Some(&seed))?;
-                    return Ok((seed, answer));
+        for broker in known {
+            add(broker, false);
+        }
+        for address in addresses {
+            add(Arc::new(BrokerClient::new(address, None)), true);
+        }
+        for broker in others {
+            add(broker, false);
+        }
+        // The other addresses would refuse the credentials as well, and may lock the user out.
+        match first_success(attempts, FailedAttempt::is_refusal).await {
+            Ok((broker, description)) => {
+                if let Some(description) = &description {
+                    self.learn_brokers(description, &broker)?;
                 }
-                // The other addresses would refuse it as well, and may lock the user out.
-                Err(error @ ClusterError::Authentication { .. }) => return Err(error),
-                Err(error) => failure = error,
+                Ok((broker, description))
+            }
+            Err(failures) => {
+                let failure = failures
+                    .into_iter()
+                    .max_by_key(|failure| (failure.is_refusal(), failure.is_seed));
+                Err(failure.map_or_else(|| ErrorCode::BrokerNotAvailable.into(), |failure| failure.error))
             }
         }
-        Err(failure)
     }
 
     /// Takes over the brokers that a cluster names, and keeps connections to addresses that stay.
     fn learn_brokers(
         &self,
         answer: &DescribeClusterResponse,
-        seed: Option<&Arc<BrokerClient>>,
+        responder: &Arc<BrokerClient>,
     ) -> Result<(), ClusterError> {
         ClusterError::check(answer.error_code, answer.error_message.as_ref())?;
         let mut known = self.known.lock();
         let before = mem::take(&mut known.brokers);
         for broker in &answer.brokers {
             let address = address(&broker.host, broker.port);
-            let same = before
-                .get(&broker.broker_id.0)
-                .or(seed)
-                .filter(|same| same.address == address);
+            let candidates = [before.get(&broker.broker_id.0), Some(responder)];
+            let same = candidates
+                .into_iter()
+                .flatten()
+                .find(|same| same.address == address);
             let broker_id = broker.broker_id.0;
             let broker = same
                 .cloned()
@@ -158,8 +213,7 @@ impl Routing {
         if let Some(broker) = known(self) {
             return Ok(broker);
         }
-        let answer = self.any(deadline, &describe_cluster()).await?;
-        self.learn_brokers(&answer, None)?;
+        self.describe_by(deadline).await?;
         known(self).ok_or_else(|| ClusterError::Unreachable {
             broker: format!("(broker {id})"),
             problem: "it is not among the live brokers of the cluster".to_owned(),
@@ -183,7 +237,7 @@ impl Routing {
     {
         let deadline = self.deadline();
         // A broker that is gone must not hold up what the others have answered.
-        let retry_until = Instant::now() + self.options().deadline / 4;
+        let retry_until = Instant::now() + self.timeout() / 4;
         let mut answers = Answers::new();
         let mut open = keys;
         let mut pauses = ExponentialBuilder::new()
@@ -308,7 +362,9 @@ impl Routing {
         let request = MetadataRequest::default()
             .with_topics(topics.map(|topics| topics.iter().map(named).collect()))
             .with_allow_auto_topic_creation(false);
-        let answer = self.any(self.deadline(), &request).await?;
+        let broker = self.connected(self.deadline()).await?;
+        let answer = self.send(&broker, &request).await?;
+        self.follow_moves(&answer);
         let is_all = topics.is_none();
         let topics = TopicMetadata::all(answer);
         let mut known = self.known.lock();
@@ -329,6 +385,21 @@ impl Routing {
             }
         }
         Ok(topics)
+    }
+
+    /// Takes over the new addresses of known brokers.
+    fn follow_moves(&self, metadata: &MetadataResponse) {
+        let mut known = self.known.lock();
+        for broker in &metadata.brokers {
+            let (id, address) = (broker.node_id.0, address(&broker.host, broker.port));
+            if let Some(moved) = known
+                .brokers
+                .get_mut(&id)
+                .filter(|known| known.address != address)
+            {
+                *moved = Arc::new(BrokerClient::new(address, Some(id)));
+            }
+        }
     }
 
     /// The coordinator of each group.
@@ -352,18 +423,15 @@ impl Routing {
         if unknown.is_empty() {
             return answers;
         }
-        let keys = unknown.iter().map(|(_, group)| text(group)).collect();
-        let request = FindCoordinatorRequest::default().with_coordinator_keys(keys);
-        let found = self.any(self.deadline(), &request).await;
+        let unknown: Vec<_> = unknown.into_iter().map(|(_, group)| group).collect();
+        let mut found = self.find_coordinators(&unknown).await;
         let mut remembered = self.known.lock();
-        for (_, group) in unknown {
-            let coordinator = match &found {
+        for group in unknown {
+            let coordinator = match &mut found {
                 Err(error) => Err(error.clone()),
-                Ok(found) => match found.coordinators.iter().find(|found| *found.key == *group) {
-                    None => Err(ErrorCode::CoordinatorNotAvailable.into()),
-                    Some(found) => ClusterError::check(found.error_code, found.error_message.as_ref())
-                        .map(|()| found.node_id.0),
-                },
+                Ok(found) => found
+                    .remove(&group)
+                    .unwrap_or_else(|| Err(ErrorCode::CoordinatorNotAvailable.into())),
             };
             if let Ok(broker) = coordinator {
                 remembered.coordinators.insert(Arc::clone(&group), broker);
@@ -371,6 +439,36 @@ impl Routing {
             answers.insert(group, coordinator);
         }
         answers
+    }
+
+    async fn find_coordinators(&self, groups: &[Arc<str>]) -> Result<Answers<Arc<str>, i32>, ClusterError> {
+        let broker = self.connected(self.deadline()).await?;
+        let api = FindCoordinatorRequest::API;
+        let keys = groups.iter().map(|group| text(group)).collect();
+        let request = FindCoordinatorRequest::default().with_coordinator_keys(keys);
+        let mut coordinators = Answers::new();
+        match self
+            .send_as(&broker, api.since(BATCHED_COORDINATORS), &request)
+            .await
+        {
+            Err(ClusterError::Unsupported { .. }) => {
+                for group in groups {
+                    let request = FindCoordinatorRequest::default().with_key(text(group));
+                    let found = self
+                        .send_as(&broker, api.until(BATCHED_COORDINATORS - 1), &request)
+                        .await?;
+                    let checked = ClusterError::check(found.error_code, found.error_message.as_ref());
+                    coordinators.insert(Arc::clone(group), checked.map(|()| found.node_id.0));
+                }
+            }
+            response => {
+                for found in response?.coordinators {
+                    let checked = ClusterError::check(found.error_code, found.error_message.as_ref());
+                    coordinators.insert(Arc::from(found.key.as_str()), checked.map(|()| found.node_id.0));
+                }
+            }
+        }
+        Ok(coordinators)
     }
 
     /// These groups, and no others, have `broker` as their coordinator.
@@ -381,23 +479,43 @@ impl Routing {
     }
 }
 
-/// The request that names the brokers and the rights on the cluster.
-fn describe_cluster() -> DescribeClusterRequest {
-    DescribeClusterRequest::default()
-        .with_include_cluster_authorized_operations(true)
-        .with_endpoint_type(1)
+/// Why one broker was not reached.
+struct FailedAttempt {
+    error: ClusterError,
+    /// It is a bootstrap address, which the user knows.
+    is_seed: bool,
+}
+
+impl FailedAttempt {
+    fn is_refusal(&self) -> bool {
+        matches!(self.error, ClusterError::Authentication { .. })
+    }
+}
+
+async fn attempt(
+    broker: Arc<BrokerClient>,
+    connector: &Connector,
+    deadline: Instant,
+    is_seed: bool,
+    describe: bool,
+) -> Result<(Arc<BrokerClient>, Option<DescribeClusterResponse>), FailedAttempt> {
+    let reached = if is_seed || describe {
+        let request = DescribeClusterRequest::default().with_include_cluster_authorized_operations(true);
+        broker
+            .send(connector, deadline, DescribeClusterRequest::API, &request)
+            .await
+            .map(Some)
+    } else {
+        broker.connect(connector, deadline).await.map(|()| None)
+    };
+    reached
+        .map(|description| (broker, description))
+        .map_err(|error| FailedAttempt { error, is_seed })
 }
 
 /// Text as the protocol crate holds it.
 pub(super) fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
-}
-
-fn address(host: &str, port: i32) -> String {
-    match host.contains(':') {
-        true => format!("[{host}]:{port}"),
-        false => format!("{host}:{port}"),
-    }
 }
 
 /// Whether another broker, or the same one a moment later, may answer.

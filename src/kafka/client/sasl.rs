@@ -1,10 +1,12 @@
-//! Showing a broker who this client is (SASL, KIP-43, KIP-84, KIP-255).
+//! The messages by which a client authenticates (SASL, KIP-43, KIP-84, KIP-255).
 use std::net::IpAddr;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use tidemark_net::secret::{Secret, read_small};
+use tidemark_net::secret::Secret;
 use tidemark_protocol::scram_client::ScramClient;
+
+use super::login::{Login, expiry_hint};
 
 /// How a password is shown to a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,65 +49,90 @@ pub enum Credentials {
 /// What is left to send.
 pub(super) enum Exchange {
     Plain,
-    Bearer,
+    Bearer(Secret),
     Scram(Box<ScramClient>),
 }
 
-impl Credentials {
+impl Login {
     pub(super) fn mechanism(&self) -> &'static str {
         match self {
-            Credentials::Password { mechanism, .. } => mechanism.name(),
-            Credentials::TokenFile(_) => "OAUTHBEARER",
+            Self::Password { mechanism, .. } => mechanism.name(),
+            Self::Bearer { .. } => "OAUTHBEARER",
         }
     }
 
     /// Whether others on the way to `peer` could read the password where there is no TLS.
-    pub(super) fn are_readable_on_the_way_to(&self, peer: IpAddr) -> bool {
-        let as_it_is = matches!(
+    pub(super) fn is_readable_on_the_way_to(&self, peer: IpAddr) -> bool {
+        let is_plain = matches!(
             self,
-            Credentials::Password {
+            Self::Password {
                 mechanism: PasswordMechanism::Plain,
                 ..
             }
         );
-        as_it_is && !peer.to_canonical().is_loopback()
+        is_plain && !peer.to_canonical().is_loopback()
     }
 
-    pub(super) fn start(&self) -> Result<(Exchange, Bytes), String> {
+    pub(super) async fn start(&self) -> Result<(Exchange, Bytes), String> {
         match self {
-            Credentials::Password {
+            Self::Password {
                 mechanism: PasswordMechanism::Plain,
                 username,
                 password,
+                ..
             } => Ok((
                 Exchange::Plain,
                 format!("\0{username}\0{}", password.expose()).into(),
             )),
-            Credentials::Password {
+            Self::Password {
                 mechanism,
                 username,
                 password,
+                is_delegation_token,
             } => {
-                let (client, first) = ScramClient::start(mechanism.name(), username, password.expose())?;
+                let start = if *is_delegation_token {
+                    ScramClient::start_with_token
+                } else {
+                    ScramClient::start
+                };
+                let (client, first) = start(mechanism.name(), username, password.expose())?;
                 Ok((Exchange::Scram(Box::new(client)), first.into()))
             }
-            Credentials::TokenFile(file) => {
-                let token = read_small(file)?;
-                let message = [b"n,,\x01auth=Bearer ", token.trim_ascii(), b"\x01\x01"].concat();
-                Ok((Exchange::Bearer, message.into()))
+            Self::Bearer { source, extensions } => {
+                let token = source.token().await?;
+                let message = format!(
+                    "n,,\x01auth=Bearer {}\x01{}\x01",
+                    token.expose(),
+                    extensions.encoded()
+                );
+                Ok((Exchange::Bearer(token), message.into()))
             }
         }
     }
 }
 
 impl Exchange {
+    /// The `reason` for which the broker refused, without the token, and with what to do about it.
+    pub(super) fn explain_refusal(&self, reason: &str) -> String {
+        match self {
+            Exchange::Bearer(token) => {
+                let hint = expiry_hint(token.expose());
+                let hint = hint
+                    .as_deref()
+                    .unwrap_or("check that the broker accepts its issuer, audience and scope");
+                format!("{}; {hint}", reason.replace(token.expose(), "[hidden]"))
+            }
+            Exchange::Plain | Exchange::Scram(_) => format!("{reason}; check the username and password"),
+        }
+    }
+
     /// What to send after this challenge; `None` when the broker has proved and accepted all.
     pub(super) fn next(&mut self, challenge: &[u8]) -> Result<Option<Bytes>, String> {
         match self {
             Exchange::Plain => Ok(None),
             // A challenge is the reason of a refusal; the broker sends the error itself after this (RFC 7628,
             // 3.2.3).
-            Exchange::Bearer => Ok((!challenge.is_empty()).then(|| Bytes::from_static(b"\x01"))),
+            Exchange::Bearer(_) => Ok((!challenge.is_empty()).then(|| Bytes::from_static(b"\x01"))),
             Exchange::Scram(client) => Ok(client.respond(challenge)?.map(Bytes::from)),
         }
     }
@@ -123,7 +150,7 @@ mod tests {
                 username: "tidemark".to_owned(),
                 password: Secret::new("secret"),
             };
-            credentials.are_readable_on_the_way_to(peer.parse().unwrap())
+            Login::from(credentials).is_readable_on_the_way_to(peer.parse().unwrap())
         };
         for (peer, expected) in [
             ("127.0.0.1", false),

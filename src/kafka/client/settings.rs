@@ -15,6 +15,10 @@ pub struct Setting {
     pub inherited: Option<String>,
 }
 
+/// `ConfigResource.Type` of Kafka.
+pub(super) const TOPIC: i8 = 2;
+pub(super) const BROKER: i8 = 4;
+
 /// The code of [`ConfigSource::DynamicTopic`].
 const OF_THE_TOPIC: i8 = 1;
 

@@ -10,6 +10,7 @@ use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
+use super::requests::RawResponse;
 use super::{Answers, ClusterError, NeededAcl, TopicPartition};
 
 /// Bit of Kafka's `AclOperation.DESCRIBE` in a set of authorized operations.
@@ -62,7 +63,7 @@ impl From<DescribeClusterResponse> for ClusterDescription {
 /// A topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicMetadata {
-    /// Its id; another topic of the same name has another.
+    /// Its id; another topic of the same name has another. Nil on a cluster without topic ids.
     pub id: Uuid,
     /// Kafka's own, such as `__consumer_offsets`.
     pub internal: bool,
@@ -169,15 +170,20 @@ impl ReplicaOnDisk {
     }
 }
 
-/// The id of the one topic in an answer to `CreateTopics` 7, or why it was not created.
-pub(super) fn created(body: &[u8]) -> Result<Result<Uuid, ClusterError>, MalformedRequest> {
-    let mut reader = ByteReader::new(body, true);
+/// The id of the one topic in a response to `CreateTopics`, or why it was not created. Before version 7 the
+/// id is nil.
+pub(super) fn created(response: &RawResponse) -> Result<Result<Uuid, ClusterError>, MalformedRequest> {
+    let mut reader = ByteReader::new(&response.body, true);
     reader.int32()?; // throttle_time_ms
     if reader.array_length()? == 0 {
         return Err(MalformedRequest::Truncated { missing: 1 });
     }
     reader.string()?; // name
-    let id = reader.uuid()?;
+    let id = if response.version >= 7 {
+        reader.uuid()?
+    } else {
+        Uuid::nil()
+    };
     let code = reader.int16()?;
     let message = reader
         .nullable_string()?

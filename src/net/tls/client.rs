@@ -1,14 +1,28 @@
 //! TLS to brokers, with certificates as PEM.
+use std::io;
 use std::sync::Arc;
 
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::client::WebPkiServerVerifier;
-use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use tokio_rustls::rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
+use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
+use tokio_rustls::rustls::{AlertDescription, CertificateError, ClientConfig, Error};
+use x509_cert::Certificate;
+use x509_cert::der::{Decode as _, Encode as _};
 
 use super::pem::{certificates, private_key, trusted, trusted_by_system};
+use super::verifier::Verifier;
+
+/// How much of a server's certificate is checked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verification {
+    /// Its issuer, its dates and the name of the host.
+    Full,
+    /// Not the name: any host with a certificate of these roots passes for the server.
+    AnyHost,
+    /// Nothing: anybody passes for the server.
+    Off,
+}
 
 /// The certificate that this client shows (mutual TLS).
 #[derive(Clone, Copy)]
@@ -37,75 +51,94 @@ pub fn tls_connector(
     client: Option<ClientCertificate<'_>>,
     check_host: bool,
 ) -> Result<TlsConnector, String> {
+    let verification = if check_host {
+        Verification::Full
+    } else {
+        Verification::AnyHost
+    };
+    tls_connector_with(roots, client, verification)
+}
+
+/// As [`tls_connector`], with any [`Verification`].
+///
+/// # Errors
+/// Why the certificates or the key are invalid, without any of their bytes.
+pub fn tls_connector_with(
+    roots: Option<&[u8]>,
+    client: Option<ClientCertificate<'_>>,
+    verification: Verification,
+) -> Result<TlsConnector, String> {
     let provider = Arc::new(ring::default_provider());
-    let roots = Arc::new(match roots {
-        Some(pem) => trusted(pem)?,
-        None => trusted_by_system()?,
-    });
-    let verifier = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider));
-    let verifier = verifier.build().map_err(|error| error.to_string())?;
-    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
-    let builder = builder
+    let (anchors, truststore) = match roots {
+        Some(pem) => (trusted(pem)?, certificates(pem)?),
+        None => (trusted_by_system()?, Vec::new()),
+    };
+    let web = WebPkiServerVerifier::builder_with_provider(Arc::new(anchors), Arc::clone(&provider));
+    let verifier = Verifier {
+        web: web.build().map_err(|error| error.to_string())?,
+        truststore,
+        algorithms: provider.signature_verification_algorithms,
+        verification,
+    };
+    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
-        .map_err(|error| error.to_string())?;
-    let builder = builder
+        .map_err(|error| error.to_string())?
         .dangerous()
-        .with_custom_certificate_verifier(match check_host {
-            true => verifier,
-            false => Arc::new(AnyHost(verifier)),
-        });
+        .with_custom_certificate_verifier(Arc::new(verifier));
     let config = match client {
         None => builder.with_no_client_auth(),
         Some(client) => {
-            let key = private_key(client.key)?;
-            let with_certificate = builder.with_client_auth_cert(certificates(client.chain)?, key);
-            with_certificate.map_err(|error| format!("the client certificate: {error}"))?
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified(client, &provider)?)))
         }
     };
     Ok(TlsConnector::from(Arc::new(config)))
 }
 
-/// Checks a certificate in all but the name of the host.
-#[derive(Debug)]
-struct AnyHost(Arc<WebPkiServerVerifier>);
+/// Compares key and certificate here, because `rustls` would refuse one of X.509 version 1.
+fn certified(client: ClientCertificate<'_>, provider: &CryptoProvider) -> Result<CertifiedKey, String> {
+    let key = provider.key_provider.load_private_key(private_key(client.key)?).map_err(|_| {
+        "the private key is not supported; use RSA of 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519"
+    })?;
+    let chain = certificates(client.chain)?;
+    let certificate = chain.first().and_then(|der| Certificate::from_der(der).ok());
+    let certified =
+        certificate.and_then(|parsed| parsed.tbs_certificate().subject_public_key_info().to_der().ok());
+    if certified
+        .zip(key.public_key())
+        .is_some_and(|(certified, own)| certified != own.as_ref())
+    {
+        return Err("the private key is not that of the client certificate".to_owned());
+    }
+    Ok(CertifiedKey::new(chain, key))
+}
 
-impl ServerCertVerifier for AnyHost {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        chain: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        status: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        // The name is what the verifier checks last.
-        match self.0.verify_server_cert(certificate, chain, name, status, now) {
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) => Ok(ServerCertVerified::assertion()),
-            verdict => verdict,
+/// An error of a connection to a broker; one of TLS with its cure.
+pub fn explain_failure(error: &io::Error) -> String {
+    let cure = match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
+        Some(Error::General(problem)) => return problem.clone(),
+        Some(Error::InvalidCertificate(
+            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+        )) => {
+            "connect by a name that the certificate has, or issue it again with this name as a subjectAltName"
         }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
-    }
+        Some(Error::InvalidCertificate(
+            CertificateError::Expired | CertificateError::ExpiredContext { .. },
+        )) => "renew the broker's certificate",
+        Some(Error::InvalidCertificate(_)) => {
+            "the broker's CA, or its own certificate if that is self-signed, must be in ssl.truststore.location \
+             (KafkaCluster: spec.tls.caSecretRef)"
+        }
+        Some(Error::AlertReceived(
+            AlertDescription::BadCertificate
+            | AlertDescription::CertificateRequired
+            | AlertDescription::CertificateUnknown
+            | AlertDescription::CertificateExpired
+            | AlertDescription::UnknownCA,
+        )) => {
+            "the broker needs a valid client certificate that it trusts in ssl.keystore.location (KafkaCluster: \
+             spec.tls.clientSecretRef)"
+        }
+        _ => return error.to_string(),
+    };
+    format!("{error}; {cure}")
 }

@@ -3,3 +3,5 @@ pub mod client;
 pub(crate) mod pem;
 pub mod principal_field;
 pub mod server_tls;
+pub mod store;
+mod verifier;

@@ -1,29 +1,36 @@
-//! The shapes of the responses that the client of a cluster reads, each in the one version that it asks for.
+//! The shapes of the responses that the client of a cluster reads, in the versions that it sends.
 //!
 //! None has a tagged field that the protocol crate knows: its decoder does not check the size of those, and
 //! would leave the walk.
-pub use super::newer::{DESCRIBE_LOG_DIRS, OFFSET_FETCH};
 use super::{BYTES, INT8, INT16, INT32, INT64, STRING, SchemaField, UUID};
 
 const BROKERS: SchemaField = kind!([{ broker_id: INT32, host: STRING, port: INT32, rack: STRING }]);
 const ASSIGNMENT: SchemaField =
     kind!({ topic_partitions: [{ topic_id: UUID, topic_name: STRING, partitions: [INT32] }] });
+const COMMITTED: SchemaField = kind!([{
+    name: STRING,
+    partitions: [{
+        partition_index: INT32, committed_offset: INT64, committed_leader_epoch: INT32, metadata: STRING,
+        error_code: INT16,
+    }],
+}]);
 
 schemas! {
     DESCRIBE_CLUSTER {
-        throttle_time_ms: INT32, error_code: INT16, error_message: STRING, endpoint_type: INT8,
+        throttle_time_ms: INT32, error_code: INT16, error_message: STRING, endpoint_type since 1: INT8,
         cluster_id: STRING, controller_id: INT32, brokers: BROKERS, cluster_authorized_operations: INT32,
     }
     METADATA {
         throttle_time_ms: INT32, brokers: BROKERS, cluster_id: STRING, controller_id: INT32,
         topics: [{
-            error_code: INT16, name: STRING, topic_id: UUID, is_internal: INT8,
+            error_code: INT16, name: STRING, topic_id since 10: UUID, is_internal: INT8,
             partitions: [{
                 error_code: INT16, partition_index: INT32, leader_id: INT32, leader_epoch: INT32,
                 replica_nodes: [INT32], isr_nodes: [INT32], offline_replicas: [INT32],
             }],
             topic_authorized_operations: INT32,
         }],
+        cluster_authorized_operations until 10: INT32,
     }
     LIST_OFFSETS {
         throttle_time_ms: INT32,
@@ -42,13 +49,13 @@ schemas! {
             configs: [{
                 name: STRING, value: STRING, read_only: INT8, config_source: INT8, is_sensitive: INT8,
                 synonyms: [{ name: STRING, value: STRING, source: INT8 }],
-                config_type: INT8, documentation: STRING,
+                config_type since 3: INT8, documentation since 3: STRING,
             }],
         }],
     }
     LIST_GROUPS {
         throttle_time_ms: INT32, error_code: INT16,
-        groups: [{ group_id: STRING, protocol_type: STRING, group_state: STRING, group_type: STRING }],
+        groups: [{ group_id: STRING, protocol_type: STRING, group_state: STRING, group_type since 5: STRING }],
     }
     DESCRIBE_GROUPS {
         throttle_time_ms: INT32,
@@ -128,10 +135,28 @@ schemas! {
         responses: [{ name: STRING, topic_id: UUID, error_code: INT16, error_message: STRING }],
     }
     FIND_COORDINATOR {
-        throttle_time_ms: INT32,
-        coordinators: [{
+        throttle_time_ms: INT32, error_code until 3: INT16, error_message until 3: STRING,
+        node_id until 3: INT32, host until 3: STRING, port until 3: INT32,
+        coordinators since 4: [{
             key: STRING, node_id: INT32, host: STRING, port: INT32, error_code: INT16,
             error_message: STRING,
+        }],
+    }
+    OFFSET_FETCH {
+        throttle_time_ms: INT32, topics until 7: COMMITTED, error_code until 7: INT16,
+        groups since 8: [{ group_id: STRING, topics: COMMITTED, error_code: INT16 }],
+    }
+    DESCRIBE_LOG_DIRS {
+        throttle_time_ms: INT32, error_code since 3: INT16,
+        results: [{
+            error_code: INT16, log_dir: STRING,
+            topics: [{
+                name: STRING,
+                partitions: [{
+                    partition_index: INT32, partition_size: INT64, offset_lag: INT64, is_future_key: INT8,
+                }],
+            }],
+            total_bytes since 4: INT64, usable_bytes since 4: INT64,
         }],
     }
     SASL_HANDSHAKE { error_code: INT16, mechanisms: [STRING] }

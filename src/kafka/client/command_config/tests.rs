@@ -1,6 +1,7 @@
 use super::*;
+use crate::client::{Credentials, PasswordMechanism, Secret};
 
-fn read(properties: &str) -> Result<CommandConfig, String> {
+fn read(properties: impl AsRef<[u8]>) -> Result<CommandConfig, String> {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("client.properties");
     std::fs::write(&file, properties).unwrap();
@@ -40,7 +41,7 @@ fn a_wrong_value_names_file_line_and_key() {
         ),
         (
             "security.protocol=SASL_SSL\nssl.truststore.certificates=x",
-            "client.properties:2: ssl.truststore.certificates there is no certificate",
+            "client.properties:2: ssl.truststore.certificates holds no certificate",
         ),
         (
             "security.protocol=SASL_PLAINTEXT",
@@ -55,12 +56,37 @@ fn a_wrong_value_names_file_line_and_key() {
             "client.properties:3: sasl.jaas.config has no username",
         ),
         (
-            "security.protocol=SSL\nssl.truststore.location=/etc/trust.jks",
-            "convert it with `keytool -list -rfc -keystore /etc/trust.jks > /etc/trust.jks.pem`",
+            "security.protocol=${env:PROTOCOL}",
+            "client.properties:1: security.protocol has a placeholder of the provider env, which is not declared; add config.providers=env",
         ),
         (
+            "config.providers=e\nconfig.providers.e.class=a.EnvVarConfigProvider\nsecurity.protocol=${e:TIDEMARK_UNSET}",
+            "client.properties:3: security.protocol needs the environment variable TIDEMARK_UNSET, which is not set",
+        ),
+        (
+            "config.providers=v\nconfig.providers.v.class=a.VaultProvider\nsecurity.protocol=${v:a:b}",
+            "the provider VaultProvider, which is not supported",
+        ),
+        (
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://u:p4ss@login.example",
+            "client.properties:3: sasl.oauthbearer.token.endpoint.url needs a client id and secret",
+        ),
+        (
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=file:/t\nsasl.oauthbearer.extensions=a_b=p4ss",
+            "client.properties:4: sasl.oauthbearer.extensions has the invalid extension \"a_b\"",
+        ),
+        (
+            "security.protocol=SSL\nssl.ca.location=-----BEGIN PRIVATE KEY----- p4ss",
+            "ssl.ca.location is invalid: it holds PEM where the name of a file belongs",
+        ),
+        (
+            "default.api.timeout.ms=18446744073709551615",
+            "milliseconds up to 2147483647",
+        ),
+        ("\0\0\0\x02p4ss", "it is not a text file of properties"),
+        (
             "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=/absent.pem",
-            "client.properties:3: ssl.truststore.location : cannot read /absent.pem",
+            "client.properties:3: ssl.truststore.location is invalid: cannot read /absent.pem",
         ),
         (
             "default.api.timeout.ms=0",
@@ -71,4 +97,72 @@ fn a_wrong_value_names_file_line_and_key() {
         assert!(error.contains(expected), "{error}");
         assert!(!error.contains("p4ss"), "{error}");
     }
+}
+
+fn password_in(properties: impl AsRef<[u8]>) -> String {
+    let config = read(properties).unwrap();
+    assert_eq!(config.ignored, Vec::<String>::new());
+    match config.options.credentials {
+        Some(Credentials::Password { password, .. }) => password.expose().to_owned(),
+        other => panic!("{other:?}"),
+    }
+}
+
+const SCRAM: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\n";
+
+#[test]
+fn a_file_of_kcat_has_no_escapes() {
+    let file = "# kcat\nmetadata.broker.list=c:3\nsasl.password=p\\né\\\nsecurity.protocol=sasl_plaintext\nsasl.mechanisms=PLAIN\nsasl.username=u\n";
+    assert_eq!(password_in(file), "p\\né\\");
+}
+
+#[test]
+fn byte_order_marks_and_line_ends_do_not_matter() {
+    let text = format!("{SCRAM}sasl.jaas.config=m required \\\n username=u password=\"é\\ud83d\\ude00\";\n");
+    let marked = format!("\u{feff}{text}");
+    let utf16 = |unit: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+    for file in [
+        text.chars().map(|latin1| u8::try_from(latin1).unwrap()).collect(),
+        marked.clone().into_bytes(),
+        marked.replace('\n', "\r\n").into_bytes(),
+        marked.replace('\n', "\r").into_bytes(),
+        utf16(u16::to_le_bytes),
+        utf16(u16::to_be_bytes),
+    ] {
+        assert_eq!(password_in(file), "é😀");
+    }
+}
+
+#[test]
+fn placeholders_are_resolved() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("secrets.properties"), "a=1\npw = of file\n").unwrap();
+    std::fs::write(directory.path().join("pw"), "of directory\n").unwrap();
+    let home = directory.path().display();
+    let with = |placeholder: &str| {
+        password_in(format!(
+            "{SCRAM}config.providers=file, dir,env\nconfig.providers.file.class=a.FileConfigProvider\n\
+             config.providers.dir.class=a.DirectoryConfigProvider\nconfig.providers.env.class=a.EnvVarConfigProvider\n\
+             sasl.jaas.config=m required username=u password=\"{placeholder}\";"
+        ))
+    };
+    assert_eq!(
+        with(&format!(
+            "${{file:{home}/secrets.properties:pw}}, ${{dir:{home}:pw}}"
+        )),
+        "of file, of directory"
+    );
+    assert_eq!(with("${env:PATH}"), std::env::var("PATH").unwrap());
+    assert_eq!(with("${a:b}${c}${"), "${a:b}${c}${");
+}
+
+#[test]
+fn a_stray_line_is_not_quoted() {
+    let config = read("MIGHAgEAMBMGByqGSM49\nlinger.ms=5").unwrap();
+    let keys: Vec<_> = config
+        .ignored
+        .iter()
+        .filter_map(|line| line.rsplit(": ").next())
+        .collect();
+    assert_eq!(keys, ["this line", "linger.ms"]);
 }

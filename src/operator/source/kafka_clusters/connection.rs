@@ -1,5 +1,6 @@
 //! How to connect to the cluster of a KafkaCluster: its spec and the Secrets that it names.
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Secret as SecretObject;
@@ -8,12 +9,14 @@ use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_kafka::client::{
-    ClientCertificate, ConnectOptions, Credentials, PasswordMechanism, Secret, tls_connector,
+    AwsCredentials, AwsIdentity, ClientCertificate, ClientCredentials, ConnectOptions, Connector, Extensions,
+    Login, MskSigner, PasswordMechanism, Secret, TokenEndpoint, TokenSource, msk_region, tls_connector,
 };
+use tidemark_net::tls::store::{self, Identity, Passwords};
 
 use crate::metrics::OperatorMetrics;
 use crate::resource::kafka_cluster::{
-    ClusterSasl, KafkaCluster, KafkaClusterSpec, SaslMechanism, SecretKeyRef,
+    ClusterOauth, ClusterSasl, KafkaCluster, KafkaClusterSpec, SaslMechanism, SecretKeyRef,
 };
 
 /// How long a call may take. Shorter than on the command line: everything is tried again with the next poll.
@@ -25,7 +28,14 @@ pub struct SecretData {
     authorities: Option<Vec<u8>>,
     /// Certificate and key.
     client: Option<(Vec<u8>, Vec<u8>)>,
-    password: Option<Vec<u8>>,
+    keystore: Option<Vec<u8>>,
+    authorities_password: Option<Secret>,
+    keystore_password: Option<Secret>,
+    key_password: Option<Secret>,
+    password: Option<Secret>,
+    oauth_secret: Option<Secret>,
+    oauth_authorities: Option<Vec<u8>>,
+    aws: Option<AwsCredentials>,
 }
 
 impl fmt::Debug for SecretData {
@@ -60,21 +70,46 @@ impl SecretData {
         let spec = &cluster.spec;
         let mut data = Self::default();
         if let Some(tls) = &spec.tls {
-            if let Some(reference) = &tls.ca_secret_ref {
-                data.authorities = Some(secrets.key(reference, "ca.crt").await?);
-            }
+            data.authorities = secrets.bytes(tls.ca_secret_ref.as_ref(), "ca.crt").await?;
+            data.keystore = secrets
+                .bytes(tls.keystore_secret_ref.as_ref(), "keystore.p12")
+                .await?;
+            data.authorities_password = secrets
+                .text(tls.ca_password_secret_ref.as_ref(), "password")
+                .await?;
+            data.keystore_password = secrets
+                .text(tls.keystore_password_secret_ref.as_ref(), "password")
+                .await?;
+            data.key_password = secrets
+                .text(tls.key_password_secret_ref.as_ref(), "password")
+                .await?;
             if let Some(reference) = &tls.client_secret_ref {
                 let found = secrets.get(&reference.name).await?;
                 let certificate = secrets.value(&found, &["tls.crt", "user.crt"])?;
                 data.client = Some((certificate, secrets.value(&found, &["tls.key", "user.key"])?));
             }
         }
-        if let Some(reference) = spec
-            .sasl
+        let Some(sasl) = &spec.sasl else { return Ok(data) };
+        data.password = secrets
+            .text(sasl.password_secret_ref.as_ref(), "password")
+            .await?;
+        if let Some(oauth) = &sasl.oauth {
+            data.oauth_secret = secrets
+                .text(Some(&oauth.client_secret_ref), "clientSecret")
+                .await?;
+            data.oauth_authorities = secrets.bytes(oauth.ca_secret_ref.as_ref(), "ca.crt").await?;
+        }
+        if let Some(reference) = sasl
+            .aws
             .as_ref()
-            .and_then(|sasl| sasl.password_secret_ref.as_ref())
+            .and_then(|aws| aws.credentials_secret_ref.as_ref())
         {
-            data.password = Some(secrets.key(reference, "password").await?);
+            let found = secrets.get(&reference.name).await?;
+            data.aws = Some(AwsCredentials {
+                access_key_id: secrets.line(&found, "AWS_ACCESS_KEY_ID")?.expose().to_owned(),
+                secret_access_key: secrets.line(&found, "AWS_SECRET_ACCESS_KEY")?,
+                session_token: secrets.line(&found, "AWS_SESSION_TOKEN").ok(),
+            });
         }
         Ok(data)
     }
@@ -107,9 +142,40 @@ impl SecretData {
 }
 
 impl Secrets<'_> {
-    async fn key(&self, reference: &SecretKeyRef, default: &str) -> Result<Vec<u8>, NotApplied> {
+    async fn bytes(
+        &self,
+        reference: Option<&SecretKeyRef>,
+        default: &str,
+    ) -> Result<Option<Vec<u8>>, NotApplied> {
+        let Some(reference) = reference else {
+            return Ok(None);
+        };
         let found = self.get(&reference.name).await?;
         self.value(&found, &[reference.key.as_deref().unwrap_or(default)])
+            .map(Some)
+    }
+
+    async fn text(
+        &self,
+        reference: Option<&SecretKeyRef>,
+        default: &str,
+    ) -> Result<Option<Secret>, NotApplied> {
+        let Some(reference) = reference else {
+            return Ok(None);
+        };
+        let found = self.get(&reference.name).await?;
+        self.line(&found, reference.key.as_deref().unwrap_or(default))
+            .map(Some)
+    }
+
+    /// A value as text, without the line end that it has if it was made from a file.
+    fn line(&self, secret: &SecretObject, key: &str) -> Result<Secret, NotApplied> {
+        let value = self.value(secret, &[key])?;
+        let text = str::from_utf8(&value).map_err(|_| {
+            let message = format!("the key {key} of Secret {} is not valid UTF-8", secret.name_any());
+            NotApplied::new(Reason::Invalid, message)
+        })?;
+        Ok(Secret::new(text.trim_end_matches(['\r', '\n'])))
     }
 
     async fn get(&self, name: &str) -> Result<SecretObject, NotApplied> {
@@ -158,30 +224,79 @@ impl Secrets<'_> {
 ///
 /// # Errors
 /// Why a certificate, a key or a combination of fields is invalid. No secret is in it.
-pub fn options(spec: &KafkaClusterSpec, secrets: &SecretData) -> Result<ConnectOptions, NotApplied> {
+pub fn connector(spec: &KafkaClusterSpec, secrets: &SecretData) -> Result<Connector, NotApplied> {
     let invalid = |message: String| NotApplied::new(Reason::Invalid, message);
-    let mut options = ConnectOptions::new(spec.bootstrap_servers.iter().cloned());
-    options.deadline = DEADLINE;
+    let mut connector = Connector::from(ConnectOptions::new(spec.bootstrap_servers.iter().cloned()));
+    connector.options.deadline = DEADLINE;
     if spec.tls.is_some() {
-        let client = secrets
-            .client
-            .as_ref()
-            .map(|(chain, key)| ClientCertificate { chain, key });
-        let connector = tls_connector(secrets.authorities.as_deref(), client, true);
-        options.tls = Some(connector.map_err(|problem| invalid(format!("spec.tls: {problem}")))?);
+        let roots = secrets.roots().map_err(invalid)?;
+        let identity = secrets.identity().map_err(invalid)?;
+        let client = identity.as_ref().map(|own| ClientCertificate {
+            chain: &own.chain,
+            key: &own.key,
+        });
+        let tls = tls_connector(roots.as_deref(), client, true);
+        connector.options.tls = Some(tls.map_err(|problem| invalid(format!("spec.tls: {problem}")))?);
     }
     if let Some(sasl) = &spec.sasl {
         if sasl.mechanism == SaslMechanism::Plain && spec.tls.is_none() && !is_loopback(spec) {
             let problem = "spec.sasl.mechanism PLAIN sends the password in clear text: set spec.tls, or use SCRAM-SHA-512";
             return Err(invalid(problem.to_owned()));
         }
-        options.credentials = Some(credentials(sasl, secrets).map_err(invalid)?);
+        let login = login(spec, sasl, secrets).map_err(invalid)?;
+        connector.options.credentials = login.as_credentials();
+        connector.login = connector.options.credentials.is_none().then_some(login);
     }
-    Ok(options)
+    Ok(connector)
+}
+
+impl SecretData {
+    fn roots(&self) -> Result<Option<Vec<u8>>, String> {
+        const PASSWORD: &str = "spec.tls.caPasswordSecretRef";
+        let password = self.authorities_password.as_ref().map(Secret::expose);
+        let roots = self
+            .authorities
+            .as_ref()
+            .map(|content| store::certificates(content, password));
+        roots
+            .transpose()
+            .map_err(|error| format!("spec.tls: caSecretRef {}", error.explain(PASSWORD, PASSWORD)))
+    }
+
+    fn identity(&self) -> Result<Option<Identity>, String> {
+        let passwords = Passwords {
+            store: self.keystore_password.as_ref().map(Secret::expose),
+            key: self.key_password.as_ref().map(Secret::expose),
+        };
+        let (field, identity) = match (&self.keystore, &self.client) {
+            (None, None) => return Ok(None),
+            (Some(_), Some(_)) => {
+                return Err("spec.tls has both clientSecretRef and keystoreSecretRef; remove one".to_owned());
+            }
+            (Some(keystore), None) => ("keystoreSecretRef", store::identity(keystore, passwords)),
+            (None, Some((chain, key))) => {
+                let identity = store::certificates(chain, None).and_then(|chain| {
+                    Ok(Identity {
+                        chain,
+                        key: store::private_key(key, passwords)?,
+                    })
+                });
+                ("clientSecretRef", identity)
+            }
+        };
+        identity.map(Some).map_err(|error| {
+            let problem = error.explain(
+                "spec.tls.keystorePasswordSecretRef",
+                "spec.tls.keyPasswordSecretRef",
+            );
+            format!("spec.tls: {field} {problem}")
+        })
+    }
 }
 
 fn is_loopback(spec: &KafkaClusterSpec) -> bool {
     let loopback = |address: &String| {
+        let address = address.rsplit("://").next().unwrap_or_default();
         ["127.0.0.1:", "[::1]:", "localhost:"]
             .iter()
             .any(|host| address.starts_with(host))
@@ -189,33 +304,98 @@ fn is_loopback(spec: &KafkaClusterSpec) -> bool {
     spec.bootstrap_servers.iter().all(loopback)
 }
 
-fn credentials(sasl: &ClusterSasl, secrets: &SecretData) -> Result<Credentials, String> {
-    let mechanism = match sasl.mechanism {
-        SaslMechanism::Plain => PasswordMechanism::Plain,
-        SaslMechanism::ScramSha256 => PasswordMechanism::ScramSha256,
-        SaslMechanism::ScramSha512 => PasswordMechanism::ScramSha512,
-        SaslMechanism::AwsMskIam => return Err("spec.sasl.mechanism AWS_MSK_IAM is not supported".to_owned()),
-        SaslMechanism::OauthBearer => {
+fn login(spec: &KafkaClusterSpec, sasl: &ClusterSasl, secrets: &SecretData) -> Result<Login, String> {
+    let bearer = |source| {
+        let extensions = Extensions::new(sasl.extensions.clone());
+        Ok(Login::Bearer {
+            source,
+            extensions: extensions.map_err(|problem| format!("spec.sasl.extensions {problem}"))?,
+        })
+    };
+    let mechanism = match (sasl.mechanism, &sasl.oauth) {
+        (SaslMechanism::Plain, _) => PasswordMechanism::Plain,
+        (SaslMechanism::ScramSha256, _) => PasswordMechanism::ScramSha256,
+        (SaslMechanism::ScramSha512, _) => PasswordMechanism::ScramSha512,
+        (SaslMechanism::AwsMskIam, _) => {
+            return bearer(TokenSource::Msk(Arc::new(msk_signer(spec, sasl, secrets)?)));
+        }
+        (SaslMechanism::OauthBearer, Some(oauth)) => {
+            return bearer(TokenSource::Endpoint(Arc::new(token_endpoint(oauth, secrets)?)));
+        }
+        (SaslMechanism::OauthBearer, None) => {
             let file = sasl.token_file.as_ref().ok_or("spec.sasl.tokenFile is missing")?;
-            return Ok(Credentials::TokenFile(file.into()));
+            return bearer(TokenSource::File(file.into()));
         }
     };
-    let username = sasl.username.clone().ok_or("spec.sasl.username is missing")?;
-    let password = secrets
-        .password
-        .as_ref()
-        .ok_or("spec.sasl.passwordSecretRef is missing")?;
-    // A Secret that was made from a file has its line end.
-    let password = std::str::from_utf8(password).map_err(|_| "the password is not valid UTF-8")?;
-    Ok(Credentials::Password {
+    Ok(Login::Password {
         mechanism,
-        username,
-        password: Secret::new(password.trim_end_matches(['\r', '\n'])),
+        username: sasl.username.clone().ok_or("spec.sasl.username is missing")?,
+        password: secrets
+            .password
+            .clone()
+            .ok_or("spec.sasl.passwordSecretRef is missing")?,
+        is_delegation_token: sasl.delegation_token == Some(true),
     })
+}
+
+fn token_endpoint(oauth: &ClusterOauth, secrets: &SecretData) -> Result<TokenEndpoint, String> {
+    let client = ClientCredentials {
+        id: oauth.client_id.clone(),
+        secret: secrets
+            .oauth_secret
+            .clone()
+            .ok_or("spec.sasl.oauth.clientSecretRef is missing")?,
+        scope: oauth.scope.clone(),
+        url_encoded: false,
+    };
+    let roots = secrets
+        .oauth_authorities
+        .as_ref()
+        .map(|content| store::certificates(content, None));
+    let roots = roots
+        .transpose()
+        .map_err(|_| "spec.sasl.oauth.caSecretRef holds no valid PEM certificate")?;
+    TokenEndpoint::new(&oauth.token_endpoint, client, roots)
+        .map_err(|problem| format!("spec.sasl.oauth.tokenEndpoint {problem}"))
+}
+
+fn msk_signer(
+    spec: &KafkaClusterSpec,
+    sasl: &ClusterSasl,
+    secrets: &SecretData,
+) -> Result<MskSigner, String> {
+    let regions = || spec.bootstrap_servers.iter().map(|address| msk_region(address));
+    // Whoever receives a token can use it. A user who may create a KafkaCluster must not get the operator's own
+    // sent to a server of theirs.
+    let is_msk = regions().all(|region| region.is_some())
+        && spec.tls.as_ref().is_some_and(|tls| tls.ca_secret_ref.is_none());
+    let identity = match &secrets.aws {
+        Some(credentials) => AwsIdentity {
+            credentials: Some(credentials.clone()),
+            ..AwsIdentity::default()
+        },
+        None if is_msk => AwsIdentity::of_process(),
+        None => {
+            return Err(
+                "the operator's own AWS identity is only for brokers of MSK with spec.tls: {}; set that, or \
+                        spec.sasl.aws.credentialsSecretRef"
+                    .to_owned(),
+            );
+        }
+    };
+    let region = sasl
+        .aws
+        .as_ref()
+        .and_then(|aws| aws.region.as_deref())
+        .or_else(|| regions().flatten().next());
+    let region = region.ok_or("spec.sasl.aws.region is missing, and the brokers' names tell none")?;
+    MskSigner::new(region, identity).map_err(|problem| format!("spec.sasl.aws.region: {problem}"))
 }
 
 #[cfg(test)]
 mod tests {
+    use tidemark_kafka::client::Credentials;
+
     use super::*;
 
     fn spec(text: &str) -> KafkaClusterSpec {
@@ -224,7 +404,7 @@ mod tests {
 
     fn secrets() -> SecretData {
         SecretData {
-            password: Some(b"scram secret\n".to_vec()),
+            password: Some(Secret::new("scram secret")),
             ..SecretData::default()
         }
     }
@@ -233,7 +413,7 @@ mod tests {
     fn a_password_goes_as_it_is_only_where_nobody_listens() {
         let sasl = "sasl: {mechanism: PLAIN, username: t, passwordSecretRef: {name: s}}";
         let plain = |address: &str| {
-            options(
+            connector(
                 &spec(&format!("{{bootstrapServers: ['{address}'], {sasl}}}")),
                 &secrets(),
             )
@@ -242,10 +422,27 @@ mod tests {
         assert!(plain("127.0.0.1:9092").is_ok());
     }
 
+    /// Only the connector is made; nothing is looked up or sent.
+    #[test]
+    fn the_operators_aws_identity_is_for_msk_only() {
+        let msk = "'b-1.a.b.c2.kafka.eu-west-1.amazonaws.com:9098'";
+        let is_used = |servers: &str, tls: &str| {
+            let text = format!(
+                "{{bootstrapServers: [{servers}], {tls} sasl: {{mechanism: AWS_MSK_IAM, aws: {{region: eu-west-1}}}}}}"
+            );
+            let spec = spec(&text);
+            msk_signer(&spec, spec.sasl.as_ref().expect("sasl"), &secrets()).is_ok()
+        };
+        assert!(is_used(msk, "tls: {},"));
+        assert!(!is_used(msk, ""));
+        assert!(!is_used(msk, "tls: {caSecretRef: {name: own}},"));
+        assert!(!is_used(&format!("{msk}, 'kafka.example:9098'"), "tls: {},"));
+    }
+
     #[test]
     fn no_secret_is_shown() {
         let sasl = "sasl: {mechanism: SCRAM-SHA-512, username: t, passwordSecretRef: {name: s}}";
-        let made = options(
+        let made = connector(
             &spec(&format!("{{bootstrapServers: ['k:9092'], {sasl}}}")),
             &secrets(),
         );
@@ -255,7 +452,7 @@ mod tests {
             password: Secret::new("scram secret"),
         };
         let made = made.expect("options");
-        assert_eq!(made.credentials, Some(expected));
+        assert_eq!(made.options.credentials, Some(expected));
         assert!(!format!("{made:?} {:?}", secrets()).contains("scram secret"));
     }
 
@@ -265,7 +462,8 @@ mod tests {
             authorities: Some(b"hunter2".to_vec()),
             ..SecretData::default()
         };
-        let error = options(&spec("{bootstrapServers: ['k:9093'], tls: {}}"), &broken).expect_err("refused");
+        let error =
+            connector(&spec("{bootstrapServers: ['k:9093'], tls: {}}"), &broken).expect_err("refused");
         assert!(
             error.message.starts_with("spec.tls: ") && !error.message.contains("hunter2"),
             "{error:?}"

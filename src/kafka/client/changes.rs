@@ -1,0 +1,201 @@
+//! The requests that change a cluster.
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use kafka_protocol::messages as m;
+use kafka_protocol::messages::TopicName;
+use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
+use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};
+use tidemark_protocol::error_code::ErrorCode;
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use super::broker::BrokerClient;
+use super::requests::CREATE_TOPICS;
+use super::routing::{Routing, text};
+use super::settings::TOPIC;
+use super::throttle::MAX_THROTTLE;
+use super::topics::created;
+use super::{Answers, ClusterDescription, ClusterError, NeededAcl};
+
+/// The pause before a change that the controller did not take is sent again.
+const BACKOFF: Duration = Duration::from_millis(200);
+
+/// Topics in one request. A KRaft controller takes at most 10,000 changed settings at once.
+const MAX_ALTERED_TOPICS: usize = 250;
+
+impl Routing {
+    pub async fn alter_topics(
+        &self,
+        edits: &BTreeMap<Arc<str>, Vec<ConfigEdit>>,
+        validate_only: bool,
+    ) -> Answers<Arc<str>, ()> {
+        let edits: Vec<_> = edits.iter().collect();
+        let mut altered = Answers::new();
+        for part in edits.chunks(MAX_ALTERED_TOPICS) {
+            let resources = part.iter().map(|(topic, edits)| resource(topic, edits));
+            let request = m::IncrementalAlterConfigsRequest::default()
+                .with_resources(resources.collect())
+                .with_validate_only(validate_only);
+            let mut response = self.send_edits(&request).await;
+            for (topic, _) in part {
+                let result = match &mut response {
+                    Ok((broker, results)) => results.remove(*topic).unwrap_or_else(|| {
+                        Err(broker.invalid("IncrementalAlterConfigs", "the topic is missing"))
+                    }),
+                    Err(error) => Err(error.clone()),
+                };
+                let result = result.map_err(|error| error.needing(NeededAcl::Topic("AlterConfigs", topic)));
+                altered.insert(Arc::clone(topic), result);
+            }
+        }
+        altered
+    }
+
+    async fn send_edits(
+        &self,
+        request: &m::IncrementalAlterConfigsRequest,
+    ) -> Result<(Arc<BrokerClient>, Answers<Arc<str>, ()>), ClusterError> {
+        let broker = self.connected(self.deadline()).await?;
+        let results = self
+            .send(&broker, request)
+            .await?
+            .responses
+            .into_iter()
+            .map(|result| {
+                let checked = ClusterError::check(result.error_code, result.error_message.as_ref());
+                (Arc::from(result.resource_name.as_str()), checked)
+            });
+        Ok((broker, results.collect()))
+    }
+
+    pub async fn create_topic(
+        &self,
+        topic: &NewTopic,
+        replicas: Option<i16>,
+        validate_only: bool,
+    ) -> Result<Uuid, ClusterError> {
+        let settings = topic.config.iter().map(|(name, value)| {
+            CreatableTopicConfig::default()
+                .with_name(text(name))
+                .with_value(value.as_deref().map(text))
+        });
+        let acl = NeededAcl::Topic("Create", &topic.name);
+        let topic = CreatableTopic::default()
+            .with_name(TopicName(text(&topic.name)))
+            .with_num_partitions(topic.partitions.unwrap_or(-1))
+            .with_replication_factor(replicas.unwrap_or(-1))
+            .with_configs(settings.collect());
+        let request = m::CreateTopicsRequest::default()
+            .with_topics(vec![topic])
+            .with_validate_only(validate_only)
+            .with_timeout_ms(self.timeout_ms());
+        let request = &request;
+        let send = |broker: Arc<BrokerClient>| async move {
+            let response = broker
+                .exchange(&self.connector(), self.deadline(), CREATE_TOPICS, request)
+                .await?;
+            created(&response).map_err(|error| broker.invalid(CREATE_TOPICS.name, error.to_string()))?
+        };
+        self.at_controller(send).await.map_err(|error| error.needing(acl))
+    }
+
+    pub async fn create_partitions(&self, topic: &str, count: i32) -> Result<(), ClusterError> {
+        let acl = NeededAcl::Topic("Alter", topic);
+        let topic = CreatePartitionsTopic::default()
+            .with_name(TopicName(text(topic)))
+            .with_count(count)
+            .with_assignments(None);
+        let request = m::CreatePartitionsRequest::default()
+            .with_topics(vec![topic])
+            .with_timeout_ms(self.timeout_ms());
+        let request = &request;
+        let send = |broker: Arc<BrokerClient>| async move {
+            let response = self.send(&broker, request).await?;
+            let result = response.results.first();
+            let result = result.ok_or_else(|| broker.invalid("CreatePartitions", "the topic is missing"))?;
+            ClusterError::check(result.error_code, result.error_message.as_ref())
+        };
+        self.at_controller(send).await.map_err(|error| error.needing(acl))
+    }
+
+    pub async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
+        if id.is_nil() {
+            // By name, another topic that took the name since the check could be deleted.
+            return Err(ClusterError::Kafka {
+                code: ErrorCode::UnsupportedVersion.code(),
+                message: Some(
+                    "the cluster has no topic ids; delete the topic with kafka-topics.sh".to_owned(),
+                ),
+            });
+        }
+        let topic = DeleteTopicState::default().with_name(None).with_topic_id(id);
+        let request = m::DeleteTopicsRequest::default()
+            .with_topics(vec![topic])
+            .with_timeout_ms(self.timeout_ms());
+        let request = &request;
+        let send = |broker: Arc<BrokerClient>| async move {
+            let response = self.send(&broker, request).await?;
+            let result = response.responses.first();
+            let result = result.ok_or_else(|| broker.invalid("DeleteTopics", "the topic is missing"))?;
+            ClusterError::check(result.error_code, result.error_message.as_ref())
+        };
+        self.at_controller(send).await
+    }
+
+    /// Sends a change to the controller; with KRaft every broker passes it on. It is sent again only after the
+    /// two refusals that pass: the controller has moved, or the quota on mutations is used up (KIP-599).
+    async fn at_controller<T, Sent>(
+        &self,
+        send: impl Fn(Arc<BrokerClient>) -> Sent,
+    ) -> Result<T, ClusterError>
+    where
+        Sent: Future<Output = Result<T, ClusterError>>,
+    {
+        let start = Instant::now();
+        loop {
+            let deadline = self.deadline();
+            let cluster = ClusterDescription::from(self.describe().await?);
+            let controller = cluster.controller.ok_or(ErrorCode::BrokerNotAvailable)?;
+            let broker = self.broker(controller, deadline).await?;
+            broker.connect(&self.connector(), self.deadline()).await?;
+            let result = send(broker).await;
+            let retry_for = match result.as_ref().err().and_then(ClusterError::code) {
+                Some(ErrorCode::NotController) => self.timeout() / 4,
+                Some(ErrorCode::ThrottlingQuotaExceeded) => MAX_THROTTLE,
+                _ => return result,
+            };
+            if start.elapsed() >= retry_for {
+                return result;
+            }
+            sleep(BACKOFF).await;
+        }
+    }
+
+    fn timeout_ms(&self) -> i32 {
+        // The broker gives up before this client does, so that its response still arrives.
+        i32::try_from(self.timeout().as_millis() / 2).unwrap_or(i32::MAX)
+    }
+}
+
+fn resource(topic: &str, edits: &[ConfigEdit]) -> AlterConfigsResource {
+    let edits = edits.iter().map(|edit| {
+        AlterableConfig::default()
+            .with_name(text(&edit.name))
+            .with_config_operation(match edit.operation {
+                ConfigOperation::Set => 0,
+                ConfigOperation::Delete => 1,
+                ConfigOperation::Append => 2,
+                ConfigOperation::Subtract => 3,
+            })
+            .with_value(edit.value.as_deref().map(text))
+    });
+    AlterConfigsResource::default()
+        .with_resource_type(TOPIC)
+        .with_resource_name(text(topic))
+        .with_configs(edits.collect())
+}

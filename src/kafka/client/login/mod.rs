@@ -1,0 +1,177 @@
+//! Who a client is, and where its tokens come from.
+mod aws_identity;
+mod endpoints;
+mod msk;
+mod oauth;
+mod sigv4;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use jiff::Timestamp;
+use tidemark_core::telemetry::text::shortened;
+use tidemark_net::secret::{Secret, read_small};
+
+pub use self::aws_identity::{AwsCredentials, AwsIdentity};
+pub use self::msk::{MskSigner, msk_region};
+pub use self::oauth::{ClientCredentials, TokenEndpoint};
+use super::sasl::{Credentials, PasswordMechanism};
+
+/// Who a client is, by SASL.
+#[derive(Debug, Clone)]
+pub enum Login {
+    /// A user with a password.
+    Password {
+        /// How the password is proved.
+        mechanism: PasswordMechanism,
+        /// The user's name.
+        username: String,
+        /// The user's password.
+        password: Secret,
+        /// Name and password are the id and HMAC of a delegation token (KIP-48).
+        is_delegation_token: bool,
+    },
+    /// OAUTHBEARER.
+    Bearer {
+        /// Where the token comes from.
+        source: TokenSource,
+        /// What is sent with it.
+        extensions: Extensions,
+    },
+}
+
+impl From<Credentials> for Login {
+    fn from(credentials: Credentials) -> Self {
+        match credentials {
+            Credentials::Password {
+                mechanism,
+                username,
+                password,
+            } => Self::Password {
+                mechanism,
+                username,
+                password,
+                is_delegation_token: false,
+            },
+            Credentials::TokenFile(file) => Self::Bearer {
+                source: TokenSource::File(file),
+                extensions: Extensions::default(),
+            },
+        }
+    }
+}
+
+impl Login {
+    /// The same as [`Credentials`], if those can express it.
+    pub fn as_credentials(&self) -> Option<Credentials> {
+        match self.clone() {
+            Self::Password {
+                mechanism,
+                username,
+                password,
+                is_delegation_token: false,
+            } => Some(Credentials::Password {
+                mechanism,
+                username,
+                password,
+            }),
+            Self::Bearer {
+                source: TokenSource::File(file),
+                extensions,
+            } if extensions.0.is_empty() => Some(Credentials::TokenFile(file)),
+            Self::Password { .. } | Self::Bearer { .. } => None,
+        }
+    }
+
+    /// A broker refused the token, so the next connection gets a new one.
+    pub(super) fn forget_token(&self) {
+        match self {
+            Self::Bearer {
+                source: TokenSource::Endpoint(endpoint),
+                ..
+            } => endpoint.forget(),
+            Self::Bearer {
+                source: TokenSource::Msk(signer),
+                ..
+            } => signer.forget(),
+            Self::Bearer { .. } | Self::Password { .. } => {}
+        }
+    }
+}
+
+/// Where a token for OAUTHBEARER comes from.
+#[derive(Debug, Clone)]
+pub enum TokenSource {
+    /// A file, which is read again each time.
+    File(PathBuf),
+    /// An OAuth 2 server.
+    Endpoint(Arc<TokenEndpoint>),
+    /// A signature with AWS credentials.
+    Msk(Arc<MskSigner>),
+}
+
+impl TokenSource {
+    pub(super) async fn token(&self) -> Result<Secret, String> {
+        let token = match self {
+            Self::File(file) => Secret::new(String::from_utf8_lossy(&read_small(file)?).trim()),
+            Self::Endpoint(endpoint) => endpoint.token().await?,
+            Self::Msk(signer) => signer.token().await?,
+        };
+        if token.expose().is_empty() {
+            return Err("the token is empty".to_owned());
+        }
+        Ok(token)
+    }
+}
+
+/// SASL extensions (KIP-342), such as `logicalCluster` of Confluent Cloud.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Extensions(BTreeMap<String, String>);
+
+impl Extensions {
+    /// # Errors
+    /// Which of them RFC 7628 does not allow.
+    pub fn new(extensions: BTreeMap<String, String>) -> Result<Self, String> {
+        for (name, value) in &extensions {
+            let is_name =
+                !name.is_empty() && name != "auth" && name.bytes().all(|byte| byte.is_ascii_alphabetic());
+            if !is_name || value.is_empty() || !value.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
+                return Err(format!(
+                    "has the invalid extension \"{}\": a name has only letters and is not auth, a value is \
+                     printable ASCII",
+                    shortened(name)
+                ));
+            }
+        }
+        Ok(Self(extensions))
+    }
+
+    pub(super) fn encoded(&self) -> String {
+        self.0
+            .iter()
+            .flat_map(|(name, value)| [name.as_str(), "=", value.as_str(), "\x01"])
+            .collect()
+    }
+}
+
+/// When a token ends, if it is a JWT.
+fn expiry(token: &str) -> Option<Timestamp> {
+    let claims = URL_SAFE_NO_PAD
+        .decode(token.split('.').nth(1)?.trim_end_matches('='))
+        .ok()?;
+    let claims: serde_json::Value = serde_json::from_slice(&claims).ok()?;
+    Timestamp::from_second(claims.get("exp")?.as_i64()?).ok()
+}
+
+/// What to tell of a refused token that has expired.
+pub(super) fn expiry_hint(token: &str) -> Option<String> {
+    let ended = expiry(token).filter(|end| *end <= Timestamp::now())?;
+    Some(format!(
+        "the token expired at {ended}: get a new one, or check the clock"
+    ))
+}
