@@ -35,6 +35,7 @@ pub mod releases;
 pub mod schemas;
 pub mod secured;
 pub mod shell;
+pub mod stand_in;
 pub mod temp;
 pub mod terminal;
 pub mod tidemark;

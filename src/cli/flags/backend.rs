@@ -50,7 +50,8 @@ impl BackendFlags {
         // A pipeline passes a variable that it has no value for as an empty one.
         let bootstrap = self.kafka.as_deref();
         let bootstrap = bootstrap.filter(|servers| self.given.has("kafka") || !servers.is_empty());
-        match bootstrap {
+        let names_file = self.given.has("command_config") && !self.given.has("control");
+        match bootstrap.or_else(|| names_file.then(|| self.connection.bootstrap_servers()).flatten()) {
             Some(bootstrap) if !variable_loses => {
                 self.given
                     .note_ignored::<EngineAddress>(&[], "where a Kafka cluster is asked");
@@ -95,7 +96,11 @@ impl fmt::Display for Backend<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Engine(engine) => write!(formatter, "the engine at {}", without_user(&engine.control)),
-            Self::Kafka(kafka) => write!(formatter, "the Kafka cluster at {}", kafka.bootstrap),
+            Self::Kafka(kafka) => write!(
+                formatter,
+                "the Kafka cluster at {}",
+                without_user(kafka.bootstrap)
+            ),
         }
     }
 }

@@ -18,7 +18,7 @@ use tidemark_protocol::admin::ConfigResource;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::connection::{SecretData, options};
+use super::connection::{SecretData, connector};
 use super::discovery::{self, Discovered};
 use super::kafka_topics::{self, KafkaTopic};
 use super::records::StatusRecords;
@@ -277,21 +277,24 @@ impl Worker {
         if same && self.secrets == secrets {
             return Ok(());
         }
-        let options = options(&resolved.spec, &secrets)?;
+        let connector = connector(&resolved.spec, &secrets)?;
         match &self.served {
             Some(served) => {
                 tracing::info!(
                     cluster = self.name(),
                     "connection settings or credentials changed"
                 );
-                served.reconciler.storage().client().reconnect(options);
+                served.reconciler.storage().client().reconnect_with(connector);
             }
             None => {
                 let id = resolved
                     .status
                     .as_ref()
                     .and_then(|status| status.cluster_id.clone());
-                self.served = Some(self.serve(cluster, id, KafkaClient::new(options), stop).await);
+                self.served = Some(
+                    self.serve(cluster, id, KafkaClient::with_connector(connector), stop)
+                        .await,
+                );
             }
         }
         self.secrets = secrets;
