@@ -89,7 +89,11 @@ pub async fn check(
         CheckedChange::Deletion => &[],
     };
     let is_up = |id: &i32| state.cluster.brokers.iter().any(|broker| broker.id == *id);
-    let (up, down): (BTreeSet<i32>, BTreeSet<i32>) = metadata.brokers().into_iter().partition(is_up);
+    let (mut up, down): (BTreeSet<i32>, BTreeSet<i32>) = metadata.brokers().into_iter().partition(is_up);
+    if up.is_empty() {
+        // Every broker knows the settings of every topic, which is enough for a raise.
+        up.extend(state.cluster.brokers.iter().map(|broker| broker.id));
+    }
     let mut settings = SettingsChange::read(client, topic, &up, edits).await?;
     if let Some(broker) = down.first() {
         settings.silent = Some((*broker, ErrorCode::BrokerNotAvailable.into()));

@@ -17,8 +17,8 @@ pub const RETENTION_BYTES: &str = "retention.bytes";
 pub const COMPACTION_LAG: &str = "min.compaction.lag.ms";
 pub const TOMBSTONES: &str = "delete.retention.ms";
 
-/// So many young unread bytes stand for all, where only an unchanged size limit can take them: the reader has
-/// lost all of them to the settings in force before the change can cost it a record.
+/// So many young unread bytes stand for all, where the change can cost the reader a record only after an
+/// unchanged size limit or an earlier cleaning has passed every one of them.
 pub const YOUNG_BYTES: i64 = 16 << 20;
 /// Counting so few bytes is cheaper than to trust an estimate.
 const FEW_BYTES: i64 = 8 << 20;
@@ -200,7 +200,8 @@ impl Prover {
                 }
                 let cutoff_ms = self.cutoff_ms(limit_ms);
                 self.next_is_young(evidence, key, cutoff_ms)?;
-                if key == COMPACTION_LAG && self.size(evidence).is_err() {
+                // The cleaner passes a young segment that it has cleaned before, and the size rule may take it.
+                if key == COMPACTION_LAG {
                     all_are_young(evidence, key, cutoff_ms, Some(YOUNG_BYTES))?;
                 }
             }
@@ -230,7 +231,7 @@ impl Prover {
 
     /// Proves that the size rule leaves the next record.
     pub fn size(&self, evidence: &Evidence<'_>) -> Result<SizeProof, Unproved> {
-        let (log, position) = (evidence.log, evidence.position);
+        let log = evidence.log;
         let Some(limit) = self.change.limits.size_limit_bytes.filter(|_| !self.fits(log)) else {
             return Ok(SizeProof::LogFits);
         };
@@ -252,35 +253,7 @@ impl Prover {
         if at_most <= allowed {
             return Ok(SizeProof::UnreadFits);
         }
-        let unread = evidence.survey.stretch(position..log.bounds.high_watermark);
-        let estimate = log.estimated_bytes(position..log.bounds.high_watermark);
-        if unread.bytes > allowed || (allowed > FEW_BYTES && estimate > allowed.saturating_add(allowed / 4)) {
-            return Err(MissingProof::TooManyBytes.into());
-        }
-        // Count on the side of the position that has less to count.
-        let ahead =
-            (unread.offsets.end < log.bounds.high_watermark && !log.hides_bytes(unread.gaps)).then(|| {
-                (
-                    estimate.min(allowed).saturating_sub(unread.bytes),
-                    unread.offsets.end,
-                )
-            });
-        let read_to = evidence
-            .survey
-            .stretch(log.bounds.log_start..position)
-            .offsets
-            .end;
-        let behind = (read_to < position && !log.replicas_may_differ).then_some((at_most - allowed, read_to));
-        let (bytes, offset) = ahead
-            .into_iter()
-            .chain(behind)
-            .min()
-            .ok_or(MissingProof::HiddenBytes)?;
-        Err(Unproved::Scan {
-            offset,
-            bytes,
-            otherwise: MissingProof::NotCounted,
-        })
+        Err(next_count(evidence, allowed, at_most))
     }
 
     /// Proves that the time rule takes no unread record, given what is proved of the size rule.
@@ -350,6 +323,50 @@ impl Prover {
             Err(MissingProof::NextIsOld(key).into())
         }
     }
+}
+
+/// What to fetch to show that no more than `allowed` bytes are unread, of which `at_most` are known to be: the
+/// side of the position that has less to count, and nothing where that would be long and in vain.
+fn next_count(evidence: &Evidence<'_>, allowed: i64, at_most: i64) -> Unproved {
+    let (log, position, end) = (
+        evidence.log,
+        evidence.position,
+        evidence.log.bounds.high_watermark,
+    );
+    let scan = |(bytes, offset)| Unproved::Scan {
+        offset,
+        bytes,
+        otherwise: MissingProof::NotCounted,
+    };
+    let unread = evidence.survey.stretch(position..end);
+    if unread.bytes > allowed {
+        return MissingProof::TooManyBytes.into();
+    }
+    if unread.offsets.is_empty() {
+        // New records may be much smaller than the average one.
+        return scan((0, position));
+    }
+    let sampled = (unread.offsets.end - position) as f64;
+    let estimate = (unread.bytes as f64 * (end - position) as f64 / sampled) as i64;
+    let estimate = estimate.min(log.estimated_bytes(position..end));
+    let read_to = evidence
+        .survey
+        .stretch(log.bounds.log_start..position)
+        .offsets
+        .end;
+    let behind = (read_to < position && !log.replicas_may_differ).then_some((at_most - allowed, read_to));
+    let margin = if read_to < position { allowed / 4 } else { 0 };
+    if allowed > FEW_BYTES && estimate > allowed.saturating_add(margin) {
+        return MissingProof::TooManyBytes.into();
+    }
+    let ahead = (unread.offsets.end < end && !log.hides_bytes(unread.gaps)).then(|| {
+        (
+            estimate.min(allowed).saturating_sub(unread.bytes),
+            unread.offsets.end,
+        )
+    });
+    let cheaper = ahead.into_iter().chain(behind).min();
+    cheaper.map_or(MissingProof::HiddenBytes.into(), scan)
 }
 
 /// Proves that no unread record is older than `cutoff_ms`; with `enough_bytes`, that so many are not.

@@ -11,7 +11,7 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::deciding::{DecidingSettings, REMOTE};
 use super::error::PlanError;
-use super::lowering::{Lowering, ReplicaSettings};
+use super::lowering::Lowering;
 use super::tightening::Tightening;
 use crate::client::{ClusterClient, ClusterError, DEFAULTS_IN_OTHER_UNITS, Setting};
 use crate::observe::assumptions::foreign_key;
@@ -238,17 +238,8 @@ impl SettingsChange {
     }
 
     /// Whether the edits keep anything longer on a broker that answered.
-    #[allow(dead_code)]
     pub fn raises(&self) -> bool {
         Tightening::of(&self.undone(), false).is_some()
-    }
-
-    #[allow(dead_code)]
-    pub fn reversed(&self) -> Vec<(ReplicaSettings, ReplicaSettings)> {
-        let pairs = self.brokers.iter();
-        pairs
-            .map(|(before, after)| (after.replica, before.replica))
-            .collect()
     }
 
     /// # Errors

@@ -22,8 +22,8 @@ use crate::observe::declared::declared_readers;
 
 /// Bytes that one check fetches for the proofs of a topic, and that all checks fetch for one partition.
 const MAX_PROOF_BYTES: i64 = 1 << 30;
-/// The share of a partition, however many there are.
-const MIN_PROOF_BYTES: i64 = 64 << 20;
+/// The share of a partition, however many there are, and all that it gets where nothing can be remembered.
+const MIN_PROOF_BYTES: i64 = 128 << 20;
 /// Bytes that one check fetches for the figures of a topic.
 const MAX_FIGURES_BYTES: i64 = 256 << 20;
 /// The same where nothing can be remembered, so that every check of a pending change fetches them again.
@@ -118,7 +118,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let slowest = readers.min_by_key(|(position, _)| *position);
         // The cleaner changes what was fetched.
         let compacted = report.is_compacted();
-        let memory = self.client.memory();
+        // Without an id, another topic of the same name could not be told from this one.
+        let memory = self.client.memory().filter(|_| !self.metadata.id.is_nil());
         let epoch = self
             .metadata
             .partitions
@@ -133,10 +134,11 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
                     .unwrap_or(i64::MAX)
                     .max(1)
         };
-        let left = share(MAX_PROOF_BYTES).max(MIN_PROOF_BYTES);
-        let (later, figures_bytes) = match remembered {
-            Some(_) => (MAX_PROOF_BYTES - left, MAX_FIGURES_BYTES),
-            None => (0, MAX_REPEATED_FIGURES_BYTES),
+        let (left, later, figures_bytes) = if remembered.is_some() {
+            let left = share(MAX_PROOF_BYTES).max(MIN_PROOF_BYTES);
+            (left, MAX_PROOF_BYTES - left, MAX_FIGURES_BYTES)
+        } else {
+            (MIN_PROOF_BYTES, 0, MAX_REPEATED_FIGURES_BYTES)
         };
         let mut survey = remembered.unwrap_or_default();
         survey.forget_below(bounds.log_start);

@@ -156,7 +156,6 @@ pub async fn unread(
     partition: &TopicPartition,
     position: i64,
     high_watermark: i64,
-    _count_up_to: Option<i64>,
 ) -> Result<Option<Unread>, ClusterError> {
     let reader = LogReader {
         client,

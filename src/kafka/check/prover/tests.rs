@@ -176,9 +176,9 @@ fn bytes_are_counted_on_the_shorter_side_of_the_reader() {
         let (result, fetched) = proved(&prover, &log(&prover, &batches), &batches, position);
         (result.err(), fetched / MIB)
     };
-    assert_eq!(fetched(1_000, 370), (None, 40));
+    assert_eq!(fetched(1_000, 370), (None, 41));
     assert_eq!(fetched(100, 1_030), (None, 10));
-    assert_eq!(fetched(100, 370), (Some(MissingProof::TooManyBytes), 0));
+    assert_eq!(fetched(100, 370), (Some(MissingProof::TooManyBytes), 1));
 }
 
 #[test]
