@@ -215,7 +215,23 @@ async fn another_replica_leads(orders: &Orders, brokers: &Brokers) {
 
     // Also from the default, which the dead broker cannot be asked for.
     let fortnight = declared(&[("retention.ms", 336 * HOUR)]);
+    let alive = orders.leader_of("orders").await.unwrap().1;
     for topic in inheriting {
+        let plan = [
+            "plan",
+            "--kafka",
+            &alive,
+            "--topic",
+            &topic,
+            "--set",
+            "retention.ms=14d",
+        ];
+        let planned = crate::support::tidemark::tidemark(plan).output();
+        let printed = String::from_utf8_lossy(&planned.stdout);
+        assert!(
+            planned.status.success() && printed.contains("the defaults of broker"),
+            "{planned:?}"
+        );
         let verdict = orders
             .until("a raise from the default", async || {
                 let answer = storage.apply(&topic, &fortnight).await;

@@ -61,7 +61,7 @@ pub async fn least_retention_ms(
         else {
             return Ok::<i64, PlanError>(0);
         };
-        let unread = unread(client, &key, slowest, log.high_watermark, None).await;
+        let unread = unread(client, &key, slowest, log.high_watermark).await;
         Ok(match unread.map_err(failed)? {
             Some(Unread::Data { max_timestamp, .. }) => check.least_retention_ms(max_timestamp),
             Some(Unread::Nothing) => 0,

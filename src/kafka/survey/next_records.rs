@@ -121,7 +121,7 @@ impl NextRecords {
             }
         }
         let fetches = futures::stream::iter(larger).map(|from: UnreadFrom| async move {
-            let found = unread(client, &from.partition, from.offset, from.high_watermark, None).await;
+            let found = unread(client, &from.partition, from.offset, from.high_watermark).await;
             (from, found)
         });
         let mut fetches = std::pin::pin!(fetches.buffer_unordered(MAX_CONCURRENT_FETCHES));
