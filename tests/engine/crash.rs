@@ -19,7 +19,10 @@ fn now_ms() -> i64 {
 
 fn start(name: &str) -> (TempDir, Tidemark) {
     let home = TempDir::new(name);
-    let engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
+    let engine = Tidemark::engine(
+        home.path(),
+        &["--check-interval", "1h", "--default", "file.delete.delay.ms=0"],
+    );
     (home, engine)
 }
 

@@ -101,7 +101,7 @@ async fn a_declared_reader_has_read_what_is_older_than_its_delay() {
     let scratch = tempfile::tempdir().unwrap();
     let at_rest = AtRest::open(
         &scene.config.data,
-        &scratch.path().join("copy"),
+        scratch.path(),
         Duration::ZERO,
         scene.clock.clone(),
     )

@@ -237,7 +237,10 @@ fn no_reader_loses_a_record_whatever_happens_at_the_same_time() {
     let seed = fresh_seed();
     let mut random = Random::seeded(seed);
     let home = TempDir::new("hammer");
-    let mut engine = Tidemark::engine(home.path(), &["--check-interval", "20ms"]);
+    let mut engine = Tidemark::engine(
+        home.path(),
+        &["--check-interval", "20ms", "--default", "file.delete.delay.ms=0"],
+    );
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
