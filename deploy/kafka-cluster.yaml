@@ -15,6 +15,8 @@ spec:
     passwordSecretRef: {name: tidemark, key: password}
   poll: 10s                       # how often positions and settings are read
   topicsFrom: Same                # Same (namespace, default) | All | [shop, web]
+  readers:                        # defaults for spec.readers of its Topics
+    ignored: [{group: "console-consumer-*", reason: started by hand}]
 ---
 apiVersion: tidemark.dev/v1alpha1
 kind: Topic

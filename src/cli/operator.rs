@@ -19,6 +19,7 @@ use super::ExitStatus;
 use super::console::ConsoleFlags;
 use super::output::Tip;
 use crate::flags::admission_flags::AdmissionFlags;
+use crate::flags::given::GivenFlags;
 use crate::flags::shared::{EngineAddress, read_token, runtime, stop_signal};
 use crate::kubernetes_client;
 
@@ -42,6 +43,8 @@ const NO_ENGINE: &str = "off";
     .value_name("URL|off")
     .help("The engine's control API; off for an operator of Kafka clusters alone, of which several can run")))]
 pub struct Operator {
+    #[command(flatten)]
+    given: GivenFlags,
     #[command(flatten)]
     engine: EngineAddress,
     /// A namespace whose Topics are reconciled; may be repeated. Its own namespace when left out
@@ -134,6 +137,10 @@ impl Operator {
             ))?;
         let own = client.default_namespace().to_owned();
         let has_engine = self.engine.control != NO_ENGINE;
+        if !has_engine {
+            self.given
+                .note_ignored::<EngineAddress>(&["control"], "with --control off");
+        }
         let engine = has_engine
             .then(|| self.engine.client())
             .transpose()?

@@ -21,6 +21,7 @@ pub(crate) mod flags;
 mod forward;
 mod kafka_topics;
 mod plan;
+mod readers;
 mod storages;
 
 use flags::COMPLETER;
@@ -114,7 +115,7 @@ impl Plugin {
             }
             PluginCommand::Readers(view) => runtime()?.block_on(async {
                 let installation = cluster.installation().await?;
-                view.show(async || crate::readers::engine::poll(&installation.api, &view.topics).await)
+                view.show_sources(async || readers::poll(&installation, &view.topics).await)
                     .await
             }),
             PluginCommand::Events(view) => runtime()?

@@ -1,6 +1,6 @@
 //! `kubectl tidemark plan`: each Topic is planned where its topic is, on the engine or on its KafkaCluster.
 use anyhow::anyhow;
-use tidemark_core::contract::Verdict;
+use tidemark_core::contract::{ReadersPolicy, Verdict};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::no_engine::NoEngine;
 use tidemark_operator::backend::storage::Storage as _;
@@ -81,17 +81,49 @@ impl Planner for SelectedStorages {
     }
 }
 
-/// The Topic as the operator reconciles it. What flags have added to its readers stays.
+/// The Topic as the operator reconciles it.
 fn with_defaults(declared: &Declared, defaults: &Readers) -> anyhow::Result<Declared> {
     let mut merged = declared.clone();
     merged.topic = merged.topic.with_reader_defaults(defaults);
-    let policy =
-        readers_policy(&merged.topic.spec.readers.clone().unwrap_or_default()).map_err(|violations| {
-            let first = violations.first().map(ToString::to_string).unwrap_or_default();
-            anyhow!("with the defaults of its KafkaCluster, {first}")
-        })?;
-    let own = &declared.desired.readers;
-    merged.desired.readers = policy.with_defaults(own);
-    merged.desired.readers.headroom_ms = own.headroom_ms.or(merged.desired.readers.headroom_ms);
+    let spec = merged.topic.spec.readers.clone().unwrap_or_default();
+    merged.desired.readers = merged_policy(&spec, &declared.desired.readers)?;
     Ok(merged)
+}
+
+/// The policy of `spec`, which has the defaults of the cluster, with what `own` has besides the manifest: the
+/// flags, and `whenNone` as it is on a Kafka cluster.
+fn merged_policy(spec: &Readers, own: &ReadersPolicy) -> anyhow::Result<ReadersPolicy> {
+    let policy = readers_policy(spec).map_err(|violations| {
+        let first = violations.first().map(ToString::to_string).unwrap_or_default();
+        anyhow!("with the defaults of its KafkaCluster, {first}")
+    })?;
+    Ok(ReadersPolicy {
+        headroom_ms: own.headroom_ms.or(policy.headroom_ms),
+        when_none: spec.when_none.unwrap_or(own.when_none),
+        ..policy.with_defaults(own)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use tidemark_core::contract::WhenNone;
+
+    use super::*;
+
+    #[test]
+    fn defaults_of_a_cluster_take_nothing_from_the_policy_of_a_topic() {
+        let own = ReadersPolicy {
+            when_none: WhenNone::Refuse,
+            required: vec!["flagged".to_owned()],
+            ..ReadersPolicy::default()
+        };
+        let merged = |spec: &str| merged_policy(&serde_json::from_str(spec).unwrap(), &own).unwrap();
+        let policy = merged(r#"{"required": ["archive"], "headroom": "1h"}"#);
+        assert_eq!(
+            (policy.when_none, policy.headroom_ms),
+            (WhenNone::Refuse, Some(3_600_000))
+        );
+        assert_eq!(policy.required.len(), 2);
+        assert_eq!(merged(r#"{"whenNone": "Allow"}"#).when_none, WhenNone::Allow);
+    }
 }

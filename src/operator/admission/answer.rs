@@ -127,15 +127,14 @@ impl From<Result<Verdict, StorageError>> for Answer {
 fn first_of_reader(lead: &str, reader: &ReaderAtRisk, reason: Reason) -> String {
     let partition = reader.partition;
     let rest = match reader.position {
-        Some(_) => format!(
-            " {} {} (partition {partition})",
-            if reader.certain {
-                "would lose"
-            } else {
-                "may lose up to"
-            },
-            records(reader.records_at_risk)
-        ),
+        Some(_) => {
+            let (loses, count) = match reader.records_at_least {
+                _ if !reader.certain => ("may lose up to", reader.records_at_risk),
+                Some(at_least) if at_least < reader.records_at_risk => ("would lose at least", at_least),
+                _ => ("would lose", reader.records_at_risk),
+            };
+            format!(" {loses} {} (partition {partition})", records(count))
+        }
         None => format!(" has no known position (partition {partition})"),
     };
     let rest = format!("{rest}; tidemark explain {reason}");
@@ -163,8 +162,12 @@ fn of_reader(reader: &ReaderAtRisk, verdict: &Verdict) -> String {
     let start = partitions
         .find(|partition| partition.partition == reader.partition)
         .map(|partition| {
-            let bound = if partition.exact { "" } else { " at most" };
-            format!(", the log would start at {}{bound}", partition.would_be_start)
+            let lead = if partition.exact {
+                "the log would start at"
+            } else {
+                "the log start would be"
+            };
+            format!(", {lead} {}", partition.shown_start())
         })
         .unwrap_or_default();
     let behind = reader
@@ -261,6 +264,23 @@ mod tests {
             verdict(Outcome::Applied, Reason::Applied, Vec::new()),
             Answer::default()
         );
+    }
+
+    #[test]
+    fn an_upper_bound_is_not_worded_as_the_loss() {
+        let first = |certain, records_at_least| {
+            let reader = ReaderAtRisk {
+                certain,
+                records_at_least,
+                ..reader("billing", 0, 11)
+            };
+            verdict(Outcome::Refused, Reason::SlowReader, vec![reader])
+                .warnings
+                .remove(0)
+        };
+        assert!(first(true, Some(2)).starts_with("blocked: billing would lose at least 2 records ("));
+        assert!(first(true, Some(11)).starts_with("blocked: billing would lose 11 records ("));
+        assert!(first(false, None).starts_with("blocked: billing may lose up to 11 records ("));
     }
 
     #[test]

@@ -17,6 +17,7 @@ use tidemark_kafka::{CHECK_INTERVAL, ClusterState};
 use tidemark_protocol::admin::ConfigResource;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{SecretData, connector};
 use super::discovery::{self, Discovered};
@@ -52,6 +53,8 @@ pub struct Worker {
     /// The spec that Topics were last reconciled under.
     configured_as: Option<Arc<KafkaCluster>>,
     served: Option<Arc<ServedCluster>>,
+    /// Takes lowerings to their end. It is aborted with the worker, so that none goes on without the lease.
+    lowering: Option<AbortOnDropHandle<()>>,
     /// The check interval, and of which brokers.
     interval: (Vec<BrokerEndpoint>, CheckInterval),
     /// The KafkaTopics that the storage knows of.
@@ -88,6 +91,7 @@ impl Worker {
             connected_as: None,
             configured_as: None,
             served: None,
+            lowering: None,
             interval: (Vec::new(), Ok(0)),
             kafka_topics: Vec::new(),
             kafka_topics_denied: None,
@@ -95,7 +99,7 @@ impl Worker {
         }
     }
 
-    /// Runs until `stop`; a poll that has begun is finished.
+    /// Runs until `stop`; a poll and the lowerings that have begun are finished.
     pub async fn run(mut self, stop: CancellationToken) {
         // Until it is replaced: a cluster whose Secret is missing counts as down, not as absent.
         let unconnected = ClusterMetrics::new(&self.name(), Arc::default());
@@ -124,6 +128,11 @@ impl Worker {
                 edited = self.resource.changed() => if edited.is_err() { return },
                 () = tokio::time::sleep(every) => {}
             }
+        }
+        if let Some(lowering) = self.lowering.take()
+            && let Err(error) = lowering.await
+        {
+            tracing::warn!(cluster = self.name(), %error, "the lowerings of a cluster ended with an error");
         }
     }
 
@@ -305,7 +314,7 @@ impl Worker {
     /// Begins to serve, with what the statuses of its Topics have kept. Only a cluster with the `known` id is
     /// taken for this one.
     async fn serve(
-        &self,
+        &mut self,
         cluster: &KafkaCluster,
         known: Option<String>,
         client: KafkaClient,
@@ -335,7 +344,8 @@ impl Worker {
             .storages
             .insert(&self.name(), served.reconciler.storage(), stop);
         let (lowering, until) = (Arc::clone(served.reconciler.storage()), stop.clone());
-        tokio::spawn(async move { lowering.run_lowerings(until).await });
+        let lowering = tokio::spawn(async move { lowering.run_lowerings(until).await });
+        self.lowering = Some(AbortOnDropHandle::new(lowering));
         if let Ok(mut events) = served.reconciler.storage().watch().await {
             let (key, sender, stop) = (self.key.clone(), self.shared.events.clone(), stop.clone());
             let holds = Arc::clone(&self.holds);

@@ -1,0 +1,73 @@
+//! `kubectl tidemark readers`: those of the engine, and of the Topics of each KafkaCluster.
+use std::collections::BTreeSet;
+
+use anyhow::bail;
+use tidemark_operator::backend::inspect::ClusterSurvey;
+use tidemark_operator::backend::storage::Storage as _;
+
+use super::storages::Installation;
+use crate::readers::{self, PolledRows};
+
+/// The readers of these topics, or of all. A cluster that does not answer is a problem beside the other rows.
+pub(super) async fn poll(installation: &Installation, topics: &[String]) -> anyhow::Result<PolledRows> {
+    let storages = installation.storages().await?;
+    let mut polled = PolledRows::default();
+    let mut missing: BTreeSet<&String> = topics.iter().collect();
+    if let Some(engine) = &storages.engine {
+        let mut named = Vec::new();
+        for topic in topics {
+            if engine.observe(topic).await?.is_some() {
+                missing.remove(topic);
+                named.push(topic.clone());
+            }
+        }
+        if topics.is_empty() || !named.is_empty() {
+            polled = readers::engine::poll_rows(engine, &named).await?;
+        }
+    }
+    for (cluster, api) in &storages.clusters {
+        let name = cluster.qualified_name();
+        let is_wanted =
+            |topic: &String| cluster.topics.contains(topic) && (topics.is_empty() || topics.contains(topic));
+        missing.retain(|topic| !cluster.topics.contains(topic));
+        let surveyed = match &cluster.problem {
+            Some(problem) => Err(problem.clone()),
+            None if !cluster
+                .topics
+                .iter()
+                .any(|topic| topics.is_empty() || topics.contains(topic)) =>
+            {
+                continue;
+            }
+            None => api
+                .get::<ClusterSurvey>("/v1/survey")
+                .await
+                .map_err(|error| error.to_string()),
+        };
+        let problems = match surveyed {
+            Ok(ClusterSurvey { mut survey, .. }) => {
+                survey.topics.retain(|topic| is_wanted(&topic.name));
+                for mut row in PolledRows::of(&survey).rows {
+                    row.cluster = Some(name.clone());
+                    polled.rows.push(row);
+                }
+                survey.all_problems()
+            }
+            Err(problem) => vec![format!("its readers are unknown: {problem}")],
+        };
+        polled.problems.extend(
+            problems
+                .iter()
+                .map(|problem| format!("KafkaCluster {name}: {problem}")),
+        );
+    }
+    if let Some(topic) = missing.first() {
+        let unknown: String = polled
+            .problems
+            .iter()
+            .map(|problem| format!("; {problem}"))
+            .collect();
+        bail!("there is no topic {topic} in {}{unknown}", storages.described());
+    }
+    Ok(polled)
+}
