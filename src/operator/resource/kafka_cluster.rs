@@ -76,8 +76,8 @@ pub struct KafkaClusterSpec {
     #[schemars(schema_with = "schema::topics_from")]
     pub topics_from: Option<Value>,
 
-    /// Defaults for spec.readers of the Topics of this cluster. A field that a Topic sets replaces the one
-    /// here.
+    /// Defaults for spec.readers of the Topics of this cluster. Lists are joined with those of a Topic; a
+    /// single value that a Topic sets replaces the one here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readers: Option<Readers>,
 
