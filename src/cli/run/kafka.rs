@@ -112,7 +112,8 @@ impl KafkaRun<'_> {
         let storage = ClusterStorage::new(client, managed, clock.clone())
             .with_metrics(metrics)
             .with_headroom_alert(self.config.headroom_alert)
-            .with_event_history(history);
+            .with_event_history(history)
+            .showing_all_topics();
         let storage = Arc::new(storage);
         self.first_poll(&storage).await?;
 

@@ -143,6 +143,7 @@ impl Run {
     async fn serve_engine(self) -> anyhow::Result<ExitStatus> {
         let config = self.engine.config()?;
         let console = self.console.bind().await?;
+        let console = console.map(|console| console.with_manifests(&self.topics));
         let (data, clock) = (config.data.clone(), Arc::clone(&config.clock));
         let platform = Platform::of(&config);
         let starting = Starting::begin(config, platform)

@@ -54,7 +54,9 @@ impl<Q: Clone, A> Batcher<Q, A> {
                 if requests.is_empty() {
                     continue;
                 }
-                for (sender, response) in senders.into_iter().zip(send(requests).await) {
+                // Boxed, or every caller's future would have the size of a whole request's.
+                let responses = Box::pin(send(requests)).await;
+                for (sender, response) in senders.into_iter().zip(responses) {
                     let _gone = sender.send(response);
                 }
             }

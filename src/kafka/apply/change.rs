@@ -128,7 +128,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             if matches!(step, Step::RollBack(_) | Step::DropNote) {
                 until.get_or_insert_with(|| Instant::now() + RETRY_FOR);
             }
-            let result = match self.take(polls, &change, managed, &mut changed).await {
+            let result = match Box::pin(self.take(polls, &change, managed, &mut changed)).await {
                 Ok(result) => result,
                 Err(error) => match failure.insert(error) {
                     ChangeError::Cluster(error) if error.is_refusal() => StepResult::Refused,
@@ -181,7 +181,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Step::Verify => {
                 return Ok(StepResult::Verified(
-                    self.verify(polls, change, managed, changed).await,
+                    Box::pin(self.verify(polls, change, managed, changed)).await,
                 ));
             }
             Step::RollBack(edits) => {
@@ -314,7 +314,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             .call(Arc::clone(self.topic), |topics| self.observe(topics))
             .await?;
         let (asked, now_ms) = ((self.topic, change), self.clock.wall_ms());
-        let verdict = check(self.client, &state, asked, &managed.readers, now_ms).await?;
+        let verdict = Box::pin(check(self.client, &state, asked, &managed.readers, now_ms)).await?;
         Ok((verdict, state))
     }
 

@@ -51,7 +51,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let was_queued =
             managed.pending.as_ref().map(|pending| pending.verdict.reason) == Some(Reason::Progressing);
         let run = retried_at.map_or(LoweringRun::Now, LoweringRun::UnlessBlocked);
-        let event = match self.try_pending(topic, &mut managed, run).await {
+        let event = match Box::pin(self.try_pending(topic, &mut managed, run)).await {
             Ok(Some((verdict, event))) => {
                 let event = event.map(|kind| (kind, verdict.message.clone()));
                 if was_queued {
@@ -140,7 +140,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             rival: rival.as_ref(),
             queues: matches!(run, LoweringRun::Queued | LoweringRun::Pending(_)),
         });
-        let mut verdict = self.act(topic, managed, &note, action, run).await?;
+        let mut verdict = Box::pin(self.act(topic, managed, &note, action, run)).await?;
         let event = settle(managed, declared, &mut verdict, self.clock.wall_ms());
         self.topics.put(topic, managed).await?;
         if action == ChangeAction::Queue && matches!(run, LoweringRun::Queued) {
@@ -224,7 +224,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             // Records and readers may have come since the last poll.
             self.states.outdate(topic);
         }
-        self.clamp(topic, managed, note, verdict).await
+        Box::pin(self.clamp(topic, managed, note, verdict)).await
     }
 
     /// Applies a lowering unless a reader would lose records, by `state` or by a new poll.
@@ -254,7 +254,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     ) -> Result<Verdict, StorageError> {
         let edits = edits(&note.before, &note.after);
         let (change, now_ms) = ((topic, CheckedChange::Proposed(&edits)), self.clock.wall_ms());
-        Ok(check(&self.client, state, change, &managed.readers, now_ms).await?)
+        Ok(Box::pin(check(&self.client, state, change, &managed.readers, now_ms)).await?)
     }
 
     /// Runs a lowering to completion, starting at `begin`.
@@ -266,10 +266,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
         begin: fn(Note) -> Apply,
     ) -> Result<Changed, StorageError> {
         self.writers.expect(topic, &note.before);
-        let changed = self
-            .changing(topic)
-            .run_sharing(&self.checks, begin(note.clone()), managed)
-            .await?;
+        let changed = Box::pin(
+            self.changing(topic)
+                .run_sharing(&self.checks, begin(note.clone()), managed),
+        )
+        .await?;
         match changed.outcome {
             ApplyOutcome::Applied => self.applied(topic, managed, note),
             ApplyOutcome::RolledBack => self.report_rollback(topic, managed, note, &changed).await,

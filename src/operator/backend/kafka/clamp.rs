@@ -35,7 +35,14 @@ impl<C: ClusterClient> ClusterStorage<C> {
             blocked: &blocked,
             former: &former,
             last_step_ms,
-            least_ms: least_retention_ms(&self.client, &state, topic, &managed.readers, now_ms).await?,
+            least_ms: Box::pin(least_retention_ms(
+                &self.client,
+                &state,
+                topic,
+                &managed.readers,
+                now_ms,
+            ))
+            .await?,
             now_ms,
         });
         let record = |at_ms| ClampedLimits {

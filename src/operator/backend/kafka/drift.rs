@@ -57,7 +57,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
                 ),
                 repair: "the retention limits were restored",
             };
-            if let (_, Some(restored)) = self.check_outside(topic, managed, &change).await? {
+            if let (_, Some(restored)) = Box::pin(self.check_outside(topic, managed, &change)).await? {
                 (present, is_flip) = (restored, true);
             }
         }
@@ -93,7 +93,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             description: format!("{} by a default of the cluster", describe(&former, &now)),
             repair: "the former value is pinned on the topic until no reader loses records without it",
         };
-        let (action, pinned) = self.check_outside(topic, managed, &change).await?;
+        let (action, pinned) = Box::pin(self.check_outside(topic, managed, &change)).await?;
         self.defaults.checked(topic);
         if let Some(pinned) = pinned {
             self.writers.expect(topic, &pinned);

@@ -242,7 +242,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
             return Ok(None);
         };
         let managed = self.topics.get(topic);
-        let mut observed = observed(&self.client, &state, (topic, metadata), &managed).await?;
+        let mut observed = Box::pin(observed(&self.client, &state, (topic, metadata), &managed)).await?;
         self.note_observed(topic, &observed.readers);
         if let (None, Some(rival)) = (&observed.pending, self.rival(topic)) {
             // Also while the settings happen to be as declared. The reconciler answers it with an apply.
@@ -270,7 +270,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
             state: &state,
             now_ms: self.clock.wall_ms(),
         };
-        Ok(planner.plan(topic, &self.topics.get(topic), desired).await?)
+        Ok(Box::pin(planner.plan(topic, &self.topics.get(topic), desired)).await?)
     }
 
     fn set_paused(&self, topic: &str, paused: bool) {
@@ -294,10 +294,9 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
         let repeated = managed.pending.clone().filter(|pending| {
             pending.config == desired.config && managed.readers == desired.readers && !managed.paused
         });
-        self.take_over(topic, &mut managed, desired, metadata.is_some())
-            .await?;
+        Box::pin(self.take_over(topic, &mut managed, desired, metadata.is_some())).await?;
         let Some(metadata) = metadata else {
-            return self.create(topic, &mut managed, desired).await;
+            return Box::pin(self.create(topic, &mut managed, desired)).await;
         };
         self.defaults.learn(&self.client, &state, topic).await;
         if desired.paused {
@@ -328,7 +327,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
             config: &desired.config,
             request_id: &desired.request_id,
         };
-        let (mut verdict, event) = self.change(topic, &mut managed, declared, run).await?;
+        let (mut verdict, event) = Box::pin(self.change(topic, &mut managed, declared, run)).await?;
         if let Some(kind) = event {
             self.emit(kind, topic, &managed, verdict.message.clone());
         }
@@ -340,7 +339,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
 
     async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
         let _lock = self.locks.lock(topic).await;
-        self.delete_or_release(&Arc::from(topic), request).await
+        Box::pin(self.delete_or_release(&Arc::from(topic), request)).await
     }
 
     async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {

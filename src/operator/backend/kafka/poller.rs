@@ -82,11 +82,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// # Errors
     /// As [`poll`](Self::poll).
     pub async fn first_poll(&self) -> Result<Arc<ClusterState>, StorageError> {
-        let poll = self.observe_topics().await?;
+        let poll = Box::pin(self.observe_topics()).await?;
         for (topic, present) in &poll.overrides {
             self.writers.expected(topic, present);
         }
-        self.measure_readers(&poll.topics, &poll.state).await;
+        Box::pin(self.measure_readers(&poll.topics, &poll.state)).await;
         Ok(poll.state)
     }
 
@@ -102,7 +102,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// # Errors
     /// When the cluster does not answer, or is another one than before.
     pub async fn poll(&self) -> Result<Arc<ClusterState>, StorageError> {
-        let polled = self.observe_topics().await;
+        let polled = Box::pin(self.observe_topics()).await;
         if self.is_away.swap(polled.is_err(), Ordering::Relaxed) != polled.is_err() {
             let message = match &polled {
                 Ok(_) => "the Kafka cluster answers again".to_owned(),
@@ -129,7 +129,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         }
         side_by_side(resumed).await;
         self.locks.prune();
-        self.measure_readers(&poll.topics, &poll.state).await;
+        Box::pin(self.measure_readers(&poll.topics, &poll.state)).await;
         Ok(Arc::clone(&poll.state))
     }
 
@@ -198,7 +198,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let Some(_lock) = self.locks.try_lock(topic) else {
             return;
         };
-        if let Err(error) = self.try_repair(&Arc::from(topic)).await {
+        if let Err(error) = Box::pin(self.try_repair(&Arc::from(topic))).await {
             tracing::warn!(topic, %error, "cannot check or restore the settings of a topic");
         }
     }
@@ -206,17 +206,19 @@ impl<C: ClusterClient> ClusterStorage<C> {
     async fn try_repair(&self, topic: &Arc<str>) -> Result<(), StorageError> {
         let mut managed = self.topics.get(topic);
         self.end_noted(topic, &mut managed).await?;
+        let watched = self.watched.lock().get(&**topic).cloned();
+        if let Some(readers) = watched.filter(|_| managed.owner.is_none()) {
+            managed.readers = readers;
+        }
+        // Before anything else is altered, which would make what others have changed the expected settings.
+        if self.is_guarded(topic, &managed) {
+            let present = self.check_drift(topic, &managed).await?;
+            self.check_defaults(topic, &mut managed, &present).await?;
+        }
         if self.has_stale_clamp(topic, &managed) {
             self.unclamp(topic, &mut managed).await?;
         }
-        if managed.owner.is_none() {
-            let Some(readers) = self.watched.lock().get(&**topic).cloned() else {
-                return Ok(());
-            };
-            managed.readers = readers;
-        }
-        let present = self.check_drift(topic, &managed).await?;
-        self.check_defaults(topic, &mut managed, &present).await
+        Ok(())
     }
 
     /// Has the Topics reconciled that differ from the last poll, and returns those whose pending change is to

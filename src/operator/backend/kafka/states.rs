@@ -160,7 +160,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// Observes these topics, or all.
     async fn observe_cluster(&self, declared: DeclaredByTopic, all: bool) -> StateOrError {
         let topics: BTreeSet<Arc<str>> = declared.keys().cloned().collect();
-        let mut state = ClusterState::observe(&self.client, (!all).then_some(&topics)).await?;
+        let mut state = Box::pin(ClusterState::observe(&self.client, (!all).then_some(&topics))).await?;
         confirm_cluster(&self.topics, &state.cluster.id).await?;
         state.verdicts = Arc::clone(self.metrics.verdicts());
         state

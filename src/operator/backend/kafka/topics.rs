@@ -121,7 +121,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
         };
         let (change, now_ms) = ((topic, CheckedChange::Deletion), self.clock.wall_ms());
-        let mut verdict = check(&self.client, &state, change, &managed.readers, now_ms).await?;
+        let mut verdict = Box::pin(check(&self.client, &state, change, &managed.readers, now_ms)).await?;
         if request.dry_run {
             return Ok(verdict);
         }
