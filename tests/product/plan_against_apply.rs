@@ -317,7 +317,7 @@ fn a_plan_shows_changes_beside_the_settings() {
 #[test]
 fn an_unreadable_file_hides_no_verdict_and_is_no_deletion() {
     let (installation, new) = (Installation::start(), manifest("new", &json!({})).to_string());
-    for unreadable in [&b"# caf\xe9"[..], b"kind: [Topic"] {
+    for unreadable in [&b"kind: \0"[..], b"kind: [Topic"] {
         let (code, text, _) =
             installation.plan_files(&[unreadable, new.as_bytes()], &["-o=table", "-o=github"]);
         assert!(
@@ -326,7 +326,7 @@ fn an_unreadable_file_hides_no_verdict_and_is_no_deletion() {
         );
         assert!(text.contains("::error file=./0.yaml"), "{text}");
     }
-    std::fs::write(installation.home.join("topics/invalid.json"), b"\xe9").unwrap();
+    std::fs::write(installation.home.join("topics/invalid.json"), b"{\"kind").unwrap();
     assert_eq!(
         installation.plan_files(&[new.as_bytes()], &[]).0,
         1,

@@ -107,6 +107,9 @@ fn settings_are_planned_without_a_manifest_and_with_flags_on_readers() {
         assert_ends(set("1d"), 2, &expected);
         assert_ends(set("361h"), 0, &["applies safely"]);
         assert_ends(set("361h --headroom 2h"), 2, &["SlowReader"]);
+        // At offset 0, such a group has read the oldest record.
+        assert_ends(set("10d"), 2, &["SlowReader"]);
+        assert_ends(set("10d --commit-last-read console-*"), 0, &["applies safely"]);
         let ignoring = "1d --ignore-group console-consumer-*";
         assert_ends(set(ignoring), 0, &["NoReadersKnown"]);
         assert_ends(

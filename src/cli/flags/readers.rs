@@ -53,6 +53,10 @@ pub struct ReaderFlags {
     /// A consumer group that must have a position on every partition with data; repeatable
     #[arg(long, value_name = "GROUP", value_parser = NonEmptyStringValueParser::new())]
     require_group: Vec<String>,
+    /// Groups that commit the last record they have read, not the next one; * stands for any characters;
+    /// repeatable
+    #[arg(long, value_name = "PATTERN", value_parser = NonEmptyStringValueParser::new())]
+    commit_last_read: Vec<String>,
     /// How long no unread record may be deleted after the change, unless the manifest sets readers.headroom
     #[arg(long, value_name = "DURATION", value_parser = headroom_ms)]
     headroom: Option<i64>,
@@ -73,6 +77,7 @@ impl ReaderFlags {
     pub fn is_empty(&self) -> bool {
         self.ignored.ignore_group.is_empty()
             && self.require_group.is_empty()
+            && self.commit_last_read.is_empty()
             && self.headroom.is_none()
             && self.when_none.is_none()
     }
@@ -80,6 +85,7 @@ impl ReaderFlags {
     /// `policy` with the groups added, and with the single values replaced by those that are given.
     pub fn over(&self, mut policy: ReadersPolicy) -> ReadersPolicy {
         policy.ignored.extend(self.ignored.ignored());
+        policy.commit_last_read.extend_from_slice(&self.commit_last_read);
         for group in &self.require_group {
             if !policy.required.contains(group) {
                 policy.required.push(group.clone());
