@@ -58,7 +58,9 @@ spec:
                 nullable: true
                 type: boolean
               bootstrapServers:
-                description: Brokers to begin with, as HOST:PORT. They name the others.
+                description: >-
+                  Brokers to begin with, as HOST:PORT. They name the others. Without them,
+                  spec.strimzi finds them.
                 items:
                   maxLength: 300
                   pattern: ^([a-zA-Z0-9._-]*://)?(\[[0-9a-fA-F:.]+\]|[a-zA-Z0-9._-]+):[0-9]{1,5}$
@@ -359,6 +361,66 @@ spec:
                 required:
                 - mechanism
                 type: object
+              strimzi:
+                description: >-
+                  Guard the KafkaTopics of a Kafka of Strimzi. It needs the webhook for them, in
+                  either mode.
+                nullable: true
+                properties:
+                  effect:
+                    description: |-
+                      What becomes of a change that the guard blocks. Hold (the default) admits it and pauses the KafkaTopic
+                      until no reader is at risk; Deny refuses it; both refuse a deletion. Warn only warns.
+                    enum:
+                    - Warn
+                    - Hold
+                    - Deny
+                    nullable: true
+                    type: string
+                  kafka:
+                    description: >-
+                      Name of the Kafka resource; its KafkaTopics have it in the label
+                      strimzi.io/cluster.
+                    maxLength: 63
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    type: string
+                  listener:
+                    description: >-
+                      The listener of the Kafka to connect to. It may be left out where there is only
+                      one.
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  namespace:
+                    description: Namespace of the Kafka and its Secrets. The default is that of the KafkaCluster.
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  topicNamespace:
+                    description: |-
+                      Namespace of the KafkaTopics, where the Topic Operator has a watchedNamespace. The default is that of
+                      the Kafka.
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  user:
+                    description: >-
+                      The KafkaUser whose Secret has the credentials, for a listener with tls or
+                      scram-sha-512 authentication.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    type: string
+                required:
+                - kafka
+                type: object
               tls:
                 description: |-
                   TLS. Absent, connections are plaintext; an empty object trusts the certificate authorities of the
@@ -487,8 +549,6 @@ spec:
                 maxItems: 256
                 pattern: ^(Same|All)$
                 x-kubernetes-preserve-unknown-fields: true
-            required:
-            - bootstrapServers
             type: object
           status:
             default:
@@ -586,6 +646,16 @@ spec:
             spec.sasl needs tokenFile with OAUTHBEARER, or else oauth, and username and
             passwordSecretRef with PLAIN and SCRAM
           rule: "!has(self.spec.sasl) || self.spec.sasl.mechanism == 'AWS_MSK_IAM' || (self.spec.sasl.mechanism == 'OAUTHBEARER' ? has(self.spec.sasl.tokenFile) != has(self.spec.sasl.oauth) : has(self.spec.sasl.username) && has(self.spec.sasl.passwordSecretRef))"
+        - message: spec needs bootstrapServers, or strimzi to find them
+          rule: has(self.spec.bootstrapServers) || has(self.spec.strimzi)
+        - message: >-
+            spec.tls and spec.sasl need spec.bootstrapServers; without them
+            spec.strimzi.listener and spec.strimzi.user give the login
+          rule: has(self.spec.bootstrapServers) || !(has(self.spec.tls) || has(self.spec.sasl))
+        - message: >-
+            spec.strimzi.listener and spec.strimzi.user have no effect beside
+            spec.bootstrapServers; remove one or the other
+          rule: "!has(self.spec.bootstrapServers) || !has(self.spec.strimzi) || !(has(self.spec.strimzi.listener) || has(self.spec.strimzi.user))"
     served: true
     storage: true
     subresources:

@@ -1730,6 +1730,12 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              editDeferred:
+                description: >-
+                  Whether that generation has not reached storage yet, such as an edit during a
+                  pause.
+                nullable: true
+                type: boolean
               inForce:
                 description: |-
                   Settings in force and where each comes from: those that do not have Kafka's default, and the retention
@@ -1980,6 +1986,12 @@ spec:
                     type: integer
                   slowest:
                     description: The one that is furthest behind.
+                    nullable: true
+                    type: string
+                  unknown:
+                    description: >-
+                      The first one whose position is not known, with the partition and the cause. It
+                      counts from the log start.
                     nullable: true
                     type: string
                 required:
