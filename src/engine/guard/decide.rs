@@ -12,7 +12,7 @@ use crate::guard::accepted_losses::AcceptedLosses;
 use crate::guard::evaluation::Evaluation;
 use crate::guard::layers;
 use crate::guard::movers::Movers;
-use crate::guard::pending::{PendingRecord, Target};
+use crate::guard::pending::{PendingRecord, PendingTarget};
 use crate::topics::promises::PromiseRecord;
 use crate::topics::record::{Layers, TopicRecord};
 
@@ -26,7 +26,7 @@ pub(crate) enum Change {
     /// The pending settings are checked again.
     Resume(Layers),
     /// The configured defaults of the engine differ from those in force.
-    EngineDefaults(Target, Layers),
+    EngineDefaults(PendingTarget, Layers),
     Delete(DeletedBy),
     /// A Kafka client deletes the records of a partition up to an offset; a negative one is the high
     /// watermark.
@@ -47,7 +47,7 @@ pub(crate) struct DeclaredTopic {
     pub deletion_policy: DeletionPolicy,
     pub paused: bool,
     /// The settings as they are declared.
-    pub target: Target,
+    pub target: PendingTarget,
     /// The layers that these amount to.
     pub layers: Layers,
     /// The id of the request; empty where it has none.
@@ -428,7 +428,7 @@ fn resume(proposed: &Layers, facts: &ChangeFacts<'_>) -> Transition {
     }
 }
 
-fn engine_defaults(target: Target, proposed: &Layers, facts: &ChangeFacts<'_>) -> Transition {
+fn engine_defaults(target: PendingTarget, proposed: &Layers, facts: &ChangeFacts<'_>) -> Transition {
     let mut record = facts.record.clone();
     let Settled {
         verdict, is_pending, ..
@@ -518,7 +518,7 @@ fn delete(by: &DeletedBy, facts: &ChangeFacts<'_>) -> Transition {
 fn pending_deletion(request_id: &str, verdict: Verdict, facts: &ChangeFacts<'_>) -> Transition {
     if facts
         .pending
-        .is_some_and(|pending| pending.record.target == Target::Deletion)
+        .is_some_and(|pending| pending.record.target == PendingTarget::Deletion)
     {
         return Transition::unchanged(verdict);
     }
@@ -530,7 +530,7 @@ fn pending_deletion(request_id: &str, verdict: Verdict, facts: &ChangeFacts<'_>)
     Transition {
         topic: TopicChange::Record(Box::new(record)),
         pending: PendingUpdate::Put(PendingRecord {
-            target: Target::Deletion,
+            target: PendingTarget::Deletion,
             request_id: request_id.to_owned(),
             since_ms: facts.now_ms,
         }),

@@ -8,7 +8,7 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
 
 use crate::guard::decide::DeclaredTopic;
-use crate::guard::pending::Target;
+use crate::guard::pending::PendingTarget;
 use crate::refusal::Refusal;
 use crate::topics::alter;
 use crate::topics::record::TopicRecord;
@@ -17,10 +17,10 @@ use crate::topics::record::TopicRecord;
 ///
 /// # Errors
 /// An invalid setting, by its field.
-pub(crate) fn target(desired: &DesiredTopic) -> Result<Target, Refusal> {
+pub(crate) fn target(desired: &DesiredTopic) -> Result<PendingTarget, Refusal> {
     check_declared(&desired.readers.declared)?;
     check_access(&desired.access)?;
-    Ok(Target::Settings {
+    Ok(PendingTarget::Settings {
         config: alter::check(&desired.config, "config")?,
         partition_config: partition_overrides(&desired.partition_config)?,
     })
@@ -102,7 +102,7 @@ pub(crate) fn would_be_created(record: &TopicRecord) -> Verdict {
 /// The declaration of a desired state whose settings are `target`.
 pub fn declaration(
     desired: &DesiredTopic,
-    target: Target,
+    target: PendingTarget,
     defaults: &Overrides,
     not_applied: Vec<NotApplied>,
 ) -> DeclaredTopic {

@@ -58,7 +58,7 @@ impl Outdated {
 /// What is asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", tag = "kind")]
-pub enum Target {
+pub enum PendingTarget {
     /// These overrides, over the engine's configured defaults.
     #[serde(rename_all = "camelCase")]
     Settings {
@@ -68,7 +68,10 @@ pub enum Target {
     Deletion,
 }
 
-impl Target {
+/// Its name in earlier releases.
+pub use PendingTarget as Target;
+
+impl PendingTarget {
     /// The layers that it amounts to over the engine's configured `defaults`.
     pub(crate) fn layers(&self, defaults: &Overrides) -> Layers {
         match self {
@@ -93,7 +96,7 @@ impl Target {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PendingRecord {
-    pub target: Target,
+    pub target: PendingTarget,
     /// The request that asked for it; empty for a changed engine default.
     pub request_id: String,
     /// Since when, ms.
@@ -402,7 +405,7 @@ impl PendingChanges {
 
     fn wake_locked(&self, state: &mut PendingState, topic: &str) {
         let change = state.by_topic.get(topic);
-        if change.is_some_and(|pending| pending.record.target == Target::Deletion) {
+        if change.is_some_and(|pending| pending.record.target == PendingTarget::Deletion) {
             let now = Instant::now();
             let grace = GracePeriod {
                 due: now + GRACE,

@@ -8,7 +8,7 @@ use tidemark_log::store::Table;
 
 use crate::guard::checker::Proposal;
 use crate::guard::decide::{Change, DeletedBy, PendingUpdate, Transition};
-use crate::guard::pending::{BeforeCheck, PartitionState, Pending, PendingRecord, Target};
+use crate::guard::pending::{BeforeCheck, PartitionState, Pending, PendingRecord, PendingTarget};
 use crate::guard::{Guard, decide};
 use crate::refusal::Refusal;
 use crate::topics::catalog::TopicState;
@@ -35,8 +35,10 @@ impl PendingRunner {
             return self.take_back(&lock, &topic);
         };
         let change = match &before.record.target {
-            Target::Deletion => Change::Delete(DeletedBy::Pending),
-            target @ Target::Settings { .. } => Change::Resume(target.layers(&self.guard.config.defaults)),
+            PendingTarget::Deletion => Change::Delete(DeletedBy::Pending),
+            target @ PendingTarget::Settings { .. } => {
+                Change::Resume(target.layers(&self.guard.config.defaults))
+            }
         };
         self.guard.change(&lock, &topic, change, false)?;
         self.report_new_verdict(&topic, &before.verdict);
@@ -170,8 +172,8 @@ impl PendingRunner {
         let Some(topic) = topic else { return };
         let layers = record.target.layers(&self.guard.config.defaults);
         let proposal = match &record.target {
-            Target::Deletion => Proposal::DeleteTopic,
-            Target::Settings { .. } => Proposal::Settings(&layers),
+            PendingTarget::Deletion => Proposal::DeleteTopic,
+            PendingTarget::Settings { .. } => Proposal::Settings(&layers),
         };
         let before = BeforeCheck::of(&topic, self.guard.checker.clock_guard.now_for_verdict());
         let evaluation = self.guard.checker.check(&topic, proposal, &topic.record.readers);
@@ -192,7 +194,7 @@ impl PendingRunner {
             let transition = Transition::of_record(record, PendingUpdate::Keep, None);
             self.guard.commit_unchecked(lock, topic, transition)?;
         } else if self.guard.pending.get(&topic.record.name).is_none() {
-            let target = Target::Settings {
+            let target = PendingTarget::Settings {
                 config: topic.record.layers.config.clone(),
                 partition_config: topic.record.layers.partition_config.clone(),
             };

@@ -16,7 +16,7 @@ use tidemark_log::phase::Phase;
 
 use crate::clients::credential_store::CredentialStore;
 use crate::config::EngineConfig;
-use crate::guard::pending::{Pending, PendingChanges, Target};
+use crate::guard::pending::{Pending, PendingChanges, PendingTarget};
 use crate::observe::overviews::ListedTopic;
 use crate::observe::positions::{position_of, with_age};
 use crate::observe::reader_summaries::ReaderReports;
@@ -174,7 +174,7 @@ impl Observer {
         PendingChange {
             request_id: pending.record.request_id,
             since_ms: pending.record.since_ms,
-            deletion: pending.record.target == Target::Deletion,
+            deletion: pending.record.target == PendingTarget::Deletion,
             partition_config: layers.partition_overrides(),
             config: layers.config,
             verdict: pending.verdict,

@@ -284,7 +284,7 @@ impl Model {
     }
 
     fn declaration(&self, limits: Limits, on_loss: OnLoss, paused: bool) -> Change {
-        let target = Target::Settings {
+        let target = PendingTarget::Settings {
             config: retention(limits),
             partition_config: Default::default(),
         };
@@ -350,7 +350,7 @@ impl Model {
             Action::Defaults { limits } => {
                 self.defaults.engine_defaults = retention(limits);
                 if self.pending.is_none() {
-                    let target = Target::Settings {
+                    let target = PendingTarget::Settings {
                         config: self.record.layers.config.clone(),
                         partition_config: Default::default(),
                     };
@@ -361,8 +361,8 @@ impl Model {
             Action::Recheck => {
                 let Some((pending, _)) = &self.pending else { return };
                 let change = match &pending.target {
-                    Target::Deletion => Change::Delete(DeletedBy::Pending),
-                    Target::Settings { .. } => {
+                    PendingTarget::Deletion => Change::Delete(DeletedBy::Pending),
+                    PendingTarget::Settings { .. } => {
                         Change::Resume(pending.target.layers(&self.defaults.engine_defaults))
                     }
                 };
