@@ -24,6 +24,8 @@ mod requests;
 mod routing;
 mod sasl;
 mod settings;
+#[cfg(test)]
+mod size_tests;
 mod streams_groups;
 mod throttle;
 mod topics;

@@ -168,7 +168,7 @@ pub struct ClusterSasl {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterOauth {
-    /// URL of the token endpoint: https, or http on loopback.
+    /// The https URL of the token endpoint.
     #[schemars(length(min = 1, max = 2048))]
     pub token_endpoint: String,
     /// The client's id.

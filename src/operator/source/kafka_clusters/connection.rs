@@ -339,6 +339,10 @@ fn login(spec: &KafkaClusterSpec, sasl: &ClusterSasl, secrets: &SecretData) -> R
 }
 
 fn token_endpoint(oauth: &ClusterOauth, secrets: &SecretData) -> Result<TokenEndpoint, String> {
+    // Not even on loopback: there are the engine's control API, and sidecars with the operator's identity.
+    if !oauth.token_endpoint.starts_with("https://") {
+        return Err("spec.sasl.oauth.tokenEndpoint is not a URL such as https://HOST/PATH".to_owned());
+    }
     let client = ClientCredentials {
         id: oauth.client_id.clone(),
         secret: secrets
