@@ -22,6 +22,7 @@ pub mod issuer;
 pub mod kafka;
 pub mod kcat;
 pub mod kube;
+pub mod logins;
 pub mod node;
 pub mod operator;
 pub mod peer;

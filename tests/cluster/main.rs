@@ -16,6 +16,7 @@ mod drift;
 mod guarantee;
 mod interfering;
 mod interrupted;
+mod logins;
 mod manage;
 mod managing;
 mod oldest;
@@ -26,6 +27,7 @@ mod releases;
 mod rights;
 mod run_api;
 mod security;
+mod services;
 mod strimzi_files;
 mod three_brokers;
 

@@ -25,6 +25,7 @@ mod http_proxy;
 mod image;
 mod import;
 mod kafka_clusters;
+mod kafka_logins;
 mod kills;
 mod misspelt;
 mod monitoring;
