@@ -256,10 +256,11 @@ fn both_jobs_report_each_kind_of_change(shell: &Shell) {
         shell.read("calls"),
         format!("POST repos/shop/topics/issues/5/comments\n{updates}")
     );
+    let address = regex::Regex::new(r"127\.0\.0\.1:\d+").unwrap();
     for file in ["plan.md", "plan.xml"] {
         crate::reference::is_current(
             &format!("tests/product/golden/{file}"),
-            &shell.read(&format!("plan/{file}")),
+            &address.replace_all(&shell.read(&format!("plan/{file}")), "tidemark.example.com"),
         );
     }
     ends_with(

@@ -7,7 +7,7 @@ use anyhow::{Context, bail};
 use tidemark_core::contract::DesiredTopic;
 use tidemark_core::telemetry::text;
 use tidemark_operator::preview;
-use tidemark_operator::resource::contents::{self, Entry, Meaning, ReadOptions, TopicKind};
+use tidemark_operator::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 use tidemark_operator::resource::desired;
 use tidemark_operator::resource::manifest::ValidationError;
 use tidemark_operator::resource::skipped::{Mentions, Skipped};
@@ -139,7 +139,7 @@ pub fn read(paths: &[PathBuf], kinds: Kinds, namespace: &str) -> anyhow::Result<
         let before = (files.len(), read.findings());
         read.add_files(path, ReadOptions { namespace, target }, &mut files)?;
         let mut entries = files.iter().skip(before.0).flat_map(|(_, entries)| entries);
-        let counts = |entry: &Entry| match &entry.meaning {
+        let counts = |entry: &ManifestEntry| match &entry.meaning {
             Meaning::Topic(_) | Meaning::KafkaTopic(_) | Meaning::Invalid(_) => true,
             Meaning::Kustomization(kustomization) => kustomization.transformation.is_some(),
             Meaning::Skipped(_) | Meaning::Unrelated => false,
@@ -189,7 +189,7 @@ impl Read {
         &mut self,
         path: &Path,
         options: ReadOptions<'_>,
-        files: &mut Vec<(PathBuf, Vec<Entry>)>,
+        files: &mut Vec<(PathBuf, Vec<ManifestEntry>)>,
     ) -> anyhow::Result<()> {
         if !path.is_dir() {
             files.extend(self.file(path, named_text(path), options));
@@ -216,7 +216,7 @@ impl Read {
         path: &Path,
         text: io::Result<String>,
         options: ReadOptions<'_>,
-    ) -> Option<(PathBuf, Vec<Entry>)> {
+    ) -> Option<(PathBuf, Vec<ManifestEntry>)> {
         let text = text.map_err(|error| {
             self.invalid.push(InvalidManifest {
                 file: shown(path),
@@ -230,7 +230,7 @@ impl Read {
         let Some(chart) = file_contents::chart_of_template(path, &text) else {
             return Some((path.to_owned(), entries));
         };
-        let has_topic = |entry: &Entry| matches!(&entry.meaning, Meaning::Skipped(skipped) if skipped.mentions == Mentions::Any);
+        let has_topic = |entry: &ManifestEntry| matches!(&entry.meaning, Meaning::Skipped(skipped) if skipped.mentions == Mentions::Any);
         *self.charts.entry(chart.to_owned()).or_default() |= entries.iter().any(has_topic);
         None
     }
@@ -257,8 +257,8 @@ impl Read {
         }
     }
 
-    fn take(&mut self, file: &str, entry: Entry, inclusion: Inclusion<'_>) {
-        let Entry {
+    fn take(&mut self, file: &str, entry: ManifestEntry, inclusion: Inclusion<'_>) {
+        let ManifestEntry {
             line,
             fingerprint,
             setting_lines,

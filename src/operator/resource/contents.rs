@@ -39,7 +39,7 @@ pub enum TopicKind {
 
 /// A document, or an item of a list.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Entry {
+pub struct ManifestEntry {
     /// Its first line; 0 for a whole file.
     pub line: usize,
     /// Equal for two versions between which nothing changed that matters.
@@ -70,7 +70,7 @@ pub struct InvalidResource {
     pub errors: Vec<ValidationError>,
 }
 
-impl Entry {
+impl ManifestEntry {
     /// The entry for all of a file, which has this text.
     pub fn of_file(text: &str, meaning: Meaning) -> Self {
         Self::new(0, document::fingerprint(text), meaning)
@@ -107,7 +107,7 @@ pub fn key(topic: &Topic) -> Key {
 }
 
 /// Every document of a file, and every item of a `List` as `kubectl get -o yaml` prints one.
-pub fn read(text: &str, options: ReadOptions<'_>) -> Vec<Entry> {
+pub fn read(text: &str, options: ReadOptions<'_>) -> Vec<ManifestEntry> {
     let mut entries = Vec::new();
     let is_template = skipped::is_template(text);
     for document in document::documents(text) {
@@ -126,7 +126,7 @@ fn malformed(
         fingerprint,
     }: InvalidDocument,
     is_template: bool,
-) -> Entry {
+) -> ManifestEntry {
     if is_template {
         message.push_str("; if it is a template ({{ … }}) of Helm or another tool, render it first");
     }
@@ -134,14 +134,14 @@ fn malformed(
         line,
         ..ValidationError::of_file(message)
     };
-    Entry::new(line, fingerprint, Meaning::unreadable(error))
+    ManifestEntry::new(line, fingerprint, Meaning::unreadable(error))
 }
 
-fn add(node: &Node, options: ReadOptions<'_>, entries: &mut Vec<Entry>) {
+fn add(node: &Node, options: ReadOptions<'_>, entries: &mut Vec<ManifestEntry>) {
     if node.is_null() {
         return;
     }
-    let mut entry = Entry::new(node.line, node.fingerprint(), Meaning::Unrelated);
+    let mut entry = ManifestEntry::new(node.line, node.fingerprint(), Meaning::Unrelated);
     let (api_version, kind) = (
         node.text("apiVersion").unwrap_or_default(),
         node.text("kind").unwrap_or_default(),

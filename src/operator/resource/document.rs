@@ -226,11 +226,12 @@ pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
         };
         let mut reader = DocumentReader {
             parser: Parser::new_from_str_with_options(piece.text, options),
+            piece: &piece,
             lines_before: piece.line - 1,
             nodes,
             anchors: HashMap::new(),
         };
-        let document = reader.read(&piece).map_err(|invalid| InvalidDocument {
+        let document = reader.read().map_err(|invalid| InvalidDocument {
             // What follows the limit is not read, so an edit of it is one of this document.
             fingerprint: fingerprint((
                 if reader.nodes > MOST_NODES {
@@ -253,6 +254,7 @@ pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
 
 struct DocumentReader<'a> {
     parser: Parser<'a, StrInput<'a>>,
+    piece: &'a Piece<'a>,
     /// Lines of the file above the parser's text.
     lines_before: usize,
     nodes: usize,
@@ -269,10 +271,10 @@ impl<'a> DocumentReader<'a> {
     }
 
     /// The one document of a piece.
-    fn read(&mut self, piece: &Piece<'_>) -> Result<Option<Node>, InvalidDocument> {
+    fn read(&mut self) -> Result<Option<Node>, InvalidDocument> {
         // Also an invalid document costs memory.
-        self.spend(1, piece.line)?;
-        piece.check()?;
+        self.spend(1, self.piece.line)?;
+        self.piece.check()?;
         let mut document: Option<Node> = None;
         while let Some((event, span)) = self.next()? {
             match event {
@@ -296,6 +298,10 @@ impl<'a> DocumentReader<'a> {
         let line = self.lines_before + span.start.line();
         let (value, anchor) = match event {
             Event::Scalar(text, style, anchor, tag) => {
+                if style == ScalarStyle::DoubleQuoted && self.piece.escapes_a_slash(span) {
+                    let message = r"has the escape \/, which kubectl takes only in JSON; write /";
+                    return Err(InvalidDocument::new(line, message));
+                }
                 let value = scalar_value(text.into_owned(), style, tag.as_deref());
                 (
                     value.map_err(|message| InvalidDocument::new(line, message))?,

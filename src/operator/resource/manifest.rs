@@ -7,7 +7,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::contents::{self, Entry, Meaning, ReadOptions, TopicKind};
+use super::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 use super::target::Target;
 use super::topic::Topic;
 
@@ -92,7 +92,7 @@ pub fn read(text: &str, namespace: &str) -> Manifests {
 
 impl Manifests {
     /// The resources of one kind among the entries of a file. Errors that may be of any kind count for Topics.
-    pub(crate) fn of(entries: &[Entry], kind: TopicKind) -> Self {
+    pub(crate) fn of(entries: &[ManifestEntry], kind: TopicKind) -> Self {
         let mut manifests = Self::default();
         for entry in entries {
             let topic = match &entry.meaning {

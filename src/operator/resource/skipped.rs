@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tidemark_core::keys::shortened;
 use tidemark_core::suggestions;
 
-use super::contents::{Entry, Meaning};
+use super::contents::{ManifestEntry, Meaning};
 use super::document::{self, Node, Value};
 use super::strimzi::{STRIMZI_GROUP, STRIMZI_KIND};
 use super::topic::{GROUP, KIND};
@@ -81,17 +81,17 @@ pub(super) fn is_about_topics(kind: &str) -> bool {
 }
 
 /// A file that is not parsed although it has a topic's resource.
-pub fn file(text: &str, reason: &str) -> Entry {
+pub fn file(text: &str, reason: &str) -> ManifestEntry {
     let skipped = Skipped {
         subject: "the file".to_owned(),
         reason: reason.to_owned(),
         mentions: Mentions::in_text(text),
     };
-    Entry::of_file(text, Meaning::Skipped(skipped))
+    ManifestEntry::of_file(text, Meaning::Skipped(skipped))
 }
 
 /// The entry for a document that declares none of our topics, if it may bear on some.
-pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<Entry> {
+pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<ManifestEntry> {
     let text = |path: &[&str]| node.at(path).and_then(Node::as_text);
     let name = text(&["metadata", "name"]).unwrap_or_default();
     let mut subject = shortened(format!("{kind} {name}").trim());
@@ -117,7 +117,7 @@ pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<Entry> {
         }
         _ => return None,
     };
-    Some(Entry::new(
+    Some(ManifestEntry::new(
         node.line,
         fingerprint,
         Meaning::Skipped(Skipped {
@@ -150,7 +150,7 @@ fn deleting_defaults(kafka: &Node) -> Option<String> {
 }
 
 /// The manifests of topics inside another document: indented by mistake, or the text of a ConfigMap.
-pub(super) fn embedded(document: &Node) -> Vec<Entry> {
+pub(super) fn embedded(document: &Node) -> Vec<ManifestEntry> {
     let mut entries = Vec::new();
     let mut unvisited: Vec<&Node> = document.fields().iter().map(|field| &field.node).collect();
     while let Some(node) = unvisited.pop() {
@@ -179,7 +179,7 @@ pub(super) fn embedded(document: &Node) -> Vec<Entry> {
             ),
             mentions,
         };
-        entries.push(Entry::new(
+        entries.push(ManifestEntry::new(
             node.line,
             node.fingerprint(),
             Meaning::Skipped(skipped),

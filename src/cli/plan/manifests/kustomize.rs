@@ -7,7 +7,7 @@ use std::path::{Component, Path, PathBuf};
 
 use tidemark_core::keys::shortened;
 use tidemark_core::telemetry::text::shell_word;
-use tidemark_operator::resource::contents::{Entry, Meaning};
+use tidemark_operator::resource::contents::{ManifestEntry, Meaning};
 use tidemark_operator::resource::kustomization::Kustomization;
 
 use super::{ManifestError, Read, SkippedManifest, shown};
@@ -40,11 +40,11 @@ pub struct Kustomizations {
 
 impl Kustomizations {
     /// Of the files that were read. What cannot be followed is added to `read`.
-    pub fn of(files: &[(PathBuf, Vec<Entry>)], read: &mut Read) -> Self {
-        let mut all: BTreeMap<PathBuf, (&Path, &Entry, &Kustomization)> = BTreeMap::new();
+    pub fn of(files: &[(PathBuf, Vec<ManifestEntry>)], read: &mut Read) -> Self {
+        let mut all: BTreeMap<PathBuf, (&Path, &ManifestEntry, &Kustomization)> = BTreeMap::new();
         for (path, entries) in files {
             if let [
-                entry @ Entry {
+                entry @ ManifestEntry {
                     meaning: Meaning::Kustomization(kustomization),
                     ..
                 },

@@ -1,5 +1,6 @@
 //! Cuts a file into the texts of its documents, where `kubectl` cuts it.
 use serde::de::IgnoredAny;
+use serde_yaml::granit_parser::Span;
 
 use super::InvalidDocument;
 
@@ -74,6 +75,12 @@ fn yaml_documents(text: &str) -> Vec<Piece<'_>> {
 }
 
 impl Piece<'_> {
+    /// Whether the text in double quotes at `span` has the one escape that YAML 1.1 lacks.
+    pub fn escapes_a_slash(&self, span: &Span) -> bool {
+        let written = span.slice(self.text).unwrap_or_default();
+        self.form != PieceForm::Json && written.split(r"\\").any(|part| part.contains(r"\/"))
+    }
+
     /// Finds what a parser of YAML 1.2 would take, and `kubectl` refuses or reads otherwise.
     pub fn check(&self) -> Result<(), InvalidDocument> {
         let invalid = |at: usize, message: String| {

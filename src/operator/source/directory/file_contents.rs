@@ -6,7 +6,7 @@ use std::path::Path;
 use tidemark_core::telemetry::text;
 
 use super::scan;
-use crate::resource::contents::{self, Entry, Meaning, ReadOptions};
+use crate::resource::contents::{self, ManifestEntry, Meaning, ReadOptions};
 use crate::resource::kustomization::{self, Kustomization};
 use crate::resource::skipped::{self, Mentions, Skipped};
 
@@ -14,11 +14,14 @@ use crate::resource::skipped::{self, Mentions, Skipped};
 const DOCUMENTATION: [&str; 5] = ["adoc", "html", "md", "mdx", "rst"];
 
 /// The entries of a manifest with this text.
-pub fn entries(path: &Path, text: &str, options: ReadOptions<'_>) -> Vec<Entry> {
+pub fn entries(path: &Path, text: &str, options: ReadOptions<'_>) -> Vec<ManifestEntry> {
     if is_kustomization(path)
         && let Some(kustomization) = Kustomization::read(text)
     {
-        return vec![Entry::of_file(text, Meaning::Kustomization(kustomization))];
+        return vec![ManifestEntry::of_file(
+            text,
+            Meaning::Kustomization(kustomization),
+        )];
     }
     if let Some(chart) = chart_of_template(path, text) {
         let chart = text::escaped(&chart.to_string_lossy());
@@ -31,12 +34,12 @@ pub fn entries(path: &Path, text: &str, options: ReadOptions<'_>) -> Vec<Entry> 
                 Mentions::none()
             },
         };
-        return vec![Entry::of_file(text, Meaning::Skipped(skipped))];
+        return vec![ManifestEntry::of_file(text, Meaning::Skipped(skipped))];
     }
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let configures_chart = name == "Chart.yaml" || name.starts_with("values");
     if configures_chart && !skipped::has_topic(text) && path.with_file_name("Chart.yaml").is_file() {
-        return vec![Entry::of_file(text, Meaning::Unrelated)];
+        return vec![ManifestEntry::of_file(text, Meaning::Unrelated)];
     }
     contents::read(text, options)
 }
@@ -63,7 +66,7 @@ pub fn chart_of_template<'a>(path: &'a Path, text: &str) -> Option<&'a Path> {
 }
 
 /// The entry for a file that is no manifest by its name, if it looks like one inside: `orders.yaml.bak`.
-pub fn unread(path: &Path) -> Option<Entry> {
+pub fn unread(path: &Path) -> Option<ManifestEntry> {
     if path
         .extension()
         .is_some_and(|extension| DOCUMENTATION.iter().any(|known| extension == *known))
@@ -73,7 +76,7 @@ pub fn unread(path: &Path) -> Option<Entry> {
     }
     let text = scan::read(path).ok()??;
     if is_kustomization(path) {
-        return Some(Entry::of_file(
+        return Some(ManifestEntry::of_file(
             &text,
             Meaning::Kustomization(Kustomization::read(&text)?),
         ));

@@ -9,7 +9,7 @@ use kube::ResourceExt as _;
 
 use super::file_contents;
 use super::scan::{self, Scan};
-use crate::resource::contents::{Entry, Meaning, ReadOptions, TopicKind};
+use crate::resource::contents::{ManifestEntry, Meaning, ReadOptions, TopicKind};
 use crate::resource::manifest::Manifests;
 use crate::resource::skipped::{Mentions, Skipped};
 use crate::resource::target::Target;
@@ -45,7 +45,7 @@ impl Unapplied {
             .map(String::as_str)
     }
 
-    fn add(&mut self, file: &str, entry: &Entry) {
+    fn add(&mut self, file: &str, entry: &ManifestEntry) {
         let Some(Skipped {
             subject,
             reason,
@@ -110,7 +110,7 @@ pub struct Surveyor {
     hasher: RandomState,
     /// The entries of each file at the last reading, with the hash of what they depend on. Times of files would
     /// miss two edits within one tick of their clock.
-    parsed: HashMap<String, (u64, Vec<Entry>)>,
+    parsed: HashMap<String, (u64, Vec<ManifestEntry>)>,
 }
 
 impl Surveyor {
