@@ -240,7 +240,9 @@ fn defaults_of_the_chart() {
     let written = std::fs::read_to_string(peers::source(PATH)).unwrap();
     let mut text = written[..written.find(BEGIN).unwrap() + BEGIN.len()].to_owned();
     let topic = serde_json::to_value(&Topic::crd().spec.versions[0].schema).unwrap();
-    let declared = &topic["openAPIV3Schema"]["properties"]["spec"]["properties"]["config"]["properties"];
+    // Only the engine has settings of partitions; `spec.config` also takes those of a Kafka cluster.
+    let partitions = &topic["openAPIV3Schema"]["properties"]["spec"]["properties"]["partitionConfig"];
+    let declared = &partitions["items"]["properties"]["config"]["properties"];
     for key in TOPIC_KEYS {
         let mut schema = declared[key.name].as_object().unwrap().clone();
         let is_number = schema.contains_key("x-kubernetes-validations");
