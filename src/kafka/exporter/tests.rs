@@ -93,3 +93,25 @@ async fn an_unknown_position_has_its_cause_and_no_lag() {
     assert_eq!(value(&text, "tidemark_reader_lag_records{"), None);
     assert_eq!(value(&text, "tidemark_lowest_safe_retention_seconds{"), None);
 }
+
+#[tokio::test]
+async fn a_reader_of_a_partition_without_offsets_is_unknown_and_not_missing() {
+    let client = FakeClient::new(vec![0; 10], vec![group("billing", 7)]);
+    client
+        .leader_changes
+        .store(100, std::sync::atomic::Ordering::SeqCst);
+    let mut exporter = exporter(client);
+    exporter.poll().await;
+    let text = exporter.metrics.encode(Exposition::Text);
+    assert!(
+        text.contains(r#"partition="0",reader="billing",kind="group",cause="offsets"} 1"#),
+        "{text}"
+    );
+    assert_eq!(value(&text, "tidemark_reader_lag_records{"), None);
+    assert_eq!(value(&text, "tidemark_reader_headroom_seconds{"), None);
+    assert!(
+        exporter.last_problem.contains("orders, partition 0"),
+        "{}",
+        exporter.last_problem
+    );
+}

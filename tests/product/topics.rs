@@ -1,0 +1,103 @@
+//! `tidemark topics` and `tidemark readers` on an engine.
+use serde_json::{Value, json};
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_protocol::client::{Client, ClientRecord};
+
+use crate::support::temp::TempDir;
+use crate::support::tidemark::{Tidemark, tidemark};
+
+const HOUR: i64 = 3_600_000;
+const DAY: i64 = 24 * HOUR;
+
+/// Offsets 0-9 are ten days to one day old and offset 10 is new, a segment each. `billing` is at 7, an abandoned
+/// group at 0, and `mimir`, which commits the last record that it has read, is done.
+async fn days(home: &TempDir) -> Tidemark {
+    let engine = Tidemark::engine(home.path(), &[]);
+    let desired = json!({
+        "owner": {"uid": "1", "namespace": "shop", "name": "days"},
+        "partitions": 1,
+        "config": {"retention.ms": (30 * DAY).to_string(), "segment.ms": HOUR.to_string()},
+        "readers": {"commitLastRead": ["mimir"]},
+    });
+    engine
+        .http("PUT", "/v1/topics/days", Some(&desired.to_string()))
+        .json(200);
+    let mut client = Client::connect(engine.bootstrap(), "test").await.unwrap();
+    let now = SystemClock::new().wall_ms();
+    for age in (0..=10).rev() {
+        client
+            .produce("days", 0, &[ClientRecord::new(now - age * DAY, vec![0; 1_000])])
+            .await
+            .unwrap();
+    }
+    for (group, offset) in [("billing", 7), ("console-consumer-4711", 0), ("mimir", 10)] {
+        client.commit(group, "days", 0, offset).await.unwrap();
+    }
+    engine
+}
+
+fn ask(engine: &Tidemark, line: &str) -> Value {
+    let command = tidemark(line.split(' ')).args(["-o", "json", "--control", engine.control()]);
+    serde_json::from_str(&command.run()).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_lowest_safe_value_is_accepted_and_frees_what_topics_says() {
+    let home = TempDir::new("topics");
+    let engine = days(&home).await;
+    let all = ask(&engine, "topics");
+    assert_eq!(all["topics"][0]["lowestSafeRetentionMs"], 241 * HOUR, "{all:#}");
+    assert_eq!(all["findings"][0]["kind"], "AbandonedGroup", "{all:#}");
+
+    let report = ask(&engine, "topics days --ignore-group console-consumer-*");
+    let topic = &report["topics"][0];
+    assert_eq!(
+        (&topic["slowestReader"]["name"], &topic["readers"]),
+        (&json!("billing"), &json!(2))
+    );
+    assert_eq!(topic["lowestSafeRetentionMs"], 73 * HOUR);
+    let desired = json!({
+        "config": {"retention.ms": (73 * HOUR).to_string(), "segment.ms": HOUR.to_string()},
+        "readers": {"ignored": [{"group": "console-consumer-*"}]},
+    });
+    let verdict = engine
+        .http("POST", "/v1/topics/days/plan", Some(&desired.to_string()))
+        .json(200);
+    assert_eq!(verdict["verdict"], "Applied", "{verdict:#}");
+    assert_eq!(
+        verdict["partitions"][0]["bytesFreed"],
+        topic["estimatedSavingBytes"]
+    );
+
+    let next_step = report["findings"][0]["nextStep"]
+        .as_str()
+        .unwrap()
+        .replace('\'', "");
+    let (_, plan) = next_step.split_once("tidemark ").unwrap();
+    tidemark(plan.split(' ')).run();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn readers_are_filtered_and_those_below_come_first() {
+    let home = TempDir::new("readers");
+    let engine = days(&home).await;
+    let mimir = ask(&engine, "readers --group mi*");
+    assert_eq!(
+        (mimir.as_array().unwrap().len(), &mimir[0]["lag"]),
+        (1, &json!(0)),
+        "{mimir:#}"
+    );
+    let below = |flags: &[&str]| {
+        let command = tidemark(["readers", "--below", "21d", "--control", engine.control()]);
+        let output = command.args(flags.iter().copied()).output();
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    let (code, table) = below(&[]);
+    let first = table.lines().nth(1).unwrap();
+    assert!(
+        code == Some(2) && first.contains("console-consumer-4711") && first.contains("below 21d"),
+        "{table}"
+    );
+    let (code, table) = below(&["--ignore-group", "console-consumer-*"]);
+    assert!(code == Some(0) && !table.contains("console-consumer"), "{table}");
+}
