@@ -30,6 +30,7 @@ mod security;
 mod services;
 mod strimzi_files;
 mod three_brokers;
+mod topics;
 
 use tidemark_testkit as support;
 use tidemark_testkit::certificates;

@@ -16,13 +16,14 @@ mod manners;
 mod plan_against_apply;
 mod plan_at_rest;
 mod plan_changes;
-mod plan_rules;
 mod plan_files;
+mod plan_rules;
 mod readme;
 mod reasons;
 mod runner;
 mod selftest;
 mod snapshot;
 mod status;
+mod topics;
 
 use tidemark_testkit as support;
