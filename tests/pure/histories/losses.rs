@@ -101,10 +101,12 @@ pub fn nobody(world: &World) -> bool {
     !world.clients.iter().any(|client| counts(client, &world.policy))
 }
 
-/// Whether the change takes any data at all, read or not.
+/// Whether the change takes any data at all, read or not, or first limits records that have no age limit.
 pub fn takes_data(world: &World, in_force: &[Rules], asked: &[Proposed]) -> bool {
     (0..asked.len()).any(|index| {
-        asked[index] != Proposed::Rules(in_force[index])
-            && loses(world, index, &in_force[index], &asked[index], i64::MIN)
+        let (old, log) = (&in_force[index], &world.partitions[index]);
+        let is_first_limit = matches!(asked[index], Proposed::Rules(new) if old.is_first_limited_by(&new));
+        (is_first_limit && log.start < log.end)
+            || (asked[index] != Proposed::Rules(*old) && loses(world, index, old, &asked[index], i64::MIN))
     })
 }
