@@ -168,7 +168,7 @@ fn what_is_rendered_is_planned(shell: &Shell, control: &str) {
     )
     .unwrap();
     ends_with(&by("true"), 1, "prints no topic").unwrap();
-    let patch = "patches: [{target: {kind: Topic}, patch: '[{op: replace, path: /spec/config/retention.ms, value: 1h}]'}]";
+    let patch = "patches: [{target: {kind: Topic}, patch: '- {op: replace, path: /spec/config/retention.ms, value: 1h}'}]";
     std::fs::write(
         shell.join("prod/kustomization.yaml"),
         format!("resources: [../topics]\n{patch}\n"),

@@ -9,12 +9,12 @@ pub(super) mod declared;
 pub mod file_contents;
 pub(super) mod presence;
 mod queue;
+mod reading;
 mod reports;
 pub mod scan;
 mod scheduled;
 pub(super) mod settings;
 pub mod status_files;
-mod survey;
 mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,12 +35,12 @@ use tokio_util::sync::CancellationToken;
 use self::declared::{DeclaredTopics, uid};
 use self::presence::{Absence, Grace, OldestPresent, Presence, effective};
 use self::queue::ReconcileQueue;
+use self::reading::{DirectoryReader, DirectoryReading, Unapplied};
 use self::reports::FileReports;
 use self::scan::{DirectoryId, Key, Scan};
 use self::scheduled::ScheduledTopic;
 pub use self::settings::DirectorySettings;
 use self::status_files::{MANIFEST_ANNOTATION, StatusFiles};
-use self::survey::{Survey, Surveyor, Unapplied};
 use super::{RESTARTS_WITHIN, SourceReport};
 use crate::backend::storage::{Storage, StorageError};
 use crate::backoff::{Backoff, spread};
@@ -73,7 +73,7 @@ pub struct DirectorySource<S> {
     /// The Topics by the names of their topics, as of the last reading.
     by_topic_name: BTreeMap<String, Vec<Key>>,
     in_conflict: BTreeSet<Key>,
-    surveyor: Arc<Mutex<Surveyor>>,
+    reader: Arc<Mutex<DirectoryReader>>,
     file_reports: FileReports,
     /// When the metrics count the Topics again, if any has been reconciled since they did.
     count_at: Option<Instant>,
@@ -105,7 +105,7 @@ impl<S: Storage> DirectorySource<S> {
         clock: Arc<dyn Clock>,
         report: Reporter,
     ) -> Self {
-        let surveyor = Surveyor::new(
+        let reader = DirectoryReader::new(
             settings.manifests.clone(),
             settings.namespace.clone(),
             settings.target(),
@@ -120,7 +120,7 @@ impl<S: Storage> DirectorySource<S> {
             queue: ReconcileQueue::default(),
             by_topic_name: BTreeMap::new(),
             in_conflict: BTreeSet::new(),
-            surveyor: Arc::new(Mutex::new(surveyor)),
+            reader: Arc::new(Mutex::new(reader)),
             file_reports: FileReports::default(),
             count_at: None,
             named: BTreeSet::new(),
@@ -150,7 +150,7 @@ impl<S: Storage> DirectorySource<S> {
         };
         let mut events: Option<BoxStream<'static, Result<EngineEvent, StorageError>>> = None;
         let mut listen_at = Instant::now();
-        let mut scanning = Some(watch::read(&self.surveyor));
+        let mut scanning = Some(watch::read(&self.reader));
         let mut scan_at = Instant::now() + scan_every;
         let mut settled_by = None;
         loop {
@@ -193,7 +193,7 @@ impl<S: Storage> DirectorySource<S> {
                 },
                 () = tokio::time::sleep_until(until) => {
                     if scanning.is_none() && Instant::now() >= scan_at {
-                        scanning = Some(watch::read(&self.surveyor));
+                        scanning = Some(watch::read(&self.reader));
                         settled_by = None;
                         scan_at = Instant::now() + scan_every;
                     }
@@ -251,17 +251,20 @@ impl<S: Storage> DirectorySource<S> {
     }
 
     /// The declarations of Topics that this run has not taken up.
-    fn first_seen<'a>(&self, scan: &'a io::Result<Survey>) -> Vec<(&'a Key, &'a contest::Declarations)> {
-        let declared = scan.iter().flat_map(|survey| &survey.scan.declared);
+    fn first_seen<'a>(
+        &self,
+        scan: &'a io::Result<DirectoryReading>,
+    ) -> Vec<(&'a Key, &'a contest::Declarations)> {
+        let declared = scan.iter().flat_map(|reading| &reading.scan.declared);
         declared
             .filter(|(key, _)| !self.topics.contains_key(*key))
             .collect()
     }
 
     /// Takes up what has changed in the directory.
-    fn take_scan(&mut self, survey: io::Result<Survey>, uncreated: &BTreeSet<Key>) {
-        let Survey { mut scan, unapplied } = match survey {
-            Ok(survey) => survey,
+    fn take_scan(&mut self, reading: io::Result<DirectoryReading>, uncreated: &BTreeSet<Key>) {
+        let DirectoryReading { mut scan, unapplied } = match reading {
+            Ok(reading) => reading,
             Err(error) => {
                 if self.listed.replace(false) != Some(false) {
                     tracing::warn!(directory = %self.settings.manifests.display(), %error, "cannot read directory; nothing is changed");

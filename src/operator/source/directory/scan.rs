@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::OFlags;
 use tidemark_core::telemetry::text;
 
-use super::survey::Surveyor;
+use super::reading::DirectoryReader;
 use crate::resource::contents;
 pub use crate::resource::manifest::Key;
 use crate::resource::manifest::{self, Manifests, ValidationError};
@@ -50,8 +50,8 @@ pub struct Declaration {
 /// # Errors
 /// When the directory cannot be listed.
 pub fn scan(directory: &Path, namespace: &str) -> io::Result<Scan> {
-    let mut surveyor = Surveyor::new(directory.to_owned(), namespace.to_owned(), Target::Engine);
-    Ok(surveyor.survey()?.scan)
+    let mut reader = DirectoryReader::new(directory.to_owned(), namespace.to_owned(), Target::Engine);
+    Ok(reader.read()?.scan)
 }
 
 /// The directory itself, or the one that the only file is in: an editor puts another file in its place.

@@ -7,8 +7,8 @@ use notify::{RecursiveMode, Watcher as _};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
+use super::reading::{DirectoryReader, DirectoryReading};
 use super::scan;
-use super::survey::{Survey, Surveyor};
 
 /// Sends on `changed` for as long as the watcher is kept; `None` where the directory cannot be watched.
 pub fn changes(manifests: &Path, changed: mpsc::Sender<()>) -> Option<notify::RecommendedWatcher> {
@@ -36,22 +36,22 @@ pub fn changes(manifests: &Path, changed: mpsc::Sender<()>) -> Option<notify::Re
 }
 
 /// A reading of the directory that is under way.
-pub type Scanning = oneshot::Receiver<io::Result<Survey>>;
+pub type Scanning = oneshot::Receiver<io::Result<DirectoryReading>>;
 
 /// Reads the directory on a thread of its own: a file system that hangs stops neither the reconciliations nor
 /// the end of the process.
-pub fn read(surveyor: &Arc<Mutex<Surveyor>>) -> Scanning {
+pub fn read(reader: &Arc<Mutex<DirectoryReader>>) -> Scanning {
     let (done, scanning) = oneshot::channel();
-    let surveyor = Arc::clone(surveyor);
-    let survey = move || _ = done.send(surveyor.lock().survey());
+    let reader = Arc::clone(reader);
+    let reading = move || _ = done.send(reader.lock().read());
     // Without a thread the sender goes, which reads as a directory that cannot be read.
     let _failed = std::thread::Builder::new()
         .name("manifests".to_owned())
-        .spawn(survey);
+        .spawn(reading);
     scanning
 }
 
-pub async fn finished(scanning: &mut Option<Scanning>) -> io::Result<Survey> {
+pub async fn finished(scanning: &mut Option<Scanning>) -> io::Result<DirectoryReading> {
     match scanning {
         Some(scanning) => scanning
             .await

@@ -17,7 +17,7 @@ use crate::resource::topic::Topic;
 
 /// One reading: what the directory declares, and what else is in it.
 #[derive(Debug, Default)]
-pub struct Survey {
+pub struct DirectoryReading {
     pub scan: Scan,
     pub unapplied: Unapplied,
 }
@@ -103,7 +103,7 @@ fn skipped(meaning: &Meaning) -> Option<Skipped> {
 
 /// Reads one directory again and again.
 #[derive(Debug)]
-pub struct Surveyor {
+pub struct DirectoryReader {
     directory: PathBuf,
     namespace: String,
     target: Target,
@@ -113,7 +113,7 @@ pub struct Surveyor {
     parsed: HashMap<String, (u64, Vec<ManifestEntry>)>,
 }
 
-impl Surveyor {
+impl DirectoryReader {
     pub fn new(directory: PathBuf, namespace: String, target: Target) -> Self {
         Self {
             directory,
@@ -126,14 +126,14 @@ impl Surveyor {
 
     /// # Errors
     /// When the directory cannot be listed.
-    pub fn survey(&mut self) -> io::Result<Survey> {
+    pub fn read(&mut self) -> io::Result<DirectoryReading> {
         std::fs::metadata(&self.directory)?;
         let metadata = std::fs::metadata(scan::folder(&self.directory))?;
         let listing = scan::list(&self.directory)?;
-        let mut survey = Survey::default();
-        survey.scan.place = (metadata.dev(), metadata.ino());
+        let mut reading = DirectoryReading::default();
+        reading.scan.place = (metadata.dev(), metadata.ino());
         for (folder, error) in &listing.unreadable {
-            survey.scan.cannot_read(folder, error.clone());
+            reading.scan.cannot_read(folder, error.clone());
         }
         let options = ReadOptions {
             namespace: &self.namespace,
@@ -145,7 +145,7 @@ impl Surveyor {
                 Ok(Some(text)) => text,
                 Ok(None) => continue,
                 Err(error) => {
-                    survey.scan.cannot_read(name, format!("cannot be read: {error}"));
+                    reading.scan.cannot_read(name, format!("cannot be read: {error}"));
                     continue;
                 }
             };
@@ -157,15 +157,17 @@ impl Surveyor {
                 || file_contents::entries(path, &text, options),
                 |(_, entries)| entries,
             );
-            survey.scan.take(name, Manifests::of(&entries, TopicKind::Topic));
-            entries.iter().for_each(|entry| survey.unapplied.add(name, entry));
+            reading.scan.take(name, Manifests::of(&entries, TopicKind::Topic));
+            entries
+                .iter()
+                .for_each(|entry| reading.unapplied.add(name, entry));
             self.parsed.insert(name.clone(), (hash, entries));
         }
         for (name, path) in listing.others() {
             if let Some(entry) = file_contents::unread(path) {
-                survey.unapplied.add(name, &entry);
+                reading.unapplied.add(name, &entry);
             }
         }
-        Ok(survey)
+        Ok(reading)
     }
 }
