@@ -69,6 +69,14 @@ fn every_planner_of_a_cluster_and_its_apply_agree() {
     plan_table::change(home.path());
     let _running = run.spawn(home.path());
     plan_table::assert_applied(home.path(), StorageKind::Kafka);
+
+    let import = tidemark(["import", "clamped", "--out", "imported", "--kafka", bootstrap]);
+    let notes = String::from_utf8(import.directory(home.path()).output().stderr).unwrap();
+    let manifest = std::fs::read_to_string(home.join("imported/clamped.yaml")).unwrap();
+    assert!(
+        notes.contains("that of a clamp") && !manifest.contains("retention.ms"),
+        "{notes}{manifest}"
+    );
 }
 
 async fn stored_plans(

@@ -5,6 +5,7 @@ use std::path::Path;
 use serde_json::json;
 
 use crate::plan_rules::assert_ends;
+use crate::support::plan_table;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, tidemark};
 
@@ -105,6 +106,36 @@ spec:
     assert_ends(typed("plan -f a"), 0, &["4 unchanged"]);
     assert_ends(typed("import --out a"), 0, &["wrote 0 Topics"]);
     assert_eq!(contents(&home.join("a")), files);
+}
+
+#[test]
+fn a_clamp_does_not_become_a_declared_limit() {
+    let home = TempDir::new("import-clamp");
+    let engine = Tidemark::engine(home.path(), &[]);
+    let declare = |retention_ms: i64| {
+        let config = json!({"retention.ms": retention_ms.to_string(), "segment.ms": "3600000"});
+        let desired = json!({"config": config, "readers": {"onLoss": "Clamp"}}).to_string();
+        engine.http("PUT", "/v1/topics/orders", Some(&desired)).json(200)
+    };
+    declare(30 * 86_400_000);
+    plan_table::fill(
+        &tokio::runtime::Runtime::new().unwrap(),
+        engine.bootstrap(),
+        "orders",
+        "billing",
+    );
+    assert_eq!(declare(86_400_000)["verdict"], "Clamped");
+    let import = tidemark(["import", "--out", "out", "--control", engine.control()]);
+    let expected = [
+        "a change is pending",
+        "next: tidemark plan -f out --control 127.0.0.1",
+    ];
+    assert_ends(import.directory(home.path()), 0, &expected);
+    let manifest = &contents(&home.join("out"))["orders.yaml"];
+    assert!(
+        manifest.contains("retention.ms: 1d\n") && !manifest.contains("partitionConfig"),
+        "{manifest}"
+    );
 }
 
 #[test]

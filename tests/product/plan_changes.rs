@@ -125,7 +125,10 @@ fn a_pull_request_is_planned_against_its_base() {
         String::from_utf8_lossy(&mixed.stderr),
     );
     assert_eq!(mixed.status.code(), Some(1), "{printed}{errors}");
-    assert_snapshot!("invalid_and_missing", format!("{printed}--- stderr\n{errors}"));
+    assert_snapshot!(
+        "invalid_and_missing",
+        redacted(&format!("{printed}--- stderr\n{errors}"))
+    );
 
     let mut piped = Command::new(env!("CARGO_BIN_EXE_tidemark"))
         .args(["plan", "-f", "-", "--control", &control])

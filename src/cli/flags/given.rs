@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
+use tidemark_core::telemetry::text;
 
 use crate::output;
 
@@ -72,6 +73,59 @@ impl FromArgMatches for GivenFlags {
 }
 
 impl Args for GivenFlags {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
+/// The typed flags that `tidemark plan` needs to ask the same backend about the same readers, as shell words.
+/// Flatten it before those flags, as [`GivenFlags`].
+#[derive(Debug)]
+pub struct PlanWords(pub String);
+
+impl FromArgMatches for PlanWords {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let ids = [
+            "kafka",
+            "command_config",
+            "control",
+            "control_token_file",
+            "control_ca",
+            "ignore_group",
+            "commit_last_read",
+        ];
+        let given = GivenFlags::from_arg_matches(matches)?;
+        let mut words = Vec::new();
+        for id in ids.into_iter().filter(|id| given.has(id)) {
+            for value in matches
+                .get_raw(id)
+                .into_iter()
+                .flatten()
+                .map(|value| value.to_string_lossy())
+            {
+                // A URL can hold a password.
+                let value = if id == "control" && value.contains('@') {
+                    "URL"
+                } else {
+                    &value
+                };
+                words.push(format!("--{} {}", id.replace('_', "-"), text::shell_word(value)));
+            }
+        }
+        Ok(Self(words.join(" ")))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl Args for PlanWords {
     fn augment_args(command: Command) -> Command {
         command
     }

@@ -6,6 +6,7 @@ use tidemark_core::contract::{DeletionPolicy, OnLoss, ReadersPolicy, WhenNone};
 use tidemark_core::keys::{self, ConfigType};
 use tidemark_core::settings::Overrides;
 use tidemark_core::units;
+use tidemark_kafka::apply::clamp_mark::is_clamp;
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::resource::topic::{
     ClusterRef, ConfigValue, IgnoredGroup, PartitionOverrides, ReaderDeclaration, Readers, Topic, TopicSpec,
@@ -144,6 +145,13 @@ fn config(
     for (key, value) in overrides {
         if target == Target::Kafka && THROTTLES.contains(&key.as_str()) {
             left_out.push(format!("{key} is left out: it belongs to a reassignment"));
+            continue;
+        }
+        // Declared, a clamp would no longer be raised as its reader falls behind.
+        if target == Target::Kafka && key == "retention.ms" && value.parse().is_ok_and(is_clamp) {
+            left_out.push(format!(
+                "{key} is left out: its value is that of a clamp; declare the limit that you want"
+            ));
             continue;
         }
         let written = written(key, value);

@@ -11,6 +11,7 @@ use tidemark_operator::resource::topic::ClusterRef;
 use crate::ExitStatus;
 use crate::complete::topic_names;
 use crate::flags::backend::{Backend, BackendFlags};
+use crate::flags::given::PlanWords;
 use crate::flags::shared::runtime;
 use crate::output::{self, show};
 
@@ -33,6 +34,8 @@ It only reads the cluster. Topics that the directory declares already are left o
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ImportCommand {
+    #[command(flatten)]
+    typed: PlanWords,
     /// The topics; all except internal topics when left out
     #[arg(value_name = "TOPIC", add = topic_names())]
     topics: Vec<String>,
@@ -101,15 +104,9 @@ impl ImportCommand {
         if written == 0 {
             return summary;
         }
-        let Backend::Kafka(kafka) = backend else {
-            return summary + &format!("next: tidemark plan -f {out}\n");
-        };
-        _ = writeln!(
-            summary,
-            "next: tidemark plan --kafka {} -f {out}",
-            text::shell_word(kafka.bootstrap)
-        );
-        if self.cluster_ref.is_none() {
+        let next = format!("next: tidemark plan -f {out} {}", self.typed.0);
+        _ = writeln!(summary, "{}", next.trim_end());
+        if matches!(backend, Backend::Kafka(_)) && self.cluster_ref.is_none() {
             summary.push_str(
                 "These are for `tidemark run --kafka`; for Kubernetes, import with --cluster-ref NAME.\n",
             );

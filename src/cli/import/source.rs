@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, bail, ensure};
-use tidemark_core::contract::{DesiredTopic, ObservedTopic, TopicList};
+use tidemark_core::contract::{DesiredTopic, ObservedTopic, Outcome, TopicList};
 use tidemark_core::names;
 use tidemark_core::telemetry::text;
 use tidemark_kafka::apply::change::overrides;
@@ -78,17 +78,24 @@ fn of_observed(found: ObservedTopic) -> anyhow::Result<ExistingTopic> {
         found.replicas.is_none(),
         "--control names a process that manages a Kafka cluster; import from the cluster with --kafka"
     );
-    if found.pending.is_some() {
-        output::note(&format!(
-            "{}: a change is pending; the manifest has the settings in force",
-            found.name
-        ));
-    }
-    let state = DesiredTopic {
+    let mut state = DesiredTopic {
         partitions: Some(found.partition_count()),
         owner: found.owner.clone().or_else(|| found.retained_for.clone()),
         ..preview::in_force(&found)
     };
+    if let Some(pending) = found.pending {
+        // Declared, the limits of a clamp would no longer be raised as its reader falls behind.
+        let settings = if pending.verdict.verdict == Outcome::Clamped {
+            (state.config, state.partition_config) = (pending.config, pending.partition_config);
+            "that it asks for"
+        } else {
+            "in force"
+        };
+        output::note(&format!(
+            "{}: a change is pending; the manifest has the settings {settings}",
+            found.name
+        ));
+    }
     Ok(ExistingTopic {
         name: found.name,
         state,

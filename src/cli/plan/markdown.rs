@@ -40,7 +40,9 @@ pub fn document(report: &Report) -> String {
     for one in &listed {
         let mark = match one {
             _ if one.is_refused() => "❌",
-            _ if !one.verdict.readers_at_risk.is_empty() => "⚠️",
+            _ if !one.verdict.readers_at_risk.is_empty() || render::has_unchecked_setting(&one.verdict) => {
+                "⚠️"
+            }
             _ => "✅",
         };
         let cells = [one.resource.as_str(), &one.changes(), one.verdict.reason.as_str()].map(cell);

@@ -2,7 +2,9 @@
 use std::fmt::Write;
 
 use tidemark_core::contract::{Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict};
+use tidemark_core::keys::effects::effect;
 use tidemark_core::reason::Reason;
+use tidemark_core::spec_rules::is_policy_field;
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 
@@ -28,6 +30,13 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
                 "{topic}: {} ({})",
                 painted(PARTLY, "applies and deletes unread records"),
                 verdict.reason
+            )
+        }
+        Outcome::Applied if has_unchecked_setting(verdict) => {
+            writeln!(
+                text,
+                "{topic}: {}",
+                painted(PARTLY, "applies, but a setting was not checked")
             )
         }
         Outcome::Unchanged if !verdict.not_checked.is_empty() => {
@@ -83,6 +92,12 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
         let _ = writeln!(text, "\n{}", fitted(&sentence));
     }
     text
+}
+
+/// Whether a setting changes of which it is unknown what it deletes.
+pub(super) fn has_unchecked_setting(verdict: &Verdict) -> bool {
+    let is_unknown = |key: &str| key != "partitions" && !is_policy_field(key) && effect(key).is_none();
+    !verdict.not_checked.is_empty() && verdict.changes.iter().any(|change| is_unknown(&change.key))
 }
 
 fn headline(outcome: Outcome) -> String {
@@ -205,6 +220,15 @@ group billing would lose 350 records
 Lowest safe value now: retention.ms 193h
 ";
         assert_eq!(plain(&refused), expected);
+    }
+
+    #[test]
+    fn a_change_of_an_unknown_setting_is_not_called_safe() {
+        let mut applied = examples::three().remove(1).verdict;
+        applied.add_not_checked("readers without commits");
+        assert!(plain(&applied).starts_with("orders: applies safely\n"));
+        applied.changes[0].key = "vendor.expiry.ms".to_owned();
+        assert!(plain(&applied).starts_with("orders: applies, but a setting was not checked\n"));
     }
 
     #[test]
