@@ -2,8 +2,7 @@
 use std::cmp::Reverse;
 
 use anyhow::anyhow;
-use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, FromArgMatches, ValueEnum};
+use clap::{Args, ValueEnum};
 use tidemark_core::survey::{Survey, TopicSurvey};
 use tidemark_core::telemetry::text;
 use tidemark_kafka::survey::SurveyDepth;
@@ -12,6 +11,7 @@ use self::report::TopicsReport;
 use crate::ExitStatus;
 use crate::complete::topic_names;
 use crate::flags::backend::BackendFlags;
+use crate::flags::given::PlanWords;
 use crate::flags::readers::IgnoredGroups;
 use crate::flags::shared::runtime;
 use crate::output::{note, show};
@@ -123,59 +123,5 @@ impl TopicsSort {
             Self::Name => {}
         }
         topics
-    }
-}
-
-/// The typed flags that `tidemark plan` needs to ask the same backend about the same readers, as shell words.
-#[derive(Debug)]
-struct PlanWords(String);
-
-impl FromArgMatches for PlanWords {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let ids = [
-            "kafka",
-            "command_config",
-            "control",
-            "control_token_file",
-            "control_ca",
-            "ignore_group",
-            "commit_last_read",
-        ];
-        let mut words = Vec::new();
-        for id in ids
-            .into_iter()
-            .filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine))
-        {
-            for value in matches
-                .get_raw(id)
-                .into_iter()
-                .flatten()
-                .map(|value| value.to_string_lossy())
-            {
-                // A URL can hold a password.
-                let value = if id == "control" && value.contains('@') {
-                    "URL"
-                } else {
-                    &value
-                };
-                words.push(format!("--{} {}", id.replace('_', "-"), text::shell_word(value)));
-            }
-        }
-        Ok(Self(words.join(" ")))
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
-
-impl Args for PlanWords {
-    fn augment_args(command: clap::Command) -> clap::Command {
-        command
-    }
-
-    fn augment_args_for_update(command: clap::Command) -> clap::Command {
-        command
     }
 }
