@@ -259,7 +259,9 @@ impl ConsoleCommand {
     /// When it cannot listen, the directory cannot be read, or a Kafka cluster does not answer at the start.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         if let Some(topics) = &self.topics {
-            scan::list(topics).with_context(|| format!("--topics: read {}", topics.display()))?;
+            std::fs::metadata(topics)
+                .and_then(|_| scan::list(topics))
+                .with_context(|| format!("--topics: read {}", topics.display()))?;
         }
         runtime()?.block_on(async {
             let backend = self.backend.backend();

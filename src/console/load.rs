@@ -113,7 +113,7 @@ impl PageLoader<'_> {
             .as_ref()
             .and_then(|pending| pending.verdict.readers_at_risk.first());
         let number = match self.address.get("partition") {
-            "" => Some(blocking.map_or(self.closest_partition(name).await?, |reader| reader.partition)),
+            "" => Some(blocking.map_or(0, |reader| reader.partition)),
             asked => asked.parse().ok(),
         };
         let partition = topic.partitions.iter().find(|one| Some(one.partition) == number);
@@ -132,19 +132,6 @@ impl PageLoader<'_> {
         let events = self.storage.events(&query).await?.events;
         let events = self.storage.records_events().then_some(&events[..]);
         Ok(pages::topic::page(&view, events, self.folder, sandbox.as_ref()))
-    }
-
-    /// On a Kafka cluster, the partition on which a reader is closest to a loss; else the first.
-    async fn closest_partition(&self, name: &str) -> Result<i32, StorageError> {
-        let cluster = self.storage.survey().await?;
-        let readers = cluster
-            .iter()
-            .filter_map(|cluster| cluster.survey.topic(name))
-            .flat_map(|topic| topic.counted());
-        let positions = readers.flat_map(|reader| &reader.positions);
-        Ok(positions
-            .min_by_key(|on| (on.urgency(), on.partition))
-            .map_or(0, |on| on.partition))
     }
 
     async fn view(
@@ -176,6 +163,10 @@ impl PageLoader<'_> {
         };
         let mut view = TopicView {
             address: address.clone(),
+            has_manifest: topic.owner.is_some()
+                || self.folder.is_some_and(|folder| {
+                    folder.topics.contains_key(&topic.name) || folder.invalid.contains(&topic.name)
+                }),
             readers: storage.readers(&topic.name, number).await?,
             topic,
             partition,

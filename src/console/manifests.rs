@@ -1,5 +1,5 @@
 //! A directory of manifests as the console shows it: what it declares, and which files are invalid.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,6 +29,8 @@ pub struct ManifestFolder {
 pub struct FolderReading {
     /// By the name of its topic, each valid Topic with its file.
     pub topics: BTreeMap<String, (String, Topic)>,
+    /// The names of the Topics that are invalid.
+    pub invalid: BTreeSet<String>,
     /// File and validation error, by file.
     pub errors: Vec<(String, String)>,
 }
@@ -51,11 +53,11 @@ impl ManifestFolder {
         let read = tokio::task::spawn_blocking(move || read(&path)).await;
         let read = read.map_err(std::io::Error::other).and_then(|read| read);
         let reading = Arc::new(read.unwrap_or_else(|error| FolderReading {
-            topics: BTreeMap::new(),
             errors: vec![(
                 self.path.display().to_string(),
                 format!("cannot be read: {error}"),
             )],
+            ..FolderReading::default()
         }));
         let until = Instant::now() + MIN_REREAD_INTERVAL.max(began.elapsed() * REREAD_FACTOR);
         *last = Some((until, Arc::clone(&reading)));
@@ -66,12 +68,17 @@ impl ManifestFolder {
 fn read(path: &Path) -> std::io::Result<FolderReading> {
     let scan = scan::scan(path, NAMESPACE)?;
     let mut reading = FolderReading::default();
-    for (file, declaration) in scan.declared.into_values().flatten() {
-        if let Some(topic) = declaration.topic {
+    for ((_, name), files) in scan.declared {
+        let mut valid = files
+            .into_iter()
+            .filter_map(|(file, declaration)| Some((file, declaration.topic?)));
+        if let Some((file, topic)) = valid.next() {
             reading
                 .topics
                 .entry(topic.topic_name().to_owned())
                 .or_insert((file, topic));
+        } else {
+            reading.invalid.insert(name);
         }
     }
     for (file, errors) in scan.errors {

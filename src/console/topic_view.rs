@@ -17,6 +17,8 @@ use super::timeline::{Axis, MOST_MARKS};
 pub struct TopicView {
     pub address: PageAddress,
     pub topic: ObservedTopic,
+    /// Whether a Topic or a file declares it, valid or not.
+    pub has_manifest: bool,
     /// The partition that is drawn.
     pub partition: ObservedPartition,
     /// Whether the storage knows its segments.

@@ -73,7 +73,7 @@ fn a_topic_of_a_cluster_is_shown_with_bounds() {
         &[
             bounds,
             "billing (2)",
-            "would start at 8 at most",
+            "would start at 6 at most",
             "may be deleted",
         ],
     );
@@ -127,7 +127,7 @@ fn the_operator_shows_it_beside_its_engine(kafka: &Kafka) {
     shows("/topics/orders", "billing (250)");
     let of_cluster = "/topics/orders?cluster=default%2Fprod";
     shows("/?cluster=default/prod", of_cluster);
-    shows(of_cluster, "would start at 8 at most");
+    shows(of_cluster, "would start at 6 at most");
     kube.shell("kubectl delete kafkacluster prod --wait=false");
     shows(of_cluster, "is not connected");
 }

@@ -177,15 +177,15 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
     let rows: [(&str, &[&str]); 6] = [
         (
             "#topics tr",
-            &["clicks", "not declared", "90d", "analytics", "37h", "≈ 4."],
+            &["clicks", "invalid manifest", "90d", "analytics", "37h", "≈ 4."],
         ),
         (
             "#topics tr:first-child",
             &["payments", "billing", "lag 11", "≥ 5d 11h"],
         ),
         ("#topics tr", &["orders", "archive", "lag unknown"]),
-        ("#topics tr", &["audit-log", "none known"]),
-        ("#invalid tr", &["clicks.yaml", "retention.ms"]),
+        ("#topics tr", &["audit-log", "not declared", "none known"]),
+        ("#invalid li", &["clicks.yaml", "retention.ms"]),
         ("#findings li", &["clicks", "retention.ms=37h"]),
     ];
     has_rows(&mut browser, "topics", &rows);
@@ -198,6 +198,8 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
 
     browser.on("click", "#topics a:text('37h')");
     browser.sees("applies safely");
+    browser.on("find", "#partitions tr.chosen:has(a:text-is('4'))");
+    browser.on("click", "#partitions a:text-is('0')");
     has_rows(
         &mut browser,
         "safe",
@@ -217,7 +219,7 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
     has_rows(
         &mut browser,
         "readers",
-        &[("tr", &["archive", "partition 0: no committed offset"])],
+        &[("tr", &["archive", "partition 0: required group"])],
     );
     browser.on("click", "a:text('billing')");
     has_rows(
@@ -246,6 +248,13 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
         "/topics/wide?partitions=1",
         200,
         &["Page 2 of 2", "Partition 119"],
+    );
+    let command = "--topic payments --set retention.ms=9d";
+    assert_shows(
+        &address,
+        "/topics/payments/what-if?retention.ms=9d",
+        200,
+        &[command, "not declared"],
     );
     assert_shows(&address, "/groups/nobody", 404, &["No reader nobody is known"]);
     assert_shows(&address, "/events", 200, &["records nothing"]);

@@ -79,7 +79,11 @@ impl Broker {
     }
 
     fn declare(&self, kube: &KubeApi, readers: Value) {
-        let spec = json!({"bootstrapServers": [self.kafka.bootstrap()], "mode": "Manage", "poll": "1s", "readers": readers});
+        self.declare_in(kube, "Manage", readers);
+    }
+
+    fn declare_in(&self, kube: &KubeApi, mode: &str, readers: Value) {
+        let spec = json!({"bootstrapServers": [self.kafka.bootstrap()], "mode": mode, "poll": "1s", "readers": readers});
         let cluster = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "KafkaCluster",
             "metadata": {"name": "prod", "namespace": NAMESPACE}, "spec": spec});
         kube.apply(&cluster.to_string());
@@ -183,7 +187,33 @@ fn one_leads_all_answer_and_a_change_outlives_its_leader() {
     broker.commit("billing", 10);
     ready(kube, "orders", "True/Applied");
     assert_eq!(broker.retention().as_deref(), Some(DAY));
+    one_edit_manages_and_adds_a_reader(kube, &broker);
     standby.stop();
+}
+
+/// The lowering that waits in mode Observe is checked against the reader that comes with mode Manage.
+fn one_edit_manages_and_adds_a_reader(kube: &KubeApi, broker: &Broker) {
+    let ignored = json!([{"group": "console-consumer-*"}]);
+    broker.declare_in(kube, "Observe", json!({"ignored": ignored}));
+    let generations = [
+        "get",
+        "kafkacluster/prod",
+        "-o=jsonpath={.metadata.generation} {.status.observedGeneration}",
+    ];
+    until("the edit to be observed", TIMEOUT, || {
+        let shown = kubectl(kube, generations).run();
+        shown
+            .split_once(' ')
+            .is_some_and(|(edited, observed)| edited == observed)
+    });
+    apply(kube, "orders", &orders("12h"));
+    ready(kube, "orders", "False/ObserveOnly");
+    broker.declare(
+        kube,
+        json!({"ignored": ignored, "declared": [{"name": "registry", "behindAtMost": -1}]}),
+    );
+    ready(kube, "orders", "False/SlowReader");
+    assert_eq!(broker.retention().as_deref(), Some(DAY));
 }
 
 fn a_topic_without_a_cluster_gets_cause_and_cure(scene: &Scene) {

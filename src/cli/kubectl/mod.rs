@@ -13,6 +13,7 @@ use super::plan::PlanView;
 use super::readers::ReadersView;
 use super::status::StatusView;
 use super::{ExitStatus, VERSION, output};
+use crate::flags::backend::announce;
 use crate::flags::shared;
 use crate::flags::shared::runtime;
 
@@ -110,16 +111,28 @@ impl Plugin {
         match self.command {
             PluginCommand::Explain(command) => command.run(),
             PluginCommand::Status(view) => {
-                runtime()?.block_on(kafka_topics::show_status(&view, &cluster))?;
+                runtime()?.block_on(async {
+                    let server = cluster.config().await?.cluster_url;
+                    announce(&format!(
+                        "asking the API server at {}",
+                        server.host().unwrap_or_default()
+                    ));
+                    kafka_topics::show_status(&view, &cluster).await
+                })?;
                 Ok(ExitStatus::Done)
             }
             PluginCommand::Readers(view) => runtime()?.block_on(async {
-                let installation = cluster.installation().await?;
+                let installation = cluster.installation().await?.announced();
                 view.show_sources(async || readers::poll(&installation, &view.topics).await)
                     .await
             }),
-            PluginCommand::Events(view) => runtime()?
-                .block_on(async { events(&view, &cluster.installation().await?.storages().await?).await }),
+            PluginCommand::Events(view) => runtime()?.block_on(async {
+                events(
+                    &view,
+                    &cluster.installation().await?.announced().storages().await?,
+                )
+                .await
+            }),
             PluginCommand::Console(console) => runtime()?.block_on(async {
                 console
                     .serve(cluster.installation().await?.storages().await?)

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt as _;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::storage::StorageError;
 use tidemark_operator::read_api::clusters::{IndexedCluster, StorageIndex};
 
+use crate::flags::backend::announce;
 use crate::output;
 
 /// The longest that an answer about a Kafka cluster may take: the first one surveys it.
@@ -33,6 +35,17 @@ pub(super) struct SelectedStorages {
 }
 
 impl Installation {
+    /// Names the pod on standard error.
+    #[must_use]
+    pub fn announced(self) -> Self {
+        let namespace = self.pod.namespace().unwrap_or_default();
+        announce(&format!(
+            "asking the operator in pod {namespace}/{}",
+            self.pod.name_any()
+        ));
+        self
+    }
+
     /// What the pod has; `None` from an operator of a release without that route.
     pub async fn index(&self) -> Result<Option<StorageIndex>, StorageError> {
         match self.api.get("/v1/storages").await {

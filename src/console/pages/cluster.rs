@@ -17,6 +17,7 @@ use crate::manifests::FolderReading;
 const ORDERS: [&str; 5] = ["headroom", "lag", "size", "saving", "name"];
 /// The findings that are listed.
 const MAX_FINDINGS: usize = 5;
+const DAY_MS: i64 = 86_400_000;
 
 /// One page of the list.
 pub fn page(cluster: &ClusterSurvey, folder: Option<&FolderReading>, address: &PageAddress) -> Page {
@@ -140,11 +141,12 @@ fn row(
 ) -> Markup {
     let declared = cluster.declared.get(&topic.name);
     let has_manifest = folder.is_some_and(|folder| folder.topics.contains_key(&topic.name));
+    let partition = closest_partition(topic);
     let retention_ms = topic.limits.and_then(|limits| limits.age_ms);
     html! {
         tr {
             th.name scope="row" {
-                a href=(address.topic(&topic.name, None)) { (figures::name(&topic.name)) }
+                a href=(address.topic(&topic.name, partition.as_ref().map(|number| number as _))) { (figures::name(&topic.name)) }
                 small { (plural(topic.partitions.len(), "partition")) @if topic.replicas > 1 { " × " (topic.replicas) } }
             }
             td {
@@ -152,6 +154,7 @@ fn row(
                     Some((reason, _)) if reason.progress() == Progress::Reconciling => (Tone::Partly.mark(reason.as_str())),
                     Some((reason, _)) => (Tone::Bad.mark(reason.as_str())),
                     None if declared.is_some() || has_manifest => span.mark.plain { "declared" },
+                    None if folder.is_some_and(|folder| folder.invalid.contains(&topic.name)) => (Tone::Bad.mark("invalid manifest")),
                     None => span.quiet { "not declared" },
                 }
             }
@@ -162,10 +165,22 @@ fn row(
                 (headroom(topic.counted()))
                 (figures::gauge(topic.headroom_ms(), retention_ms))
             }
-            td.number { (lowest_safe(topic, address)) }
+            td.number {
+                (lowest_safe(topic, address))
+                @if let Some(ms) = topic.lowering_ms().filter(|ms| *ms > DAY_MS && ms % DAY_MS != 0) {
+                    small { (units::about_duration_ms(ms)) }
+                }
+            }
             td.number { (saving(topic.saving_bytes)) }
         }
     }
+}
+
+/// The partition on which a reader is closest to a loss, unless that is the first, which a page shows anyway.
+fn closest_partition(topic: &TopicSurvey) -> Option<i32> {
+    let positions = topic.counted().flat_map(|reader| &reader.positions);
+    let closest = positions.min_by_key(|on| (on.urgency(), on.partition))?;
+    (closest.partition > 0).then_some(closest.partition)
 }
 
 /// `30d → 5d / 2Gi`: the limits in effect, and the pending ones.
@@ -242,7 +257,8 @@ fn lowest_safe(topic: &TopicSurvey, address: &PageAddress) -> Markup {
         @match (&topic.lowest_safe_ms, topic.lowering_ms()) {
             (_, Some(lowest_ms)) => {
                 @let value = units::show_duration_ms(lowest_ms);
-                a href=(address.topic(&topic.name, Some(&"what-if")).with("retention.ms", &value)) { (value) }
+                @let partition = closest_partition(topic).map(|number| number.to_string()).unwrap_or_default();
+                a href=(address.topic(&topic.name, Some(&"what-if")).with("retention.ms", &value).with("partition", &partition)) { (value) }
             },
             (Ok(_), None) => span.quiet { "no lower" },
             (Err(why @ (NoSafeValue::Unknown(_) | NoSafeValue::IncompleteReaders)), _) => {

@@ -100,7 +100,7 @@ pub fn gauge(headroom_ms: Option<i64>, retention_ms: Option<i64>) -> Markup {
 
 /// The name of a reader, as a link to its page.
 pub fn reader_link(reader: &str, address: &PageAddress) -> Markup {
-    html! { a href=(address.page(&format!("/groups/{}", segment(reader)))) { (name(reader)) } }
+    html! { a.reader href=(address.page(&format!("/groups/{}", segment(reader)))) { (name(reader)) } }
 }
 
 /// One of several links, of which some are chosen.

@@ -21,6 +21,7 @@ pub fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_exact: b
         .collect();
     let positions = || rows.iter().map(|(.., on)| *on);
     let lost = positions().map(|on| on.already_lost).fold(0, i64::saturating_add);
+    let has_notes = rows.iter().any(|(_, reader, on)| !note(reader, on).0.is_empty());
     let content = html! {
         div #state {
             div.row {
@@ -41,14 +42,14 @@ pub fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_exact: b
                 thead { tr {
                     th { "Topic" } th.number { "Partition" } (column("Position", "tidemark_reader_committed_offset"))
                     (column("Lag", "tidemark_reader_lag_records")) (column("Behind by", "tidemark_reader_behind_seconds"))
-                    (column("Headroom", "tidemark_reader_headroom_seconds")) th { "Note" }
+                    (column("Headroom", "tidemark_reader_headroom_seconds")) @if has_notes { th { "Note" } }
                 } }
                 tbody { @for (topic, reader, on) in rows.iter().skip(first_row(address)).take(ROWS) {
                     tr {
                         th.name scope="row" { a href=(address.topic(topic, Some(&on.partition))) { (figures::name(topic)) } }
                         td.number { (on.partition) }
                         (readers::figures(on, is_exact))
-                        td.name { (note(reader, on)) }
+                        @if has_notes { td.name { (note(reader, on)) } }
                     }
                 } }
             } }

@@ -15,14 +15,8 @@ pub fn invalid(reading: Option<&FolderReading>) -> Markup {
         @if files > 0 {
             section #invalid .card {
                 div.row { h2 { "Invalid manifests" } (Tone::Bad.mark(&plural(files, "file"))) }
-                div.scroll tabindex="0" { table {
-                    thead { tr { th { "File" } th { "Error" } } }
-                    tbody { @for (file, error) in errors.iter().take(MAX_ERRORS) {
-                        tr {
-                            th.name scope="row" { code { (figures::name(file)) } }
-                            td.message { (figures::sentence(error)) }
-                        }
-                    } }
+                ul.findings { @for (file, error) in errors.iter().take(MAX_ERRORS) {
+                    li { code { strong { (figures::name(file)) } } ": " (figures::sentence(error)) }
                 } }
                 @if errors.len() > MAX_ERRORS {
                     p.note {

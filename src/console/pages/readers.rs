@@ -32,7 +32,7 @@ pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Pa
                                 }
                             }
                             @if reader.position.is_none() {
-                                td.number colspan="3" { @if reader.unknown.is_some() { "unknown" } @else { "position unknown" } }
+                                td.number { "unknown" } td.number { "unknown" } td {}
                             } @else {
                                 td.number { @if reader.unknown.is_some() { "≥ " } (reader.lag) }
                                 td.number {

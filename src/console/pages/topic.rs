@@ -77,6 +77,7 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
                     },
                     None if is_only_observed => @match manifest {
                         Some((file, _)) => code { (figures::name(file)) },
+                        None if view.has_manifest => a href=(view.address.page("/")) { "its manifest is invalid" },
                         None if is_watched => "declared by a KafkaTopic",
                         None => { "not declared; " code { "tidemark import" } " writes its manifest" },
                     },

@@ -7,6 +7,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::{keys, units};
 
 use super::figures::{self, MOMENT, Tone, plural};
+use crate::question::LimitField;
 use crate::topic_view::TopicView;
 
 const MINUTE_MS: i64 = 60_000;
@@ -182,10 +183,23 @@ fn next_steps(view: &TopicView) -> Markup {
         .map_or(&view.topic.name, |owner| &owner.name);
     // It is pasted into a shell.
     let file = name.replace(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c), "_");
-    let cluster = if view.is_exact { "" } else { " --kafka HOST:PORT" };
+    let command = if view.is_exact {
+        format!("tidemark plan -f {file}.yaml")
+    } else if view.has_manifest {
+        format!("tidemark plan -f {file}.yaml --kafka HOST:PORT")
+    } else {
+        let limits = view.question.limits.iter();
+        let set = |(field, value): &(LimitField, String)| {
+            format!(" --set {}={}", field.key(), keys::shown(field.key(), value))
+        };
+        format!(
+            "tidemark plan --kafka HOST:PORT --topic {file}{}",
+            limits.map(set).collect::<String>()
+        )
+    };
     let texts = [
         ("YAML", view.question.yaml(view.partition.partition)),
-        ("command", format!("tidemark plan -f {file}.yaml{cluster}")),
+        ("command", command),
     ];
     html! {
         div #copies .columns { @for (what, text) in texts {

@@ -31,7 +31,7 @@ use self::worker::{Worker, every_topic};
 use super::directory::scan::Key;
 use crate::backend::inspect::Storages;
 use crate::metrics::OperatorMetrics;
-use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster};
 use crate::resource::topic::Topic;
 
 /// How long a worker may take to end.
@@ -182,11 +182,16 @@ impl KafkaClusters {
         for cluster in present {
             let key = key(&cluster);
             if let Some(run) = clusters.get(&key).filter(|run| same(run, &cluster)) {
+                let observes = cluster.spec.mode != Some(ClusterMode::Manage);
                 run.resource.send_if_modified(|known| {
                     let edited = known.spec != cluster.spec;
                     *known = cluster;
                     edited
                 });
+                // Observe is the emergency stop: it does not wait for the end of a slow poll.
+                if let (true, ConnectionState::Serving(served)) = (observes, &*run.connection.lock()) {
+                    served.reconciler.storage().set_manages(false);
+                }
                 continue;
             }
             // Two workers never change one cluster at a time.

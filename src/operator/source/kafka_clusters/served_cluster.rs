@@ -6,7 +6,9 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use kube::ResourceExt as _;
 use parking_lot::Mutex;
-use tidemark_core::contract::{DesiredTopic, Outcome, Owner, PendingChange, ReadersPolicy, Verdict};
+use tidemark_core::contract::{
+    DeclaredReader, DesiredTopic, Outcome, Owner, PendingChange, ReadersPolicy, Verdict,
+};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::apply::managed::{ClampedLimits, ManagedTopic};
@@ -75,6 +77,24 @@ impl ServedCluster {
         }
         for topic in by_precedence(recorded, topics) {
             self.claim(&self.with_defaults(&topic), &owner(&*topic), |_| true);
+        }
+    }
+
+    /// Puts the present defaults into the readers of the topics that `topics` own, after the reconciliations that
+    /// began under the former ones.
+    pub(super) async fn renew_defaults(&self, topics: impl FnOnce() -> Vec<Arc<Topic>>) {
+        let _all = self
+            .permits
+            .acquire_many(u32::try_from(AT_ONCE).unwrap_or(1))
+            .await;
+        let managed = self.reconciler.storage().topics();
+        for topic in topics() {
+            let us = owner(&*topic);
+            managed.set_readers(
+                topic.topic_name(),
+                &us,
+                recalled(&self.with_defaults(&topic), &us).readers,
+            );
         }
     }
 
@@ -229,13 +249,16 @@ fn recalled(topic: &Topic, us: &Owner) -> ManagedTopic {
     let status = topic.status.clone().unwrap_or_default();
     let desired = desired::checked(topic, us.clone());
     // An invalid spec declares nothing. As a pending change, that would reset every setting.
-    let is_current = desired.is_ok() && status.observed_generation == topic.metadata.generation;
+    let is_current = desired.is_ok() && !topic.is_edited();
     let desired = desired.unwrap_or_else(|_| {
-        // Its readers are unknown, and a required one without a position blocks every lowering.
-        let required = vec!["(the readers of an invalid spec)".to_owned()];
+        // Its readers are unknown, and one that reads from the start blocks every lowering.
+        let declared = vec![DeclaredReader {
+            name: "(the readers of an invalid spec)".to_owned(),
+            behind_at_most_ms: DeclaredReader::FROM_START,
+        }];
         DesiredTopic {
             readers: ReadersPolicy {
-                required,
+                declared,
                 ..ReadersPolicy::default()
             },
             ..DesiredTopic::default()

@@ -207,8 +207,21 @@ impl Worker {
         if manages {
             self.read_kafka_topics(cluster, storage).await;
         }
-        storage.set_manages(manages);
+        // One edit can let changes through and add a reader; the next poll retries every pending change.
+        let has_new_defaults = self
+            .configured_as
+            .as_ref()
+            .is_some_and(|before| before.spec.readers != cluster.spec.readers);
+        if let Some(served) = self
+            .served
+            .as_ref()
+            .filter(|_| has_new_defaults && storage.why_unchanged().is_some())
+        {
+            served.renew_defaults(|| self.own_topics(cluster)).await;
+        }
         storage.set_assumes_apache_kafka(cluster.spec.assume_apache_kafka == Some(true));
+        // A later edit back to Observe has been passed on already, and stays.
+        storage.set_manages(manages && self.resource.borrow().spec.mode == Some(ClusterMode::Manage));
         let before = self.configured_as.replace(Arc::clone(cluster));
         if before.is_none_or(|before| before.spec != cluster.spec) {
             self.wake_topics();
