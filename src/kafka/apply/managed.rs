@@ -194,6 +194,17 @@ impl ManagedTopics {
         }
     }
 
+    /// Replaces the guard's settings of a topic of this owner, in memory.
+    pub fn set_readers(&self, topic: &str, owner: &Owner, readers: ReadersPolicy) {
+        let mut topics = self.topics.lock();
+        if let Some(managed) = topics
+            .get_mut(topic)
+            .filter(|managed| managed.owner.as_ref() == Some(owner))
+        {
+            managed.readers = readers;
+        }
+    }
+
     /// Replaces the verdict on the pending change of a topic, in memory.
     pub fn set_pending_verdict(&self, topic: &str, verdict: Verdict) {
         let mut topics = self.topics.lock();
