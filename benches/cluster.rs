@@ -2,7 +2,7 @@
 //! default 1,000 Topics.
 //!
 //! Three real brokers, 12 partitions a topic, a group for every second topic that reads two of them. Requests
-//! are checked; times and memory are printed. At the end a directory of Topics adopts them and lowers them all,
+//! are checked; times and memory are printed. First a directory of Topics adopts them and lowers them all,
 //! as under `tidemark run --kafka`.
 #![allow(
     clippy::unwrap_used,
@@ -68,6 +68,7 @@ async fn measure(topics: usize) {
     let names: Vec<String> = (0..topics).map(|number| format!("topic-{number:05}")).collect();
     create(&client, &names).await;
     read(&client, &names).await;
+    adopt_and_lower(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
 
     let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
     let traffic = client.traffic();
@@ -92,7 +93,6 @@ async fn measure(topics: usize) {
         times[VERDICTS / 2].as_millis(),
         times[VERDICTS - 1].as_millis()
     );
-    adopt_and_lower(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
 }
 
 /// The time from a directory of manifests to a status `Ready` for each: unchanged, then all lowered at once.
@@ -327,7 +327,7 @@ async fn verdict(client: &KafkaClient, name: &str) -> Duration {
     let topics = BTreeSet::from([Arc::clone(&topic)]);
     let state = ClusterState::observe(client, Some(&topics)).await.unwrap();
     let desired = DesiredTopic {
-        config: [("retention.ms".to_owned(), "86400000".to_owned())].into(),
+        config: [("retention.ms".to_owned(), "43200000".to_owned())].into(),
         ..DesiredTopic::default()
     };
     plan(client, &state, &topic, &desired, SystemClock::new().wall_ms())

@@ -213,4 +213,5 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
     );
     assert!(running.stop().success());
     crate::run_api::an_observer_reports_and_changes_nothing(&managed.kafka).await;
+    crate::run_api::other_brokers_are_managed_only_on_request(&managed.kafka).await;
 }

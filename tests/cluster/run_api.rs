@@ -1,9 +1,10 @@
-//! `tidemark run --kafka --mode observe`: its probes, metrics, events and API while a broker deletes records.
+//! `tidemark run --kafka`: probes, metrics, events and API of an observer, and the opt-in for other brokers.
 use serde_json::json;
 
 use crate::managing::{AGE, Broker, DAY, counter};
 use crate::support::kafka::{CLUSTER_ID, Kafka};
 use crate::support::ports::free_port;
+use crate::support::stand_in::{Quirks, StandIn};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{request, tidemark};
 use crate::support::wait::{TIMEOUT, eventually, until};
@@ -91,4 +92,44 @@ pub async fn an_observer_reports_and_changes_nothing(kafka: &Kafka) {
     let mut running = run.spawn(home.path());
     until("the earlier events", TIMEOUT, || events().starts_with(&before));
     assert!(running.stop().success());
+}
+
+pub async fn other_brokers_are_managed_only_on_request(kafka: &Kafka) {
+    let broker = Broker::at(kafka.bootstrap());
+    for (topic, quirks, found) in [
+        ("platform", Quirks::confluent_platform(), "not Apache Kafka"),
+        ("cloud", Quirks::confluent_cloud(), "hide __consumer_offsets"),
+    ] {
+        broker.create(topic, &[(AGE, DAY)]).await;
+        let stand_in = StandIn::start(kafka.bootstrap(), quirks);
+        let home = TempDir::new("foreign");
+        std::fs::create_dir(home.join("topics")).unwrap();
+        let manifest = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic",
+            "metadata": {"name": topic}, "spec": {"config": {"retention.ms": "2d"}}});
+        std::fs::write(home.join("topics/topic.yaml"), manifest.to_string()).unwrap();
+        let run = || {
+            tidemark(["run", "--kafka", stand_in.bootstrap(), "--control", "127.0.0.1:0"])
+                .directory(home.path())
+        };
+
+        // Where only the settings of a topic show what the brokers are, the status of its Topic says it.
+        let mut running = run().spawn(home.path());
+        eventually("the cure", TIMEOUT, || {
+            let status =
+                std::fs::read_to_string(home.join("data/status/default").join(format!("{topic}.yaml")));
+            let text = match running.ended() {
+                Some(ended) if ended.code() == Some(1) => running.log(),
+                _ => status.unwrap_or_default(),
+            };
+            let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+            let has_cure = words.contains(found) && words.contains("--assume-apache-kafka");
+            if has_cure { Ok(()) } else { Err(text) }
+        });
+        drop(running);
+        assert_eq!(broker.retention_ms(topic).await, Some(DAY));
+
+        let _running = run().arg("--assume-apache-kafka").spawn(home.path());
+        let is_raised = async || (broker.retention_ms(topic).await == Some(2 * DAY)).then_some(());
+        crate::managing::until("the raise", is_raised).await;
+    }
 }
