@@ -1,9 +1,10 @@
 //! One broker and the connections to it.
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use kafka_protocol::messages::FetchRequest;
+use kafka_protocol::messages::{DescribeLogDirsRequest, FetchRequest};
 use kafka_protocol::protocol::Request;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
@@ -26,6 +27,10 @@ pub(super) struct BrokerClient {
     connection: Mutex<Option<BrokerConnection>>,
     /// Fetches have their own, so that a quota on bytes or a slow remote read does not hold up a rollback.
     fetch_connection: Mutex<Option<BrokerConnection>>,
+    /// So have sizes, which some services never report.
+    size_connection: Mutex<Option<BrokerConnection>>,
+    /// Whether the last attempt to connect has succeeded.
+    has_connected: AtomicBool,
 }
 
 impl fmt::Debug for BrokerClient {
@@ -42,14 +47,17 @@ impl BrokerClient {
             id,
             connection: Mutex::default(),
             fetch_connection: Mutex::default(),
+            size_connection: Mutex::default(),
+            has_connected: AtomicBool::new(false),
         }
     }
 
-    /// Whether there is a connection, or a request that is making one.
+    /// Whether there is a connection, idle or busy.
     pub fn is_connected(&self) -> bool {
-        self.connection
-            .try_lock()
-            .map_or(true, |connection| connection.is_some())
+        match self.connection.try_lock() {
+            Ok(connection) => connection.is_some(),
+            Err(_) => self.has_connected.load(Ordering::Relaxed),
+        }
     }
 
     /// Connects unless there is a connection. A write that follows has then not been sent yet if this fails.
@@ -84,10 +92,10 @@ impl BrokerClient {
         api: Api,
         request: &R,
     ) -> Result<RawResponse, ClusterError> {
-        let slot = if api.key == FetchRequest::KEY {
-            &self.fetch_connection
-        } else {
-            &self.connection
+        let slot = match api.key {
+            FetchRequest::KEY => &self.fetch_connection,
+            DescribeLogDirsRequest::KEY => &self.size_connection,
+            _ => &self.connection,
         };
         let exchange = async {
             let mut slot = slot.lock().await;
@@ -140,7 +148,10 @@ impl BrokerClient {
         {
             return Ok(connection);
         }
+        self.has_connected.store(false, Ordering::Relaxed);
         let opened = timeout(CONNECT, BrokerConnection::open(&self.address, connector).boxed()).await;
+        self.has_connected
+            .store(matches!(opened, Ok(Ok(_))), Ordering::Relaxed);
         opened
             .unwrap_or_else(|_| Err(self.no_connection()))
             .map_err(|error| match (error, self.id) {

@@ -28,8 +28,8 @@ pub enum ClusterError {
         /// The deadline of the call, ms.
         after_ms: u64,
     },
-    /// The broker refused the credentials.
-    #[error("the broker at {broker} refuses the credentials: {problem}")]
+    /// The broker refused the credentials, or there are none to send.
+    #[error("cannot log in to the broker at {broker}: {problem}")]
     Authentication {
         /// The address.
         broker: String,

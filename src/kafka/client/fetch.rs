@@ -36,11 +36,11 @@ const EMPTY_BACKOFF: Duration = Duration::from_millis(150);
 
 /// The fetches of one client.
 #[derive(Debug)]
-pub(super) struct Fetcher {
+pub(super) struct BatchFetcher {
     budget: Semaphore,
 }
 
-impl Default for Fetcher {
+impl Default for BatchFetcher {
     fn default() -> Self {
         Self {
             budget: Semaphore::new(BUDGET),
@@ -48,7 +48,7 @@ impl Default for Fetcher {
     }
 }
 
-impl Fetcher {
+impl BatchFetcher {
     /// At least one whole batch of a partition, if there is one.
     pub async fn one(
         &self,

@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -15,12 +14,13 @@ use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
 use super::broker::BrokerClient;
-use super::fetch::Fetcher;
+use super::fetch::BatchFetcher;
 use super::loaded::{Coordinators, Loaded, probes};
 use super::offsets::by_topic;
 use super::requests::{Api, STREAMS_GROUP_DESCRIBE, TypedRequest};
 use super::routing::{Routing, text};
 use super::settings::{BROKER, TOPIC};
+use super::sizes::SizeReader;
 use super::{
     Answers, ClusterClient, ClusterDescription, ClusterError, ConnectOptions, Connector, FetchedBatches,
     GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt, Positions, ReplicaOnDisk,
@@ -39,13 +39,14 @@ const MAX_BYTES_OF_GROUPS: usize = 2 << 20;
 /// The first version of `OffsetFetch` that takes several groups (KIP-709).
 const BATCHED_OFFSET_FETCH: i16 = 8;
 
-/// A client of one cluster. It keeps a connection to each broker that it needs, and another for fetches.
+/// A client of one cluster. It keeps a connection to each broker that it needs, and others for fetches and sizes.
 #[derive(Debug)]
 pub struct KafkaClient {
     routing: Routing,
     loaded: Loaded,
     memory: LogMemory,
-    fetcher: Fetcher,
+    fetcher: BatchFetcher,
+    sizes: SizeReader,
     /// Falls when the responses turn out too large.
     groups_per_request: AtomicUsize,
 }
@@ -62,7 +63,8 @@ impl KafkaClient {
             routing: Routing::new(connector),
             loaded: Loaded::default(),
             memory: LogMemory::default(),
-            fetcher: Fetcher::default(),
+            fetcher: BatchFetcher::default(),
+            sizes: SizeReader::default(),
             groups_per_request: AtomicUsize::new(MAX_GROUPS),
         }
     }
@@ -298,26 +300,7 @@ impl ClusterClient for KafkaClient {
         broker: i32,
         topics: Option<&BTreeMap<Arc<str>, Vec<i32>>>,
     ) -> Result<Answers<String, Vec<ReplicaOnDisk>>, ClusterError> {
-        let topic = |(name, partitions): (&Arc<str>, &Vec<i32>)| {
-            DescribableLogDirTopic::default()
-                .with_topic(TopicName(text(name)))
-                .with_partitions(partitions.clone())
-        };
-        let topics = topics.map(|topics| topics.iter().map(topic).collect());
-        let request = m::DescribeLogDirsRequest::default().with_topics(topics);
-        let answer = self.routing.send_to_node(broker, &request).await?;
-        // Every broker has a directory. Before version 3, none is how Kafka denies the request.
-        let is_denied = answer.error_code == 0 && answer.results.is_empty();
-        let code = if is_denied {
-            ErrorCode::ClusterAuthorizationFailed.code()
-        } else {
-            answer.error_code
-        };
-        ClusterError::check(code, None).map_err(|error| error.needing(NeededAcl::Cluster("Describe")))?;
-        let directories = answer.results.into_iter();
-        Ok(directories
-            .map(|directory| (directory.log_dir.to_string(), ReplicaOnDisk::all(directory)))
-            .collect())
+        self.sizes.read(&self.routing, broker, topics).await
     }
 
     async fn settings(

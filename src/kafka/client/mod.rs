@@ -26,6 +26,7 @@ mod sasl;
 mod settings;
 #[cfg(test)]
 mod size_tests;
+mod sizes;
 mod streams_groups;
 mod throttle;
 mod topics;

@@ -145,11 +145,12 @@ impl Routing {
         let others = known.split_off(known.len().min(1));
         let mut attempts = Vec::new();
         let mut add = |broker: Arc<BrokerClient>, is_seed: bool| {
-            // A connection that is open is probably just busy.
-            let head_start = if broker.is_connected() {
-                self.timeout() / 4
-            } else {
-                HEAD_START.min(self.timeout() / 8)
+            let head_start = match (broker.is_connected(), describe) {
+                (false, _) => HEAD_START.min(self.timeout() / 8),
+                // Every poll begins with a description, which finds out whether an open connection is dead.
+                (true, true) => self.timeout() / 4,
+                // Others wait their turn, or each call to a busy broker would open a connection.
+                (true, false) => self.timeout(),
             };
             attempts.push((
                 attempt(broker, &connector, deadline, is_seed, describe).boxed(),
