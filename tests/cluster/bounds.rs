@@ -209,7 +209,7 @@ fn commands(bootstrap: &str) {
     assert_eq!(code, Some(0), "{text}");
     let (code, text) = run(&["plan", "--topic", "absent", "--set", "retention.ms=1d"]);
     assert_eq!(code, Some(1), "{text}");
-    assert!(text.contains("absent: UNKNOWN_TOPIC_OR_PARTITION"), "{text}");
+    assert!(text.contains("has no topic absent"), "{text}");
 
     let (code, text) = run(&["readers", "deleted", "-o", "json"]);
     let lags: serde_json::Value = serde_json::from_str(&text).unwrap_or_else(|_| panic!("{text}"));

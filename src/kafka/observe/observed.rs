@@ -20,7 +20,7 @@ use crate::client::{Answers, ClusterClient, ClusterError, Setting, TopicMetadata
 /// The topic with the settings in effect, read now, and readers as of `state`.
 ///
 /// # Errors
-/// When no broker that has the topic answers.
+/// When no broker answers.
 pub async fn observed(
     client: &impl ClusterClient,
     state: &ClusterState,
@@ -32,9 +32,11 @@ pub async fn observed(
         .partitions
         .values()
         .find_map(|partition| partition.leader.as_ref().ok());
-    let leader = *leader.ok_or_else(no_leader)?;
+    // Every broker knows the settings of a topic, also of one whose replicas are all down.
+    let any_broker = state.cluster.brokers.first().map(|broker| &broker.id);
+    let broker = *leader.or(any_broker).ok_or_else(no_leader)?;
     let resource = [ConfigResource::Topic(topic.to_string())];
-    let settings = client.settings(leader, &resource, &[]).await?.pop();
+    let settings = client.settings(broker, &resource, &[]).await?.pop();
     let settings = settings.unwrap_or_else(|| Err(no_leader()))?;
     let sizes = sizes(client, topic, metadata).await;
     let partitions = metadata.partitions.keys().map(|partition| {

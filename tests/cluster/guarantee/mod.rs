@@ -1,7 +1,6 @@
 //! The part of `docs/explanation/guarantee.md` about Kafka clusters, sentence by sentence, on real brokers.
 //! `TIDEMARK_LONG=1` tries ten times as many random topics, and reads the settings of the older releases too.
 mod compaction;
-mod disguised;
 mod lab;
 mod limits;
 mod other_brokers;

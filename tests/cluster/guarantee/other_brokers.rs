@@ -3,19 +3,29 @@ use tidemark_core::contract::{Outcome, ReadersPolicy, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka::apply::steps::edits;
-use tidemark_kafka::client::OffsetAt;
-use tidemark_kafka::{Assumption, CheckedChange, assumptions};
+use tidemark_kafka::client::{ConnectOptions, KafkaClient, OffsetAt};
+use tidemark_kafka::{Assumption, CheckedChange, ClusterState, assumptions, check};
+use tidemark_protocol::error_code::ErrorCode;
 
-use super::disguised::{Disguise, Disguised};
 use super::lab::{DAY, HOUR, Lab, assert_says, config, observe, policy, until, verdict_of};
+use crate::support::stand_in::{Quirks, StandIn};
 
 const REMOTE: &str = "remote.storage.enable";
 
-async fn verdict(lab: &Lab, disguise: Disguise, topic: &str, settings: &str) -> Verdict {
-    let (client, edits) = (
-        Disguised(lab.new_client(), disguise),
-        edits(&Overrides::new(), &config(settings)),
-    );
+fn renaming(lab: &Lab, key: &'static str, name: &'static str) -> StandIn {
+    let quirks = Quirks {
+        renamed_keys: vec![(key, name)],
+        ..Quirks::default()
+    };
+    StandIn::start(lab.kafka.bootstrap(), quirks)
+}
+
+fn connect(service: &StandIn) -> KafkaClient {
+    KafkaClient::new(ConnectOptions::new([service.bootstrap()]))
+}
+
+async fn verdict(service: &StandIn, topic: &str, settings: &str) -> Verdict {
+    let (client, edits) = (connect(service), edits(&Overrides::new(), &config(settings)));
     // Nothing arrives within it, so that only the size of the log decides.
     let policy = ReadersPolicy {
         headroom_ms: Some(0),
@@ -24,8 +34,8 @@ async fn verdict(lab: &Lab, disguise: Disguise, topic: &str, settings: &str) -> 
     verdict_of(&client, topic, CheckedChange::Proposed(&edits), &policy).await
 }
 
-async fn assumed(lab: &Lab, disguise: Disguise) -> Vec<Assumption> {
-    let client = Disguised(lab.new_client(), disguise);
+async fn assumed(service: &StandIn) -> Vec<Assumption> {
+    let client = connect(service);
     assumptions(&client, &observe(&client, &["tiered"]).await)
         .await
         .unwrap()
@@ -83,10 +93,10 @@ pub async fn a_tiered_log_has_no_size(lab: &mut Lab) {
 }
 
 pub async fn a_foreign_broker_has_no_size(lab: &mut Lab) {
-    let foreign = Disguise::Renames(REMOTE, "confluent.tier.enable");
+    let foreign = &StandIn::start(lab.kafka.bootstrap(), Quirks::confluent_platform());
     let assumes = "(they report confluent.tier.enable), and the check assumes Apache Kafka's rules";
     // The local segment fits, the log does not.
-    let sized = verdict(lab, foreign, "tiered", "retention.bytes=500").await;
+    let sized = verdict(foreign, "tiered", "retention.bytes=500").await;
     assert_says(
         &sized,
         Reason::SlowReader,
@@ -94,17 +104,17 @@ pub async fn a_foreign_broker_has_no_size(lab: &mut Lab) {
     );
     assert_says(&sized, Reason::SlowReader, assumes);
     assert_says(
-        &verdict(lab, foreign, "tiered", "retention.ms=8d").await,
+        &verdict(foreign, "tiered", "retention.ms=8d").await,
         Reason::Applied,
         assumes,
     );
     assert_says(
-        &verdict(lab, foreign, "tiered", "retention.ms=40d").await,
+        &verdict(foreign, "tiered", "retention.ms=40d").await,
         Reason::Applied,
         assumes,
     );
     assert_eq!(
-        assumed(lab, foreign).await,
+        assumed(foreign).await,
         [Assumption::Foreign("confluent.tier.enable".to_owned())]
     );
 
@@ -120,7 +130,7 @@ pub async fn a_foreign_broker_has_no_size(lab: &mut Lab) {
         "allowed",
     );
     assert_says(
-        &verdict(lab, foreign, "ahead", "retention.ms=1d").await,
+        &verdict(foreign, "ahead", "retention.ms=1d").await,
         Reason::SlowReader,
         "stamped in the future",
     );
@@ -128,8 +138,7 @@ pub async fn a_foreign_broker_has_no_size(lab: &mut Lab) {
 
 pub async fn an_unreported_setting_blocks(lab: &mut Lab) {
     let sized = verdict(
-        lab,
-        Disguise::Renames(REMOTE, "tiering.enable"),
+        &renaming(lab, REMOTE, "tiering.enable"),
         "tiered",
         "retention.bytes=500",
     )
@@ -140,7 +149,7 @@ pub async fn an_unreported_setting_blocks(lab: &mut Lab) {
         "the brokers do not report remote.storage.enable",
     );
     for key in ["retention.bytes", "retention.ms", "cleanup.policy"] {
-        let verdict = verdict(lab, Disguise::Omits(key), "tiered", "retention.ms=29d").await;
+        let verdict = verdict(&renaming(lab, key, "other"), "tiered", "retention.ms=29d").await;
         assert_says(
             &verdict,
             Reason::LogUnknown,
@@ -149,8 +158,7 @@ pub async fn an_unreported_setting_blocks(lab: &mut Lab) {
         assert_eq!(verdict.verdict, Outcome::Refused);
     }
     let raise = verdict(
-        lab,
-        Disguise::Omits("retention.bytes"),
+        &renaming(lab, "retention.bytes", "other"),
         "tiered",
         "retention.ms=31d",
     )
@@ -159,8 +167,13 @@ pub async fn an_unreported_setting_blocks(lab: &mut Lab) {
 }
 
 pub async fn time_is_proved_where_sizes_and_offsets_are_hidden(lab: &mut Lab) {
+    let quirks = Quirks {
+        added_keys: Vec::new(),
+        ..Quirks::confluent_cloud()
+    };
+    let hiding = &StandIn::start(lab.kafka.bootstrap(), quirks);
     lab.days("hidden", "retention.bytes=250Gi", Some(3)).await;
-    let safe = verdict(lab, Disguise::Hides, "hidden", "retention.ms=8d").await;
+    let safe = verdict(hiding, "hidden", "retention.ms=8d").await;
     assert_says(
         &safe,
         Reason::Applied,
@@ -168,14 +181,40 @@ pub async fn time_is_proved_where_sizes_and_offsets_are_hidden(lab: &mut Lab) {
     );
     assert_says(&safe, Reason::Applied, "hide the sizes of logs");
     assert_says(
-        &verdict(lab, Disguise::Hides, "hidden", "retention.ms=1d").await,
+        &verdict(hiding, "hidden", "retention.ms=1d").await,
         Reason::SlowReader,
         "blocked",
     );
-    let sized = verdict(lab, Disguise::Hides, "hidden", "retention.bytes=1Gi").await;
+    let sized = verdict(hiding, "hidden", "retention.bytes=1Gi").await;
     assert_says(&sized, Reason::LogUnknown, "The size of partition 0 is unknown");
     assert_eq!(
-        assumed(lab, Disguise::Hides).await,
+        assumed(hiding).await,
         [Assumption::HiddenOffsets, Assumption::HiddenSizes]
     );
+
+    // On Apache Kafka a denial is a permission that can be granted.
+    for (added_keys, reason) in [
+        (Quirks::confluent_cloud().added_keys, Reason::Applied),
+        (Vec::new(), Reason::ReadersIncomplete),
+    ] {
+        let quirks = Quirks {
+            hidden_offsets_topic: Some(ErrorCode::TopicAuthorizationFailed),
+            added_keys,
+            ..Quirks::default()
+        };
+        let service = StandIn::start(lab.kafka.bootstrap(), quirks);
+        let (client, edits) = (
+            connect(&service),
+            edits(&Overrides::new(), &config("retention.ms=8d")),
+        );
+        let state = ClusterState::observe(&client, Some(&["hidden".into()].into()))
+            .await
+            .unwrap();
+        let change = (&"hidden".into(), CheckedChange::Proposed(&edits));
+        assert_says(
+            &check(&client, &state, change, &policy(), lab.now).await.unwrap(),
+            reason,
+            "__consumer_offsets",
+        );
+    }
 }
