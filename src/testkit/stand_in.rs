@@ -30,6 +30,8 @@ pub struct Quirks {
     pub hidden_offsets_topic: Option<ErrorCode>,
     /// `DescribeLogDirs` is denied.
     pub denies_sizes: bool,
+    /// Requests that get no response.
+    pub ignored: Vec<ApiKey>,
     /// Keys of settings, each with the name that the service gives it.
     pub renamed_keys: Vec<(&'static str, &'static str)>,
     /// Settings that every topic and broker has, with their values.
@@ -211,10 +213,11 @@ impl Proxied {
             {
                 return Ok(());
             }
-            if self.is_silent.load(Ordering::SeqCst) {
+            let api = ApiKey::try_from(key).ok();
+            let is_ignored = api.is_some_and(|api| self.quirks.lock().unwrap().ignored.contains(&api));
+            if is_ignored || self.is_silent.load(Ordering::SeqCst) {
                 continue;
             }
-            let api = ApiKey::try_from(key).ok();
             let mut requested = Requested::default();
             if let Some(api) = api {
                 request = requested.read(api, version, request);

@@ -1,7 +1,9 @@
 //! Old releases of Kafka, stand-ins for other services, quotas, and brokers that move.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
+use kafka_protocol::messages::ApiKey;
 use tidemark_core::contract::Outcome;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::ClusterState;
@@ -88,7 +90,7 @@ async fn everything_works(kafka: &Kafka) -> Orders {
     let orders = Orders::create(vec![kafka.bootstrap().to_owned()], 1, 100).await;
     let verdict = time_proofs_work(kafka.bootstrap());
     assert!(!verdict.contains("assum"), "{verdict}");
-    for line in ["topics", "plan --topic orders --set retention.bytes=1GiB"] {
+    for line in ["topics", "plan --topic orders --set retention.bytes=1Gi"] {
         let (code, text) = run(line, kafka.bootstrap());
         assert_eq!(code, Some(0), "{text}");
     }
@@ -171,7 +173,7 @@ async fn other_services_moves_and_quotas_break_nothing() {
     let kafka = Kafka::start(&[NO_PASS, ("quota.window.num", "3")]);
     let orders = Orders::create(vec![kafka.bootstrap().to_owned()], 1, 20_000).await;
     stand_ins(&kafka).await;
-    moves(&kafka).await;
+    tokio::join!(moves(&kafka), sizes_that_never_come(&kafka));
     large_batch(&kafka, &orders).await;
     quota(&kafka, &orders).await;
 }
@@ -244,6 +246,24 @@ async fn stand_ins(kafka: &Kafka) {
         .await
         .unwrap();
     assert!(!fetched.batches.is_empty());
+}
+
+async fn sizes_that_never_come(kafka: &Kafka) {
+    let quirks = Quirks {
+        ignored: vec![ApiKey::DescribeLogDirs],
+        ..Quirks::default()
+    };
+    let service = StandIn::start(kafka.bootstrap(), quirks);
+    let mut options = ConnectOptions::new([service.bootstrap()]);
+    options.deadline = Duration::from_secs(15);
+    let client = KafkaClient::new(options);
+    client.list_groups(NODE_ID).await.unwrap();
+    let (sizes, groups) = tokio::join!(client.log_directories(NODE_ID, None), client.list_groups(NODE_ID));
+    assert!(matches!(sizes, Err(ClusterError::TimedOut { .. })), "{sizes:?}");
+    groups.unwrap();
+    let requests = client.traffic().requests();
+    assert_eq!(client.log_directories(NODE_ID, None).await, sizes);
+    assert_eq!(client.traffic().requests(), requests);
 }
 
 /// The broker that the client knows stays connected and silent, and the bootstrap address names another.

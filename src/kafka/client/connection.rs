@@ -148,10 +148,13 @@ impl BrokerConnection {
             }
         }
         let (mut exchange, mut message) =
-            login.start().await.map_err(|problem| ClusterError::Unreachable {
-                broker: self.broker.clone(),
-                problem: format!("there are no credentials to send: {problem}"),
-            })?;
+            login
+                .start()
+                .await
+                .map_err(|problem| ClusterError::Authentication {
+                    broker: self.broker.clone(),
+                    problem: format!("there are no credentials to send: {problem}"),
+                })?;
         for _ in 0..MAX_SASL_MESSAGES {
             let request = SaslAuthenticateRequest::default().with_auth_bytes(message);
             let answer = self.send(&request).await?;
@@ -265,7 +268,7 @@ impl BrokerConnection {
     pub fn refused(&self, problem: impl Into<String>) -> ClusterError {
         ClusterError::Authentication {
             broker: self.broker.clone(),
-            problem: problem.into(),
+            problem: format!("it refuses the credentials: {}", problem.into()),
         }
     }
 }

@@ -15,7 +15,7 @@ use super::verifier::Verifier;
 
 /// How much of a server's certificate is checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verification {
+pub enum CertificateCheck {
     /// Its issuer, its dates and the name of the host.
     Full,
     /// Not the name: any host with a certificate of these roots passes for the server.
@@ -52,21 +52,21 @@ pub fn tls_connector(
     check_host: bool,
 ) -> Result<TlsConnector, String> {
     let verification = if check_host {
-        Verification::Full
+        CertificateCheck::Full
     } else {
-        Verification::AnyHost
+        CertificateCheck::AnyHost
     };
     tls_connector_with(roots, client, verification)
 }
 
-/// As [`tls_connector`], with any [`Verification`].
+/// As [`tls_connector`], with any [`CertificateCheck`].
 ///
 /// # Errors
 /// Why the certificates or the key are invalid, without any of their bytes.
 pub fn tls_connector_with(
     roots: Option<&[u8]>,
     client: Option<ClientCertificate<'_>>,
-    verification: Verification,
+    verification: CertificateCheck,
 ) -> Result<TlsConnector, String> {
     let provider = Arc::new(ring::default_provider());
     let (anchors, truststore) = match roots {

@@ -16,7 +16,7 @@ use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{NameConstraints, SubjectAltName};
 use x509_cert::{Certificate, Version};
 
-use super::client::Verification;
+use super::client::CertificateCheck;
 
 #[derive(Debug)]
 pub(super) struct Verifier {
@@ -24,7 +24,7 @@ pub(super) struct Verifier {
     /// The certificates of the user's truststore; none if those of the system are trusted.
     pub truststore: Vec<CertificateDer<'static>>,
     pub algorithms: WebPkiSupportedAlgorithms,
-    pub verification: Verification,
+    pub verification: CertificateCheck,
 }
 
 impl Verifier {
@@ -197,10 +197,10 @@ impl ServerCertVerifier for Verifier {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if self.verification != Verification::Off {
+        if self.verification != CertificateCheck::Off {
             self.verify_chain(certificate, chain, name, now)?;
         }
-        if self.verification == Verification::Full {
+        if self.verification == CertificateCheck::Full {
             self.verify_name(certificate, chain, name)?;
         }
         Ok(ServerCertVerified::assertion())

@@ -2,8 +2,8 @@
 use std::path::Path;
 
 use tidemark_net::secret::read_small;
-use tidemark_net::tls::client::{ClientCertificate, Verification, tls_connector_with};
-use tidemark_net::tls::store::{self, Identity, Passwords, StoreError};
+use tidemark_net::tls::client::{CertificateCheck, ClientCertificate, tls_connector_with};
+use tidemark_net::tls::store::{self, KeyAndChain, KeystoreError, Passwords};
 use tokio_rustls::TlsConnector;
 
 use super::{CommandConfigError, UnusedProperties};
@@ -41,21 +41,21 @@ impl UnusedProperties<'_> {
             .map_err(|problem| self.error(&property, format!("is invalid: {problem}")))
     }
 
-    fn verification(&mut self) -> Result<Verification, CommandConfigError> {
+    fn verification(&mut self) -> Result<CertificateCheck, CommandConfigError> {
         let algorithm = self.take(&["ssl.endpoint.identification.algorithm"])?;
         if let Some(enabled) = self.take(&["enable.ssl.certificate.verification"])?
             && ["false", "f", "0"].contains(&enabled.value.to_ascii_lowercase().as_str())
         {
             let warning = self.error(&enabled, "is off: anybody on the network can pose as a broker");
             self.warnings.push(warning.to_string());
-            return Ok(Verification::Off);
+            return Ok(CertificateCheck::Off);
         }
         let Some(algorithm) = algorithm else {
-            return Ok(Verification::Full);
+            return Ok(CertificateCheck::Full);
         };
         match algorithm.value.to_ascii_lowercase().as_str() {
-            "https" => Ok(Verification::Full),
-            "" | "none" => Ok(Verification::AnyHost),
+            "https" => Ok(CertificateCheck::Full),
+            "" | "none" => Ok(CertificateCheck::AnyHost),
             _ => Err(self.error(&algorithm, "is neither https nor empty")),
         }
     }
@@ -78,7 +78,7 @@ impl UnusedProperties<'_> {
         Ok(Some(Source { content, ..source }))
     }
 
-    fn identity(&mut self) -> Result<Option<(Property, Identity)>, CommandConfigError> {
+    fn identity(&mut self) -> Result<Option<(Property, KeyAndChain)>, CommandConfigError> {
         const STORE_PASSWORD: &str = "ssl.keystore.password";
         const KEY_PASSWORD: &str = "ssl.key.password";
         let (of_store, of_key) = (
@@ -94,7 +94,7 @@ impl UnusedProperties<'_> {
             &["ssl.keystore.certificate.chain", "ssl.certificate.pem"],
         )?;
         let key = self.source(&["ssl.key.location"], &["ssl.keystore.key", "ssl.key.pem"])?;
-        let failed = |source: &Source, error: StoreError| {
+        let failed = |source: &Source, error: KeystoreError| {
             self.error(&source.property, error.explain(STORE_PASSWORD, KEY_PASSWORD))
         };
         let (chain, identity) = match (chain, key) {
@@ -110,7 +110,7 @@ impl UnusedProperties<'_> {
                 (both, identity)
             }
             (Some(chain), Some(key)) => {
-                let identity = Identity {
+                let identity = KeyAndChain {
                     chain: store::certificates(&chain.content, passwords.store)
                         .map_err(|error| failed(&chain, error))?,
                     key: store::private_key(&key.content, passwords).map_err(|error| failed(&key, error))?,

@@ -3,7 +3,7 @@ use bytes::Buf as _;
 use ring::digest::{Context, Digest, SHA1_FOR_LEGACY_USE_ONLY, SHA1_OUTPUT_LEN};
 use zeroize::Zeroizing;
 
-use super::{Contents, Passwords, PrivateKey, StoreError, pbe, utf16};
+use super::{Contents, KeystoreError, Passwords, PrivateKey, pbe, utf16};
 
 const KEY_ENTRY: u32 = 1;
 const CERTIFICATE_ENTRY: u32 = 2;
@@ -11,12 +11,16 @@ const CERTIFICATE_ENTRY: u32 = 2;
 /// What the format hashes between the password and the content.
 const WHITENER: &[u8] = b"Mighty Aphrodite";
 
-struct Entry<'a> {
+struct JksEntry<'a> {
     protected_key: Option<&'a [u8]>,
     certificates: Vec<Vec<u8>>,
 }
 
-pub(super) fn read(store: &[u8], passwords: Passwords<'_>, with_key: bool) -> Result<Contents, StoreError> {
+pub(super) fn read(
+    store: &[u8],
+    passwords: Passwords<'_>,
+    with_key: bool,
+) -> Result<Contents, KeystoreError> {
     let (body, checksum) = store
         .split_last_chunk::<SHA1_OUTPUT_LEN>()
         .ok_or_else(malformed)?;
@@ -26,7 +30,7 @@ pub(super) fn read(store: &[u8], passwords: Passwords<'_>, with_key: bool) -> Re
         .store
         .is_some_and(|password| sha1(&[&utf16(password), WHITENER, body]).as_ref() != checksum)
     {
-        return Err(StoreError::StorePassword);
+        return Err(KeystoreError::StorePassword);
     }
     entries.sort_by_key(|entry| entry.protected_key.is_none());
     let protected = entries
@@ -42,7 +46,7 @@ pub(super) fn read(store: &[u8], passwords: Passwords<'_>, with_key: bool) -> Re
     })
 }
 
-fn entries(mut rest: &[u8]) -> Option<Vec<Entry<'_>>> {
+fn entries(mut rest: &[u8]) -> Option<Vec<JksEntry<'_>>> {
     let rest = &mut rest;
     rest.try_get_u32().ok()?; // magic
     let has_types = rest.try_get_u32().ok()? == 2;
@@ -63,7 +67,7 @@ fn entries(mut rest: &[u8]) -> Option<Vec<Entry<'_>>> {
             }
             certificates.push(blob(rest)?.to_vec());
         }
-        entries.push(Entry {
+        entries.push(JksEntry {
             protected_key,
             certificates,
         });
@@ -82,8 +86,8 @@ fn blob<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 /// A protected key is a salt, the key masked with a chain of hashes, and a checksum.
-fn recover(protected: &[u8], password: Option<&str>) -> Result<PrivateKey, StoreError> {
-    let password = utf16(password.ok_or(StoreError::KeyPassword)?);
+fn recover(protected: &[u8], password: Option<&str>) -> Result<PrivateKey, KeystoreError> {
+    let password = utf16(password.ok_or(KeystoreError::KeyPassword)?);
     let (_, data) = pbe::encrypted_key_info(protected).map_err(|_| malformed())?;
     let (salt, rest) = data
         .split_first_chunk::<SHA1_OUTPUT_LEN>()
@@ -98,7 +102,7 @@ fn recover(protected: &[u8], password: Option<&str>) -> Result<PrivateKey, Store
         mask = sha1(&[&password, mask.as_ref()]);
     }
     if sha1(&[&password, &key]).as_ref() != checksum {
-        return Err(StoreError::KeyPassword);
+        return Err(KeystoreError::KeyPassword);
     }
     Ok(PrivateKey::pkcs8(key))
 }
@@ -111,6 +115,6 @@ fn sha1(parts: &[&[u8]]) -> Digest {
     context.finish()
 }
 
-fn malformed() -> StoreError {
-    StoreError::invalid("is a damaged JKS store; copy it again, as a binary file")
+fn malformed() -> KeystoreError {
+    KeystoreError::invalid("is a damaged JKS store; copy it again, as a binary file")
 }

@@ -58,7 +58,7 @@ impl<'a> Passwords<'a> {
 
 /// Why a store cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum StoreError {
+pub enum KeystoreError {
     /// The password of the store is missing or wrong.
     StorePassword,
     /// The password of the private key is missing or wrong.
@@ -67,7 +67,7 @@ pub enum StoreError {
     Invalid(String),
 }
 
-impl StoreError {
+impl KeystoreError {
     fn invalid(problem: impl Into<String>) -> Self {
         Self::Invalid(problem.into())
     }
@@ -89,16 +89,16 @@ impl StoreError {
 }
 
 /// A certificate chain and its private key, both as plain PEM.
-pub struct Identity {
+pub struct KeyAndChain {
     /// The certificate, followed by those above it.
     pub chain: Vec<u8>,
     /// Its private key.
     pub key: Zeroizing<Vec<u8>>,
 }
 
-impl fmt::Debug for Identity {
+impl fmt::Debug for KeyAndChain {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Identity")
+        formatter.write_str("KeyAndChain")
     }
 }
 
@@ -106,7 +106,7 @@ impl fmt::Debug for Identity {
 ///
 /// # Errors
 /// It is malformed, has no certificate, or needs another password.
-pub fn certificates(store: &[u8], password: Option<&str>) -> Result<Vec<u8>, StoreError> {
+pub fn certificates(store: &[u8], password: Option<&str>) -> Result<Vec<u8>, KeystoreError> {
     let passwords = Passwords {
         store: password,
         key: None,
@@ -118,7 +118,7 @@ pub fn certificates(store: &[u8], password: Option<&str>) -> Result<Vec<u8>, Sto
 ///
 /// # Errors
 /// It is malformed, has no key, or needs other passwords.
-pub fn private_key(store: &[u8], passwords: Passwords<'_>) -> Result<Zeroizing<Vec<u8>>, StoreError> {
+pub fn private_key(store: &[u8], passwords: Passwords<'_>) -> Result<Zeroizing<Vec<u8>>, KeystoreError> {
     key_as_pem(read(store, passwords, true)?.key)
 }
 
@@ -126,19 +126,19 @@ pub fn private_key(store: &[u8], passwords: Passwords<'_>) -> Result<Zeroizing<V
 ///
 /// # Errors
 /// It is malformed, lacks one of the two, or needs other passwords.
-pub fn identity(store: &[u8], passwords: Passwords<'_>) -> Result<Identity, StoreError> {
+pub fn identity(store: &[u8], passwords: Passwords<'_>) -> Result<KeyAndChain, KeystoreError> {
     let contents = read(store, passwords, true)?;
-    Ok(Identity {
+    Ok(KeyAndChain {
         key: key_as_pem(contents.key)?,
         chain: as_pem(&chain(contents.certificates))?,
     })
 }
 
-fn read(store: &[u8], passwords: Passwords<'_>, with_key: bool) -> Result<Contents, StoreError> {
+fn read(store: &[u8], passwords: Passwords<'_>, with_key: bool) -> Result<Contents, KeystoreError> {
     const SEQUENCE: u8 = 0x30;
     match store {
         [0xfe, 0xed, 0xfe, 0xed, ..] => jks::read(store, passwords, with_key),
-        [0xce, 0xce, 0xce, 0xce, ..] => Err(StoreError::invalid(
+        [0xce, 0xce, 0xce, 0xce, ..] => Err(KeystoreError::invalid(
             "is a JCEKS store; convert it with `keytool -importkeystore -srckeystore FILE -srcstoretype JCEKS \
              -destkeystore FILE.p12 -deststoretype PKCS12`",
         )),
@@ -175,9 +175,9 @@ fn chain(certificates: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
     chain
 }
 
-fn as_pem(certificates: &[Vec<u8>]) -> Result<Vec<u8>, StoreError> {
+fn as_pem(certificates: &[Vec<u8>]) -> Result<Vec<u8>, KeystoreError> {
     if certificates.is_empty() {
-        return Err(StoreError::invalid(
+        return Err(KeystoreError::invalid(
             "holds no certificate: it must be PEM (-----BEGIN CERTIFICATE-----), PKCS12 or JKS",
         ));
     }
@@ -187,8 +187,8 @@ fn as_pem(certificates: &[Vec<u8>]) -> Result<Vec<u8>, StoreError> {
         .collect())
 }
 
-fn key_as_pem(key: Option<PrivateKey>) -> Result<Zeroizing<Vec<u8>>, StoreError> {
-    let key = key.ok_or_else(|| StoreError::invalid("holds no private key; is it a truststore?"))?;
+fn key_as_pem(key: Option<PrivateKey>) -> Result<Zeroizing<Vec<u8>>, KeystoreError> {
+    let key = key.ok_or_else(|| KeystoreError::invalid("holds no private key; is it a truststore?"))?;
     Ok(Zeroizing::new(pem_text::write(key.label, &key.der)))
 }
 

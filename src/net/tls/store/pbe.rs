@@ -13,7 +13,7 @@ use ring::{digest, hmac, pbkdf2};
 use yasna::{ASN1Error, ASN1ErrorKind, ASN1Result, BERReader, BERReaderSeq, parse_ber};
 use zeroize::Zeroizing;
 
-use super::{StoreError, utf16};
+use super::{KeystoreError, utf16};
 
 /// Iterations of a key derivation. Tools use 2,048 to 600,000; more would keep a core busy for seconds.
 const MAX_ITERATIONS: u32 = 1_000_000;
@@ -40,7 +40,7 @@ enum Cipher {
 
 impl Cipher {
     /// By its object identifier, or its name in OpenSSL.
-    fn named(name: &str) -> Result<Self, StoreError> {
+    fn named(name: &str) -> Result<Self, KeystoreError> {
         match name {
             "2.16.840.1.101.3.4.1.2" | "AES-128-CBC" => Ok(Self::Aes128),
             "2.16.840.1.101.3.4.1.22" | "AES-192-CBC" => Ok(Self::Aes192),
@@ -101,7 +101,7 @@ impl Algorithm {
     }
 
     /// `None` if the password is wrong.
-    pub fn decrypt(&self, data: &[u8], password: &str) -> Result<Option<Plain>, StoreError> {
+    pub fn decrypt(&self, data: &[u8], password: &str) -> Result<Option<Plain>, KeystoreError> {
         let cipher = match self.id.as_str() {
             PBES2 => return self.pbes2(data, password),
             MD5_DES => Cipher::Des,
@@ -126,7 +126,7 @@ impl Algorithm {
         }))
     }
 
-    fn pbes2(&self, data: &[u8], password: &str) -> Result<Option<Plain>, StoreError> {
+    fn pbes2(&self, data: &[u8], password: &str) -> Result<Option<Plain>, KeystoreError> {
         let (derivation, encryption) =
             self.fields(|fields| Ok((Self::read(fields.next())?, Self::read(fields.next())?)))?;
         if derivation.id != PBKDF2 {
@@ -154,7 +154,7 @@ impl Algorithm {
     fn fields<T>(
         &self,
         read: impl FnOnce(&mut BERReaderSeq<'_, '_>) -> ASN1Result<T>,
-    ) -> Result<T, StoreError> {
+    ) -> Result<T, KeystoreError> {
         parse_ber(&self.parameters, |reader| reader.read_sequence(read)).map_err(|_| unsupported())
     }
 }
@@ -247,7 +247,7 @@ impl Mac {
         })
     }
 
-    pub fn verify(&self, content: &[u8], password: &str) -> Result<(), StoreError> {
+    pub fn verify(&self, content: &[u8], password: &str) -> Result<(), KeystoreError> {
         let algorithm = match self.hash.id.as_str() {
             "1.3.14.3.2.26" => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
             "2.16.840.1.101.3.4.2.1" => hmac::HMAC_SHA256,
@@ -260,7 +260,7 @@ impl Mac {
             let key = self.salt.derive(hash, &password, Purpose::Mac, hash.output_len());
             hmac::verify(&hmac::Key::new(algorithm, &key), content, &self.tag).is_ok()
         });
-        is_right.then_some(()).ok_or(StoreError::StorePassword)
+        is_right.then_some(()).ok_or(KeystoreError::StorePassword)
     }
 }
 
@@ -274,10 +274,12 @@ pub(super) fn encrypted_key_info(der: &[u8]) -> ASN1Result<(Algorithm, Vec<u8>)>
 }
 
 /// The PKCS8 key in an `EncryptedPrivateKeyInfo`.
-pub(super) fn decrypt_key(der: &[u8], password: &str) -> Result<Plain, StoreError> {
+pub(super) fn decrypt_key(der: &[u8], password: &str) -> Result<Plain, KeystoreError> {
     let (algorithm, data) =
-        encrypted_key_info(der).map_err(|_| StoreError::invalid("has a malformed private key"))?;
-    algorithm.decrypt(&data, password)?.ok_or(StoreError::KeyPassword)
+        encrypted_key_info(der).map_err(|_| KeystoreError::invalid("has a malformed private key"))?;
+    algorithm
+        .decrypt(&data, password)?
+        .ok_or(KeystoreError::KeyPassword)
 }
 
 /// The key in a PEM section with `DEK-Info`. The cipher's key is that of OpenSSL's `EVP_BytesToKey`.
@@ -286,7 +288,7 @@ pub(super) fn decrypt_traditional(
     iv: &[u8],
     data: &[u8],
     password: &str,
-) -> Result<Plain, StoreError> {
+) -> Result<Plain, KeystoreError> {
     let cipher = Cipher::named(cipher)?;
     let salt = iv.get(..8).ok_or_else(unsupported)?;
     let next = |last: &[u8]| {
@@ -300,11 +302,11 @@ pub(super) fn decrypt_traditional(
     let key = Zeroizing::new([&first[..], &next(&first)[..]].concat());
     cipher
         .decrypt(&key[..cipher.key_bytes()], iv, data)
-        .ok_or(StoreError::KeyPassword)
+        .ok_or(KeystoreError::KeyPassword)
 }
 
-fn unsupported() -> StoreError {
-    StoreError::invalid(format!(
+fn unsupported() -> KeystoreError {
+    KeystoreError::invalid(format!(
         "is encrypted in a way that is not supported; export it again with AES-CBC and PBKDF2 of at most \
          {MAX_ITERATIONS} iterations, as keytool and `openssl pkcs8 -topk8` do by default"
     ))

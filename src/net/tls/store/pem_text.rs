@@ -3,11 +3,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use zeroize::Zeroizing;
 
-use super::{Contents, Passwords, PrivateKey, StoreError, pbe};
+use super::{Contents, KeystoreError, Passwords, PrivateKey, pbe};
 
 const PLAIN_KEYS: [&str; 3] = ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"];
 
-pub(super) fn read(text: &[u8], passwords: Passwords<'_>, with_key: bool) -> Result<Contents, StoreError> {
+pub(super) fn read(text: &[u8], passwords: Passwords<'_>, with_key: bool) -> Result<Contents, KeystoreError> {
     let text = Zeroizing::new(String::from_utf8_lossy(text).replace("\\n", "\n"));
     let mut contents = Contents::default();
     for section in text.split("-----BEGIN ").skip(1) {
@@ -24,8 +24,8 @@ pub(super) fn read(text: &[u8], passwords: Passwords<'_>, with_key: bool) -> Res
     Ok(contents)
 }
 
-fn private_key(label: &str, body: &str, password: Option<&str>) -> Result<Option<PrivateKey>, StoreError> {
-    let password = || password.ok_or(StoreError::KeyPassword);
+fn private_key(label: &str, body: &str, password: Option<&str>) -> Result<Option<PrivateKey>, KeystoreError> {
+    let password = || password.ok_or(KeystoreError::KeyPassword);
     if label == "ENCRYPTED PRIVATE KEY" {
         return Ok(Some(PrivateKey::pkcs8(pbe::decrypt_key(
             &decode(body)?,
@@ -55,7 +55,7 @@ fn private_key(label: &str, body: &str, password: Option<&str>) -> Result<Option
     Ok(Some(PrivateKey { label, der }))
 }
 
-fn decode(body: &str) -> Result<Zeroizing<Vec<u8>>, StoreError> {
+fn decode(body: &str) -> Result<Zeroizing<Vec<u8>>, KeystoreError> {
     let joined = Zeroizing::new(body.split_whitespace().collect::<String>());
     BASE64
         .decode(joined.as_bytes())
@@ -70,8 +70,8 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
         .collect()
 }
 
-fn malformed() -> StoreError {
-    StoreError::invalid("is not valid PEM: a section is cut short or is not base64")
+fn malformed() -> KeystoreError {
+    KeystoreError::invalid("is not valid PEM: a section is cut short or is not base64")
 }
 
 pub(super) fn write(label: &str, der: &[u8]) -> Vec<u8> {

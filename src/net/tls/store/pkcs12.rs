@@ -3,7 +3,7 @@ use yasna::{ASN1Result, BERReader, Tag, parse_ber};
 use zeroize::Zeroizing;
 
 use super::pbe::{self, Algorithm, Mac};
-use super::{Contents, Passwords, PrivateKey, StoreError};
+use super::{Contents, KeystoreError, Passwords, PrivateKey};
 
 const DATA: &str = "1.2.840.113549.1.7.1";
 const KEY_BAG: &str = "1.2.840.113549.1.12.10.1.1";
@@ -24,7 +24,11 @@ struct Bag {
     key_id: Option<Vec<u8>>,
 }
 
-pub(super) fn read(store: &[u8], passwords: Passwords<'_>, with_key: bool) -> Result<Contents, StoreError> {
+pub(super) fn read(
+    store: &[u8],
+    passwords: Passwords<'_>,
+    with_key: bool,
+) -> Result<Contents, KeystoreError> {
     let (content, mac) = parse_ber(store, pfx).map_err(malformed)?;
     // As in Java, the store is not verified without a password.
     if let (Some(mac), Some(password)) = (mac, passwords.store) {
@@ -36,7 +40,7 @@ pub(super) fn read(store: &[u8], passwords: Passwords<'_>, with_key: bool) -> Re
             Some(algorithm) => algorithm.decrypt(&safe.data, passwords.store.unwrap_or_default())?,
             None => Some(Zeroizing::new(safe.data)),
         };
-        let plain = plain.ok_or(StoreError::StorePassword)?;
+        let plain = plain.ok_or(KeystoreError::StorePassword)?;
         bags.extend(parse_ber(&plain, |reader| reader.collect_sequence_of(bag)).map_err(malformed)?);
     }
     let key = bags
@@ -121,6 +125,6 @@ fn certificate(reader: BERReader<'_, '_>) -> ASN1Result<Vec<u8>> {
     })
 }
 
-fn malformed(_: yasna::ASN1Error) -> StoreError {
-    StoreError::invalid("is not a valid PKCS12 store; copy it again, as a binary file")
+fn malformed(_: yasna::ASN1Error) -> KeystoreError {
+    KeystoreError::invalid("is not a valid PKCS12 store; copy it again, as a binary file")
 }

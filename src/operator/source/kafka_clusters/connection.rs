@@ -12,7 +12,7 @@ use tidemark_kafka::client::{
     AwsCredentials, AwsIdentity, ClientCertificate, ClientCredentials, ConnectOptions, Connector, Extensions,
     Login, MskSigner, PasswordMechanism, Secret, TokenEndpoint, TokenSource, msk_region, tls_connector,
 };
-use tidemark_net::tls::store::{self, Identity, Passwords};
+use tidemark_net::tls::store::{self, KeyAndChain, Passwords};
 
 use crate::metrics::OperatorMetrics;
 use crate::resource::kafka_cluster::{
@@ -263,7 +263,7 @@ impl SecretData {
             .map_err(|error| format!("spec.tls: caSecretRef {}", error.explain(PASSWORD, PASSWORD)))
     }
 
-    fn identity(&self) -> Result<Option<Identity>, String> {
+    fn identity(&self) -> Result<Option<KeyAndChain>, String> {
         let passwords = Passwords {
             store: self.keystore_password.as_ref().map(Secret::expose),
             key: self.key_password.as_ref().map(Secret::expose),
@@ -276,7 +276,7 @@ impl SecretData {
             (Some(keystore), None) => ("keystoreSecretRef", store::identity(keystore, passwords)),
             (None, Some((chain, key))) => {
                 let identity = store::certificates(chain, None).and_then(|chain| {
-                    Ok(Identity {
+                    Ok(KeyAndChain {
                         chain,
                         key: store::private_key(key, passwords)?,
                     })
