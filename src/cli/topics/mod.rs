@@ -58,6 +58,8 @@ enum TopicsFormat {
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct TopicsCommand {
+    #[command(flatten)]
+    typed: PlanWords,
     /// The topics; all except internal topics when left out
     #[arg(value_name = "TOPIC", add = topic_names())]
     topics: Vec<String>,
@@ -73,8 +75,6 @@ pub struct TopicsCommand {
     last_read: LastReadGroups,
     #[command(flatten)]
     backend: BackendFlags,
-    #[command(flatten)]
-    typed: PlanWords,
 }
 
 impl TopicsCommand {
