@@ -36,11 +36,12 @@ fn write_manifest(home: &TempDir, folder: &str, kind: &str, name: &str, spec: &s
 /// `billing` has read the old records of `orders`. Only addresses differ from the README.
 pub async fn of_the_readme(bootstrap: &str) {
     let (home, metrics) = (TempDir::new("readme"), format!("127.0.0.1:{}", free_port()));
-    let [readers, plan, exporter, run] = readme::commands(" --kafka ");
+    let [topics, readers, plan, exporter, run] = readme::commands(" --kafka ");
     let typed = |line: &str| {
         let line = line.replace("localhost:9092", bootstrap);
         tidemark(line.split(' ').skip(1)).directory(home.path())
     };
+    until_printed(&typed(&topics), 0, "billing");
     until_printed(&typed(&readers), 0, "orders 0 billing 20 20");
     until_printed(&typed(&plan), 0, "not atomic");
     let exporter = typed(&exporter);
