@@ -93,8 +93,8 @@ spec:
                   rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 9 || size(self) == 9 && self <= '3600000ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 5 || size(self) == 5 && self <= '3600s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 3 || size(self) == 3 && self <= '60m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 2 || size(self) == 2 && self <= '1h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 2 || size(self) == 2 && self <= '0d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 2 || size(self) == 2 && self <= '0w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 7 || size(self) == 7 && self <= '3600000'))"
               readers:
                 description: |-
-                  Defaults for spec.readers of the Topics of this cluster. A field that a Topic sets replaces the one
-                  here.
+                  Defaults for spec.readers of the Topics of this cluster. Lists are joined with those of a Topic; a
+                  single value that a Topic sets replaces the one here.
                 nullable: true
                 properties:
                   commitLastRead:
@@ -318,7 +318,7 @@ spec:
                         nullable: true
                         type: string
                       tokenEndpoint:
-                        description: "URL of the token endpoint: https, or http on loopback."
+                        description: The https URL of the token endpoint.
                         maxLength: 2048
                         minLength: 1
                         type: string
