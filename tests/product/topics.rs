@@ -74,6 +74,7 @@ async fn the_lowest_safe_value_is_accepted_and_frees_what_topics_says() {
         .unwrap()
         .replace('\'', "");
     let (_, plan) = next_step.split_once("tidemark ").unwrap();
+    assert!(plan.contains(engine.control()), "{plan}");
     tidemark(plan.split(' ')).run();
 }
 

@@ -58,6 +58,7 @@ enum TopicsFormat {
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct TopicsCommand {
+    // First: each later field takes its values out of the matches.
     #[command(flatten)]
     typed: PlanWords,
     /// The topics; all except internal topics when left out

@@ -59,10 +59,11 @@ pub fn needs_check(topic: &TopicSurvey, settings: &EffectiveRetention) -> bool {
             .age_ms
             .zip(one.behind_ms)
             .map(|(limit, age)| limit.saturating_sub(age).max(0));
-        one.headroom_ms != by_age_ms
+        let is_soon = one.headroom_ms != by_age_ms
             && one
                 .headroom_ms
-                .is_some_and(|left_ms| left_ms < 4 * settings.headroom_ms)
+                .is_some_and(|left_ms| left_ms < settings.headroom_ms.saturating_mul(4));
+        is_soon || one.is_headroom_unknown()
     });
     topic.lowering_ms().is_some() && is_behind && (settings.compacted || is_near_limit || may_fill)
 }
@@ -116,6 +117,10 @@ pub async fn add_savings(client: &impl ClusterClient, survey: &mut Survey, limit
             topic.saving_bytes = Some(0);
             continue;
         };
+        if settings.tiered {
+            // The old records are in remote storage, whose size no broker reports.
+            continue;
+        }
         let name: Arc<str> = Arc::from(topic.name.as_str());
         let mut filled = topic.partitions.iter().filter(|partition| !partition.is_empty());
         topic.saving_bytes = filled.try_fold(0_i64, |sum, partition| {

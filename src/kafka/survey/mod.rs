@@ -28,6 +28,7 @@ use self::limits::{Lowered, TopicLimits};
 use self::next_records::{NextRecord, NextRecords, UnreadFrom};
 use self::sizes::PartitionSizes;
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
+use crate::observe::assumptions::{Assumption, assumptions};
 use crate::observe::state::ClusterState;
 
 /// How much a survey reads.
@@ -70,6 +71,8 @@ pub struct Surveyor {
     arrivals: ArrivalRates,
     losses: LossTracker,
     lowered: Vec<Lowered>,
+    /// Read once, when they first matter.
+    assumptions: Option<Vec<Assumption>>,
 }
 
 impl Surveyor {
@@ -86,6 +89,7 @@ impl Surveyor {
             arrivals: ArrivalRates::default(),
             losses: LossTracker::default(),
             lowered: Vec::new(),
+            assumptions: None,
         }
     }
 
@@ -127,7 +131,12 @@ impl Surveyor {
                 .topics
                 .retain(|_, metadata| !metadata.as_ref().is_ok_and(|metadata| metadata.internal));
         }
-        Ok(self.survey(client, &state, policy, clock.wall_ms()).await?)
+        let mut survey = self.survey(client, &state, policy, clock.wall_ms()).await?;
+        if self.depth == SurveyDepth::Full {
+            let assumed = self.assumptions(client, &state).await;
+            survey.problems.extend(assumed.iter().map(ToString::to_string));
+        }
+        Ok(survey)
     }
 
     /// Surveys the topics of `state`, each with the readers that its `policy` counts.
@@ -175,8 +184,14 @@ impl Surveyor {
             ..Survey::default()
         };
         positions::confirm_losses(client, &mut survey).await;
-        let sizes = self.add_sizes(client, state, &mut survey).await;
-        self.add_headroom(client, &mut survey, &sizes).await;
+        let mut sizes = self.add_sizes(client, state, &mut survey).await;
+        if survey.topics.iter().any(is_filling) {
+            let assumed = self.assumptions(client, state).await;
+            sizes.is_foreign = assumed
+                .iter()
+                .any(|assumed| matches!(assumed, Assumption::Foreign(_)));
+        }
+        self.add_headroom(client, &mut survey, &mut sizes).await;
         survey.problems = self.problems(&survey, &sizes);
         survey.losses = self.losses.observe(&survey);
         if self.depth >= SurveyDepth::Topics {
@@ -187,6 +202,13 @@ impl Surveyor {
             advice::add_savings(client, &mut survey, &self.limits).await;
         }
         Ok(survey)
+    }
+
+    async fn assumptions(&mut self, client: &impl ClusterClient, state: &ClusterState) -> &[Assumption] {
+        if self.assumptions.is_none() {
+            self.assumptions = assumptions(client, state).await.ok();
+        }
+        self.assumptions.as_deref().unwrap_or_default()
     }
 
     /// The names of the topics to survey. What is remembered of an earlier topic of the same name is dropped.
@@ -217,10 +239,7 @@ impl Surveyor {
         state: &ClusterState,
         survey: &mut Survey,
     ) -> PartitionSizes {
-        let is_needed = |topic: &&TopicSurvey| {
-            let is_behind = || topic.readers.iter().any(|reader| reader.unread() > 0);
-            self.depth >= SurveyDepth::Topics || (has_size_limit(topic) && is_behind())
-        };
+        let is_needed = |topic: &&TopicSurvey| self.depth >= SurveyDepth::Topics || is_filling(topic);
         let needed = survey.topics.iter().filter(is_needed);
         let needed: Vec<Arc<str>> = needed.map(|topic| Arc::from(topic.name.as_str())).collect();
         self.progress.set("reading sizes");
@@ -244,7 +263,7 @@ impl Surveyor {
         &mut self,
         client: &impl ClusterClient,
         survey: &mut Survey,
-        sizes: &PartitionSizes,
+        sizes: &mut PartitionSizes,
     ) {
         let (mut unread, mut ends, mut filling) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
         for topic in &survey.topics {
@@ -266,6 +285,10 @@ impl Surveyor {
         self.progress.set("sampling the growth of logs");
         let filling: Vec<TopicPartition> = filling.into_iter().collect();
         let rates = self.arrivals.poll(client, &ends, &filling, survey.at_ms).await;
+        let is_tiered =
+            |key: &&TopicPartition| self.limits.get(&key.topic).is_ok_and(|settings| settings.tiered);
+        let tiered = filling.iter().filter(is_tiered).cloned().collect();
+        sizes.read_local_starts(client, tiered).await;
         for topic in &mut survey.topics {
             let name: Arc<str> = Arc::from(topic.name.as_str());
             let limits = self.limits.get(&name).map(|settings| settings.limits);
@@ -278,7 +301,9 @@ impl Surveyor {
                 let rate = rates.get(&from.partition).copied().unwrap_or(0);
                 match &limits {
                     _ if position.unread == 0 => {}
-                    Ok(limits) => add_limits(position, partition, *limits, rate, sizes),
+                    Ok(limits) => add_limits(position, partition, *limits, rate, || {
+                        sizes.of_log(&from.partition, partition)
+                    }),
                     Err(error) => position.unknown.push(UnknownCause::Limits(error.to_string())),
                 }
             }
@@ -396,17 +421,24 @@ fn add_limits(
     partition: &PartitionSurvey,
     limits: RetentionLimits,
     rate: i64,
-    sizes: &PartitionSizes,
+    log_bytes: impl FnOnce() -> Result<i64, String>,
 ) {
     let by_age = limits.age_ms.zip(position.behind_ms);
     position.headroom_ms = by_age.map(|(limit_ms, age_ms)| limit_ms.saturating_sub(age_ms).max(0));
     let Some(limit) = limits.size_bytes else { return };
-    let (Some(size), Ok(offsets)) = (partition.size_bytes, &partition.offsets) else {
-        return position.unknown.push(UnknownCause::Size(sizes.cause()));
+    let size = match log_bytes() {
+        Ok(size) => size,
+        Err(why) => return position.unknown.push(UnknownCause::Size(why)),
     };
+    let records = partition.offsets.as_ref().map_or(1, |offsets| offsets.count());
     let unread = partition.share_of(size, position.unread);
     position.headroom_bytes = unread.map(|unread| limit.saturating_sub(unread).max(0));
-    position.limit_by_arrivals(scaled(size, rate, offsets.count()), RATE_PERIOD_MS);
+    position.limit_by_arrivals(scaled(size, rate, records), RATE_PERIOD_MS);
+}
+
+/// Whether the size limit of a topic can delete an unread record.
+fn is_filling(topic: &TopicSurvey) -> bool {
+    has_size_limit(topic) && topic.readers.iter().any(|reader| reader.unread() > 0)
 }
 
 fn has_size_limit(topic: &TopicSurvey) -> bool {

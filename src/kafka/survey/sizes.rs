@@ -3,8 +3,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::join_all;
+use tidemark_core::survey::{PartitionSurvey, scaled};
 
-use crate::client::{ClusterClient, ClusterError, TopicPartition};
+use crate::client::{Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicPartition};
 use crate::observe::state::ClusterState;
 
 /// From this many partitions on, a broker is asked for all that it has: the request stays small.
@@ -23,6 +24,9 @@ pub struct ReplicaSizes {
 pub struct PartitionSizes {
     pub known: BTreeMap<TopicPartition, ReplicaSizes>,
     pub failure: Option<ClusterError>,
+    /// Whether the brokers are not Apache Kafka, so that a size may be that of a cache.
+    pub is_foreign: bool,
+    local_starts: Answers<TopicPartition, Option<ListedOffset>>,
 }
 
 impl PartitionSizes {
@@ -60,12 +64,38 @@ impl PartitionSizes {
         sizes
     }
 
-    /// Why a size is missing.
-    pub fn cause(&self) -> String {
-        let failure = self.failure.as_ref();
-        failure.map_or_else(
-            || "a replica is offline, or not reported".to_owned(),
-            ToString::to_string,
-        )
+    /// Reads where the local part of these tiered logs begins.
+    pub async fn read_local_starts(&mut self, client: &impl ClusterClient, partitions: Vec<TopicPartition>) {
+        if !partitions.is_empty() {
+            let asked = partitions
+                .into_iter()
+                .map(|partition| (partition, OffsetAt::EarliestLocal));
+            self.local_starts = client.list_offsets(&asked.collect()).await;
+        }
+    }
+
+    /// Bytes of the log that `retention.bytes` limits, or why they are unknown. Records in remote storage are
+    /// taken to be as large as the local ones.
+    pub fn of_log(&self, key: &TopicPartition, partition: &PartitionSurvey) -> Result<i64, String> {
+        if self.is_foreign {
+            return Err(
+                "the brokers are not Apache Kafka, and may keep part of the log elsewhere".to_owned(),
+            );
+        }
+        let size = partition.size_bytes.ok_or_else(|| match &self.failure {
+            Some(error) => error.to_string(),
+            None => "a replica is offline, or not reported".to_owned(),
+        })?;
+        let offsets = partition.offsets.clone()?;
+        match self.local_starts.get(key) {
+            None => Ok(size),
+            Some(Ok(Some(local))) if local.offset < offsets.high_watermark => Ok(scaled(
+                size,
+                offsets.count(),
+                offsets.high_watermark - local.offset,
+            )),
+            Some(Ok(_)) => Err("all its records are in remote storage".to_owned()),
+            Some(Err(error)) => Err(error.to_string()),
+        }
     }
 }
