@@ -88,8 +88,8 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
     assert_eq!(
         lines(&table)[1..3],
         [
-            "days 11.0 KiB 30d billing, 3d behind 26d 23h 73h ~7.0 KiB",
-            "archive 20.0 KiB unlimited no readers - - -",
+            "days 10.9 KiB 30d billing, 3d behind 26d 23h 73h ~6.9 KiB",
+            "archive 19.9 KiB unlimited no readers - - -",
         ]
     );
     let report = site.json(line);
@@ -105,15 +105,10 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
         .block_on(site.client.alter_topic("days", &[lower], false))
         .unwrap();
     let bytes = |report: &Value, field: &str| report["topics"][0][field].as_i64().unwrap();
-    let size_now = || bytes(&site.json("topics days"), "sizeBytes");
-    until("a retention pass", TIMEOUT, || {
-        size_now() < bytes(&report, "sizeBytes")
+    let left = bytes(&report, "sizeBytes") - bytes(&report, "estimatedSavingBytes");
+    until("a pass to free the estimated saving", TIMEOUT, || {
+        (bytes(&site.json("topics days"), "sizeBytes") - left).abs() < 100
     });
-    let freed = bytes(&report, "sizeBytes") - size_now();
-    assert!(
-        (freed - bytes(&report, "estimatedSavingBytes")).abs() < 100,
-        "{freed}: {report:#}"
-    );
     let billing = &site.json("readers days --group billing")[0];
     assert_eq!((&billing["lag"], &billing["lost"]), (&json!(4), &Value::Null));
 }

@@ -26,7 +26,10 @@ pub fn runs_as_written(site: &Site) {
     });
     assert!(console.stop().success());
 
-    println!("{}", ends_with(&shell.start(&import), 0, "unchanged").unwrap());
+    println!(
+        "{}",
+        ends_with(&shell.start(&import), 0, "tutorial-orders: changes nothing").unwrap()
+    );
     println!(
         "{}",
         ends_with(
