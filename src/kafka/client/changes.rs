@@ -159,7 +159,7 @@ impl Routing {
         let start = Instant::now();
         loop {
             let deadline = self.deadline();
-            let cluster = ClusterDescription::from(self.describe().await?);
+            let cluster = ClusterDescription::from(self.describe_again(deadline).await?);
             let controller = cluster.controller.ok_or(ErrorCode::BrokerNotAvailable)?;
             let broker = self.broker(controller, deadline).await?;
             broker.connect(&self.connector(), self.deadline()).await?;

@@ -155,6 +155,33 @@ async fn an_advertised_address_that_cannot_be_reached_is_named() {
     );
 }
 
+#[tokio::test]
+async fn only_a_description_follows_the_bootstrap_address_to_another_cluster() {
+    static CLUSTER: std::sync::atomic::AtomicU8 = std::sync::atomic::AtomicU8::new(b'x');
+    let address = listener(|key, correlation| {
+        // A cluster without brokers, so that every call bootstraps.
+        let id = CLUSTER.load(std::sync::atomic::Ordering::SeqCst);
+        match key {
+            18 => Some(frame(key, correlation, &versions(12))),
+            60 => Some(frame(
+                key,
+                correlation,
+                &[0, 0, 0, 0, 0, 0, 0, 1, 2, id, 0, 0, 0, 7, 1, 0, 0, 0, 0, 0],
+            )),
+            _ => None,
+        }
+    });
+    let client = KafkaClient::new(ConnectOptions::new([address.await]));
+    assert_eq!(client.describe_cluster().await.unwrap().id, "x");
+    CLUSTER.store(b'y', std::sync::atomic::Ordering::SeqCst);
+    let error = client.alter_topic("orders", &[], false).await.unwrap_err();
+    assert!(
+        error.to_string().contains("another cluster than before"),
+        "{error}"
+    );
+    assert_eq!(client.describe_cluster().await.unwrap().id, "y");
+}
+
 /// Written by Kafka 4.4's own message class: one group with a topology and a member, and one that is gone.
 #[test]
 fn streams_groups_are_read() {

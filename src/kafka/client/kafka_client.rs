@@ -83,6 +83,7 @@ impl KafkaClient {
     /// The same with any login.
     pub fn reconnect_with(&self, connector: Connector) {
         self.routing.reconnect(connector);
+        self.sizes.reset();
     }
 
     /// Sends a request about so many groups.

@@ -35,9 +35,19 @@ const HEAD_START: Duration = Duration::from_secs(1);
 /// The first version of `FindCoordinator` that takes several keys (KIP-699).
 const BATCHED_COORDINATORS: i16 = 4;
 
+/// What a broker is needed for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Goal {
+    Connection,
+    Description,
+    /// A description, even of another cluster than before.
+    AnyCluster,
+}
+
 /// Where things were when they were last asked for.
 #[derive(Debug, Default)]
 struct RouteCache {
+    cluster_id: Option<String>,
     brokers: BTreeMap<i32, Arc<BrokerClient>>,
     leaders: HashMap<TopicPartition, i32>,
     coordinators: HashMap<Arc<str>, i32>,
@@ -111,29 +121,33 @@ impl Routing {
         self.send(&broker, request).await
     }
 
-    /// The cluster and its brokers, which are remembered.
+    /// The cluster and its brokers, which are remembered. Only this call, whose caller sees the id, follows
+    /// the bootstrap addresses to another cluster.
     pub async fn describe(&self) -> Result<DescribeClusterResponse, ClusterError> {
-        self.describe_by(self.deadline()).await
+        let (_, description) = self.reach(self.deadline(), Goal::AnyCluster).await?;
+        description.ok_or_else(|| ErrorCode::BrokerNotAvailable.into())
     }
 
-    async fn describe_by(&self, deadline: Instant) -> Result<DescribeClusterResponse, ClusterError> {
-        let (_, description) = self.reach(deadline, true).await?;
+    /// The same of the cluster that was described last.
+    pub async fn describe_again(&self, deadline: Instant) -> Result<DescribeClusterResponse, ClusterError> {
+        let (_, description) = self.reach(deadline, Goal::Description).await?;
         description.ok_or_else(|| ErrorCode::BrokerNotAvailable.into())
     }
 
     /// Any broker that is connected by now.
     pub async fn connected(&self, deadline: Instant) -> Result<Arc<BrokerClient>, ClusterError> {
-        Ok(self.reach(deadline, false).await?.0)
+        Ok(self.reach(deadline, Goal::Connection).await?.0)
     }
 
     /// Finds a broker that responds. One known broker is tried first, then the bootstrap addresses, because
     /// all brokers may have moved (KIP-899), then the other known ones; none waits long for a silent one.
-    /// A bootstrap address, and with `describe` any broker, also describes the cluster.
+    /// A bootstrap address, and any broker unless a connection is all that is needed, also describes the cluster.
     async fn reach(
         &self,
         deadline: Instant,
-        describe: bool,
+        goal: Goal,
     ) -> Result<(Arc<BrokerClient>, Option<DescribeClusterResponse>), ClusterError> {
+        let describe = goal != Goal::Connection;
         let connector = self.connector();
         let addresses = bootstrap_addresses(&connector.options.bootstrap.join(","));
         let addresses = addresses.map_err(|problem| ClusterError::Unreachable {
@@ -170,7 +184,7 @@ impl Routing {
         match first_success(attempts, FailedAttempt::is_refusal).await {
             Ok((broker, description)) => {
                 if let Some(description) = &description {
-                    self.learn_brokers(description, &broker)?;
+                    self.learn_brokers(description, &broker, goal)?;
                 }
                 Ok((broker, description))
             }
@@ -188,9 +202,19 @@ impl Routing {
         &self,
         answer: &DescribeClusterResponse,
         responder: &Arc<BrokerClient>,
+        goal: Goal,
     ) -> Result<(), ClusterError> {
         ClusterError::check(answer.error_code, answer.error_message.as_ref())?;
         let mut known = self.known.lock();
+        let id = answer.cluster_id.as_str();
+        if goal != Goal::AnyCluster && known.cluster_id.as_deref().is_some_and(|former| former != id) {
+            // A change that was checked on one cluster must not be made on its mirror.
+            return Err(ClusterError::Unreachable {
+                broker: responder.address.clone(),
+                problem: "another cluster than before responds at this address".to_owned(),
+            });
+        }
+        known.cluster_id = Some(id.to_owned());
         let before = mem::take(&mut known.brokers);
         for broker in &answer.brokers {
             let address = address(&broker.host, broker.port);
@@ -214,7 +238,7 @@ impl Routing {
         if let Some(broker) = known(self) {
             return Ok(broker);
         }
-        self.describe_by(deadline).await?;
+        self.describe_again(deadline).await?;
         known(self).ok_or_else(|| ClusterError::Unreachable {
             broker: format!("(broker {id})"),
             problem: "it is not among the live brokers of the cluster".to_owned(),

@@ -32,6 +32,11 @@ enum SizeSupport {
 }
 
 impl SizeReader {
+    /// Forgets whether sizes come, which another address or login can change.
+    pub fn reset(&self) {
+        *self.0.lock() = SizeSupport::Unknown;
+    }
+
     pub async fn read(
         &self,
         routing: &Routing,
