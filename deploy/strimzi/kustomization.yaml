@@ -3,7 +3,7 @@
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
-  - webhook.yaml
+  - strimzi-webhook.yaml
 patches:
   - target: {kind: ValidatingWebhookConfiguration, name: tidemark-tidemark-admission}
     patch: |-

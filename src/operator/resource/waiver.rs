@@ -1,6 +1,6 @@
-//! The permission to lose records by one change of a KafkaTopic.
+//! The permission to lose records by a change of a KafkaTopic.
 //!
-//! It names what it permits, so it ends with the next edit of a setting that deletes.
+//! It names the values that it permits, so it does not cover a later edit to other values.
 use kube::ResourceExt as _;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::keys::effects::{Effect, effect};
@@ -12,7 +12,7 @@ use super::topic::Topic;
 /// The annotation. Its value is that of a [`Waiver`].
 pub const WAIVER_ANNOTATION: &str = "tidemark.dev/accept-loss";
 
-/// The value of [`WAIVER_ANNOTATION`] that permits one change.
+/// The value of [`WAIVER_ANNOTATION`] that permits a change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Waiver(Vec<String>);
 
@@ -69,7 +69,7 @@ mod tests {
     use crate::resource::topic::TopicSpec;
 
     #[test]
-    fn a_waiver_ends_with_the_next_edit_of_a_setting_that_deletes() {
+    fn a_waiver_covers_only_the_values_that_it_names() {
         let is_on = |written: &str, config: &[(&str, &str)]| {
             let mut topic = Topic::new("orders", TopicSpec::default());
             topic

@@ -2,6 +2,7 @@
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
 use tidemark_core::contract::{Outcome, Verdict};
+use tidemark_core::reason::Reason;
 
 use super::api;
 use crate::resource::hold::{self, Annotations, HELD, Pause, VERDICT};
@@ -12,7 +13,7 @@ use crate::resource::strimzi::is_managed;
 use crate::resource::strimzi_spec::{KafkaTopicScope, StrimziEffect};
 use crate::resource::waiver::WAIVER_ANNOTATION;
 
-/// The annotations on which an admission depends. The match condition in `deploy/strimzi/webhook.yaml` has
+/// The annotations on which an admission depends. The match condition in `deploy/strimzi/strimzi-webhook.yaml` has
 /// the same.
 const REVIEWED_ANNOTATIONS: [&str; 5] = [
     PAUSE_ANNOTATION,
@@ -56,6 +57,16 @@ pub(super) fn deletes_topic(object: &DynamicObject) -> bool {
 }
 
 impl<'a> KafkaTopicWrite<'a> {
+    /// Whether it makes Strimzi delete a topic that the deletion, when it was admitted, would have kept.
+    pub(super) fn is_late_deletion(self) -> bool {
+        let deleted = |object: &DynamicObject| {
+            let handling = StrimziHandling::of(&api::json(object));
+            handling.deletes_topic().then_some((handling.cluster, handling.topic_name))
+        };
+        self.new.metadata.deletion_timestamp.is_some()
+            && deleted(self.new).is_some_and(|topic| self.old.and_then(deleted) != Some(topic))
+    }
+
     /// The answer where Kafka need not be asked.
     pub(super) fn without_check(self) -> Option<Admission> {
         let is_terminating = self.new.metadata.deletion_timestamp.is_some();
@@ -93,6 +104,8 @@ impl<'a> KafkaTopicWrite<'a> {
         }
         match effect {
             StrimziEffect::Warn => Admission::Allow,
+            // As one that cannot be read.
+            StrimziEffect::Hold if verdict.reason == Reason::Invalid => Admission::Deny,
             StrimziEffect::Deny => Admission::Deny,
             StrimziEffect::Hold => Admission::Hold(self.held(verdict)),
         }

@@ -46,7 +46,7 @@ const RECEIVE_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(6);
 
 const HELD_WARNING: &str =
-    "held: Strimzi is paused for this KafkaTopic; the change goes in by itself once the check passes";
+    "held: Strimzi is paused for this KafkaTopic; the change goes in once the check passes";
 
 /// Answers API servers about KafkaTopics.
 pub(crate) struct KafkaTopicWebhook {
@@ -124,9 +124,11 @@ impl KafkaTopicWebhook {
         }
         let old = request.old_object.as_ref();
         let write = request.object.as_ref().map(|new| KafkaTopicWrite { old, new });
+        let is_late_deletion = write.is_some_and(KafkaTopicWrite::is_late_deletion);
+        let write = write.filter(|_| !is_late_deletion);
         let without_check = match write {
             Some(write) => write.without_check(),
-            None => (!review::deletes_topic(object)).then_some(Admission::Allow),
+            None => (!is_late_deletion && !review::deletes_topic(object)).then_some(Admission::Allow),
         };
         if let Some(admission) = without_check {
             return Reviewed {

@@ -15,7 +15,7 @@ use crate::support::wait::{eventually, until};
 #[test]
 fn a_change_waits_for_its_reader_and_a_deletion_is_denied() {
     let strimzi = &Strimzi::start();
-    let [_install, status, uninstall] = steps("how-to/strimzi.md");
+    let [_install, status, list_holds] = steps("how-to/strimzi.md");
     std::os::unix::fs::symlink(binary(), strimzi.kube.home().join("kubectl-tidemark")).unwrap();
     let (port, api) = (free_port(), format!("127.0.0.1:{}", free_port()));
     let operator = strimzi.operator("operator", port, &["--read-api", &api]);
@@ -61,7 +61,8 @@ fn a_change_waits_for_its_reader_and_a_deletion_is_denied() {
 
     apply(strimzi, &retaining("clicks", DAY));
     until_held(strimzi, "clicks", Some("SlowReader"));
-    let listed = strimzi.shell(&uninstall).run();
+    strimzi.shell("helm uninstall tidemark -n tidemark --no-hooks").run();
+    let listed = strimzi.shell(&list_holds).run();
     assert!(
         listed.contains("clicks: ") && listed.contains("group billing"),
         "{listed}"

@@ -1,5 +1,4 @@
 use serde_json::{Value, json};
-use tidemark_core::reason::Reason;
 
 use super::*;
 
@@ -84,6 +83,19 @@ fn a_verdict_holds_denies_or_ends_a_hold() {
 }
 
 #[test]
+fn managing_a_terminating_topic_again_is_a_deletion() {
+    let terminating = |annotations: Value| {
+        let mut object = object(7, &annotations);
+        object.metadata.deletion_timestamp = serde_json::from_value(json!("2026-01-01T00:00:00Z")).unwrap();
+        object
+    };
+    let (unmanaged, managed) = (terminating(json!({MANAGED_ANNOTATION: "false"})), terminating(json!({})));
+    assert!(update(&unmanaged, &managed).is_late_deletion());
+    assert!(!update(&managed, &unmanaged).is_late_deletion());
+    assert!(!update(&managed, &managed).is_late_deletion());
+}
+
+#[test]
 fn a_held_spec_is_no_measure_for_a_raise() {
     let (applied, held, new) = (object(1, &json!({})), object(1, &hold("")), object(2, &json!({})));
     assert!(update(&applied, &new).applied_before().is_some());
@@ -92,7 +104,7 @@ fn a_held_spec_is_no_measure_for_a_raise() {
 
 #[test]
 fn the_match_condition_names_what_a_review_depends_on() {
-    let webhook = include_str!("../../../../deploy/strimzi/webhook.yaml");
+    let webhook = include_str!("../../../../deploy/strimzi/strimzi-webhook.yaml");
     for name in REVIEWED_ANNOTATIONS {
         assert!(webhook.contains(&format!("'{name}'")), "{name}");
     }
