@@ -212,7 +212,11 @@ fn commands(bootstrap: &str) {
     assert!(text.contains("has no topic absent"), "{text}");
 
     let (code, text) = run(&["readers", "deleted", "-o", "json"]);
-    let lags: serde_json::Value = serde_json::from_str(&text).unwrap_or_else(|_| panic!("{text}"));
+    // What follows the JSON is from standard error.
+    let lags = serde_json::Deserializer::from_str(&text)
+        .into_iter::<serde_json::Value>()
+        .next();
+    let lags = lags.and_then(Result::ok).unwrap_or_else(|| panic!("{text}"));
     assert_eq!(
         (code, lags.as_array().map(Vec::len)),
         (Some(0), Some(1)),

@@ -26,6 +26,11 @@ impl Growth {
         let memory = client.memory().unwrap_or(&own);
         let oldest_recent = || {
             let samples = memory.samples(topic, metadata.id).into_iter();
+            // One from before a partition was added, or had a leader, gives it no rate.
+            let samples = samples.filter(|sample| {
+                let known = sample.high_watermarks.iter().filter(|offset| **offset >= 0);
+                known.count() >= metadata.partitions.len()
+            });
             samples
                 .map(|sample| sample.at)
                 .find(|at| at.elapsed() < SAMPLE_INTERVAL)
