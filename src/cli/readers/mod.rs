@@ -97,7 +97,10 @@ impl ReadersCommand {
     /// When the engine or the cluster does not answer, or has no such topic.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         let (view, backend) = (&self.view, self.backend.backend());
-        backend.announce();
+        // Programs may read both streams as one JSON text.
+        if view.output != ReadersFormat::Json || std::io::stderr().is_terminal() {
+            backend.announce();
+        }
         runtime()?.block_on(async {
             let policy = self.last_read.over(ReadersPolicy::default());
             let source = SurveySource::new(backend, SurveyDepth::Readers, policy)?;

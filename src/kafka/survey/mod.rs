@@ -183,7 +183,7 @@ impl Surveyor {
             incomplete: state.groups.incomplete.iter().map(ToString::to_string).collect(),
             ..Survey::default()
         };
-        positions::confirm_losses(client, &mut survey).await;
+        positions::confirm_losses(client, &mut survey, &policies).await;
         let mut sizes = self.add_sizes(client, state, &mut survey).await;
         if survey.topics.iter().any(is_filling) {
             let assumed = self.assumptions(client, state).await;

@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::retention::{CountedPosition, CountedReader, Role, counted_readers};
+use tidemark_core::retention::{CountedPosition, CountedReader, Reading, Role, counted_readers};
 use tidemark_core::survey::{
     NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, Survey, TopicSurvey, UnknownCause,
 };
@@ -113,7 +113,7 @@ fn position(reader: &CountedReader, partition: &PartitionSurvey) -> Option<Posit
 
 /// Reads the offsets of groups below a log start once more. A poll reads positions before logs, so a group that
 /// commits and then deletes what it has read, as Kafka Streams does, may only seem to have lost records.
-pub async fn confirm_losses(client: &impl ClusterClient, survey: &mut Survey) {
+pub async fn confirm_losses(client: &impl ClusterClient, survey: &mut Survey, policies: &[ReadersPolicy]) {
     let is_doubted = |reader: &ReaderSurvey| {
         reader.kind == ReaderKind::Group && reader.live == Some(true) && reader.lost() > 0
     };
@@ -129,12 +129,13 @@ pub async fn confirm_losses(client: &impl ClusterClient, survey: &mut Survey) {
     let committed: BTreeMap<_, _> = committed
         .filter_map(|(group, found)| Some((group, found.ok()?)))
         .collect();
-    for topic in &mut survey.topics {
+    for (topic, policy) in survey.topics.iter_mut().zip(policies) {
         let name: Arc<str> = Arc::from(topic.name.as_str());
         for reader in topic.readers.iter_mut().filter(|reader| is_doubted(reader)) {
             let Some(committed) = committed.get(reader.name.as_str()) else {
                 continue;
             };
+            let reading = Reading::named(reader.kind, &reader.name, policy);
             for one in reader.positions.iter_mut().filter(|one| one.lost > 0) {
                 let key = TopicPartition {
                     topic: Arc::clone(&name),
@@ -143,9 +144,9 @@ pub async fn confirm_losses(client: &impl ClusterClient, survey: &mut Survey) {
                 let log = topic.partitions.iter().find(|log| log.partition == one.partition);
                 if let (Some(Ok(Some(offset))), Some(Ok(offsets))) =
                     (committed.get(&key), log.map(|log| &log.offsets))
-                    && Some(*offset) > one.position
+                    && Some(reading.next_offset(*offset)) > one.position
                 {
-                    one.move_to(offsets.high_watermark.min(*offset), *offsets);
+                    one.move_to(offsets.high_watermark.min(reading.next_offset(*offset)), *offsets);
                 }
             }
         }

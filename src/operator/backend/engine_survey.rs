@@ -1,6 +1,4 @@
 //! The topics of an engine as a [`Survey`], over the read-only part of its control API.
-use std::time::Duration;
-
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tidemark_core::contract::{
     ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, ReaderList, ReadersPolicy,
@@ -9,18 +7,14 @@ use tidemark_core::contract::{
 use tidemark_core::retention::Role;
 use tidemark_core::survey::{
     NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits, Survey,
-    TopicSurvey, UnknownCause, scaled,
+    TopicSurvey, UnknownCause,
 };
-use tidemark_core::telemetry::clock::millis;
-use tokio::time::Instant;
 
 use super::engine::{ControlClient, segment};
 use super::storage::StorageError;
 
 /// Topics that are requested at a time.
 const MAX_CONCURRENT_TOPICS: usize = 8;
-/// How long a survey watches logs with a size limit grow.
-const SAMPLE: Duration = Duration::from_secs(1);
 
 /// Surveys these topics, or all. The groups that `extra` ignores are left out beside those that each topic's
 /// resource ignores.
@@ -54,7 +48,6 @@ async fn read(
     extra: &ReadersPolicy,
     advise_at_ms: Option<i64>,
 ) -> Result<Survey, StorageError> {
-    let began = Instant::now();
     let surveys = stream::iter(observed(client, names).await?).map(|observed: ObservedTopic| async move {
         let list: ReaderList = client
             .get(&format!("/v1/topics/{}/readers", segment(&observed.name)))
@@ -84,7 +77,6 @@ async fn read(
     }
     survey.topics.sort_by(|one, other| one.name.cmp(&other.name));
     survey.topics.dedup_by(|one, other| one.name == other.name);
-    add_arrivals(client, names, &mut survey, began).await?;
     Ok(survey)
 }
 
@@ -95,53 +87,6 @@ async fn observed(client: &ControlClient, names: &[String]) -> Result<Vec<Observ
     let named = stream::iter(names.to_vec())
         .map(|name: String| async move { client.get(&format!("/v1/topics/{}", segment(&name))).await });
     named.buffered(MAX_CONCURRENT_TOPICS).try_collect().await
-}
-
-/// Lowers each headroom in time to what the size limit leaves at the rate at which the log has grown since
-/// `began`.
-async fn add_arrivals(
-    client: &ControlClient,
-    names: &[String],
-    survey: &mut Survey,
-    began: Instant,
-) -> Result<(), StorageError> {
-    let readers = survey.topics.iter().flat_map(|topic| &topic.readers);
-    if !readers
-        .flat_map(|reader| &reader.positions)
-        .any(|one| one.unread > 0 && one.headroom_bytes.is_some())
-    {
-        return Ok(());
-    }
-    tokio::time::sleep_until(began + SAMPLE).await;
-    let elapsed_ms = millis(began.elapsed());
-    for later in observed(client, names).await? {
-        let Ok(index) = survey
-            .topics
-            .binary_search_by(|topic| topic.name.cmp(&later.name))
-        else {
-            continue;
-        };
-        let topic = &mut survey.topics[index];
-        for position in topic.readers.iter_mut().flat_map(|reader| &mut reader.positions) {
-            let index = usize::try_from(position.partition).unwrap_or(usize::MAX);
-            let before = topic
-                .partitions
-                .get(index)
-                .and_then(|before| before.offsets.as_ref().ok());
-            let grown = before
-                .zip(later.partitions.get(index))
-                .map_or(0, |(before, now)| {
-                    let records = now.high_watermark.saturating_sub(before.high_watermark);
-                    scaled(
-                        now.size_bytes,
-                        records,
-                        now.high_watermark.saturating_sub(now.log_start),
-                    )
-                });
-            position.limit_by_arrivals(grown, elapsed_ms);
-        }
-    }
-    Ok(())
 }
 
 fn surveyed(observed: &ObservedTopic, readers: Vec<ObservedReader>, extra: &ReadersPolicy) -> TopicSurvey {

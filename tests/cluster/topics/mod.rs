@@ -29,6 +29,8 @@ mod tutorial;
 const HOUR: i64 = 3_600_000;
 const DAY: i64 = 24 * HOUR;
 
+type Part = fn(&Site);
+
 /// One test, since a broker takes seconds to start. Every part runs, whichever fails.
 #[test]
 fn a_cluster_is_seen_as_it_is() {
@@ -41,7 +43,7 @@ fn a_cluster_is_seen_as_it_is() {
         ("auto.create.topics.enable", "true"),
     ]);
     let site = Site::new(kafka.bootstrap());
-    let parts: [(&str, fn(&Site)); 8] = [
+    let parts: [(&str, Part); 8] = [
         ("tutorial", tutorial::runs_as_written),
         ("table", advice::has_the_value_that_frees_what_it_says),
         ("random", advice::every_value_is_one_that_the_guard_accepts),
@@ -52,8 +54,7 @@ fn a_cluster_is_seen_as_it_is() {
         // Last: it takes permissions away.
         ("permissions", permissions::each_missing_one_is_named),
     ];
-    let fails =
-        |part: fn(&Site)| std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| part(&site))).is_err();
+    let fails = |part: Part| std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| part(&site))).is_err();
     let failed: Vec<&str> = parts
         .iter()
         .filter(|(_, part)| fails(*part))
