@@ -143,7 +143,7 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
     let (mut cluster, home) = (Cluster::start(), TempDir::new("whole-cluster"));
     let before = cluster.settings();
     std::fs::create_dir(home.join("topics")).unwrap();
-    let write = |file: &str, text: &str| std::fs::write(home.join(&format!("topics/{file}")), text).unwrap();
+    let write = |file: &str, text: &str| std::fs::write(home.join(format!("topics/{file}")), text).unwrap();
     write(
         "orders.yaml",
         &manifest(

@@ -126,7 +126,7 @@ fn the_leader_is_killed_during_a_change_and_the_other_pod_ends_it() {
         .run();
     shows(node, "1d unlimited True Applied");
     until("the change to be verified", NODE_TIMEOUT, || {
-        get(node, "topic/invoices", "{.status.note}").is_empty()
+        get(node, "topic/invoices", "{.status.note}") == "null"
     });
     assert_ne!(holder(node), before);
 

@@ -87,10 +87,10 @@ impl ServedCluster {
             .permits
             .acquire_many(u32::try_from(AT_ONCE).unwrap_or(1))
             .await;
-        let managed = self.reconciler.storage().topics();
+        let storage = self.reconciler.storage();
         for topic in topics() {
             let us = owner(&*topic);
-            managed.set_readers(
+            storage.set_readers(
                 topic.topic_name(),
                 &us,
                 recalled(&self.with_defaults(&topic), &us).readers,

@@ -207,16 +207,12 @@ impl Worker {
         if manages {
             self.read_kafka_topics(cluster, storage).await;
         }
-        // One edit can let changes through and add a reader; the next poll retries every pending change.
+        // The poll that follows retries pending changes, sooner than their Topics are reconciled.
         let has_new_defaults = self
             .configured_as
             .as_ref()
             .is_some_and(|before| before.spec.readers != cluster.spec.readers);
-        if let Some(served) = self
-            .served
-            .as_ref()
-            .filter(|_| has_new_defaults && storage.why_unchanged().is_some())
-        {
+        if let Some(served) = self.served.as_ref().filter(|_| has_new_defaults) {
             served.renew_defaults(|| self.own_topics(cluster)).await;
         }
         storage.set_assumes_apache_kafka(cluster.spec.assume_apache_kafka == Some(true));
