@@ -30,8 +30,8 @@ use std::time::Duration;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use parking_lot::Mutex;
 use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, EventKind, ObservedTopic, Outcome, PendingChange, ReadersPolicy,
-    Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, EventKind, ObservedTopic, Outcome, Owner, PendingChange,
+    ReadersPolicy, Verdict,
 };
 use tidemark_core::event_history::EventHistory;
 use tidemark_core::keys;
@@ -163,6 +163,12 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// are never changed.
     pub fn set_watched(&self, readers_by_topic: BTreeMap<String, ReadersPolicy>) {
         *self.watched.lock() = readers_by_topic;
+    }
+
+    /// Replaces the guard's settings of a topic of this owner; the next poll checks its pending change again.
+    pub(crate) fn set_readers(&self, topic: &str, owner: &Owner, readers: ReadersPolicy) {
+        self.topics.set_readers(topic, owner, readers);
+        self.last_poll.lock().remove(topic);
     }
 
     /// The client.
