@@ -127,13 +127,15 @@ fn exporter(kafka: &mut Kafka) {
         r#"tidemark_retention_lowered_outside_total{cluster="old",topic="orders"}"#,
         &|times| times == 1.0,
     );
+    // The counter does not wait for the check of the readers.
+    eventually("the readers at risk to be logged", TIMEOUT, || {
+        let log = std::fs::read_to_string(home.join("tidemark.log")).unwrap();
+        log.contains("lowered and puts unread records at risk")
+            .then_some(())
+            .ok_or(log)
+    });
     kafka.kill();
     until(r#"tidemark_cluster_up{cluster="old"}"#, &|up| up == 0.0);
-    assert!(
-        exporter.log().contains("lowered and puts unread records at risk"),
-        "{}",
-        exporter.log()
-    );
     assert!(exporter.stop().success());
 }
 

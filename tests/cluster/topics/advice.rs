@@ -47,6 +47,8 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
     );
     site.produce("stuck", 0, [0, -10 * DAY, 5 * DAY]);
     site.delete_records("stuck", 2);
+    // Kafka finds no record by time until a pass has removed the segment below the log start.
+    until_printed(&site.command("topics stuck -o json"), 0, "PastRetention");
 
     let all = site.json("topics days archive stuck");
     assert_eq!(

@@ -1,5 +1,6 @@
 //! The first tutorial, pasted into a shell beside a broker.
 use super::Site;
+use crate::commands::until_printed;
 use crate::support::documentation::steps;
 use crate::support::ports::free_port;
 use crate::support::shell::{Shell, ends_with};
@@ -42,5 +43,5 @@ pub fn runs_as_written(site: &Site) {
     let _run = shell.serve(&run);
     assert!(shell.until(&status, "SlowReader").contains(" 7d "));
     assert!(shell.run(&catch_up).starts_with("5\n6\n7\n8\n9\n10\n"));
-    assert!(shell.until(&status, "Applied").contains(" 1m "));
+    until_printed(&shell.start(&status), 0, "1m unlimited True Applied");
 }
