@@ -61,6 +61,12 @@ fn pull_requests(shell: &Shell) {
         ),
         (&kafka_topic(PAUSED, WEEK), String::new(), 2, "deletion blocked"),
         (&kafka_topic(UNMANAGED, WEEK), String::new(), 0, "keeps its data"),
+        (
+            &minute,
+            kafka_topic("tidemark.dev/accept-loss: retention.ms=60000", MINUTE),
+            0,
+            "billing",
+        ),
         (&week, ours, 2, "deletion blocked"),
         (
             &week,
@@ -153,7 +159,7 @@ fn settings_of_the_broker(shell: &Shell, kafka: &Kafka) {
     let running = shell.serve("tidemark run --kafka BROKER --topics applied");
     let status = shell.start("unset TIDEMARK_CONTROL; tidemark status || true");
     until_printed(&status, 0, "True Applied");
-    until_printed(&status, 0, "False Invalid");
+    until_printed(&status, 0, "False Unsupported");
     let described = kafka.configs(["--describe", "--entity-type", "topics", "--entity-name", "old"]);
     for setting in [
         "message.downconversion.enable=false",

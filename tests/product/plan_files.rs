@@ -209,6 +209,17 @@ fn kustomize_and_helm_are_followed_or_asked_for() {
         "line 2: patches may change topics; plan what it renders: kubectl kustomize new | tidemark plan -f -",
     );
 
+    let invalid = topic("clicks", "1.5d");
+    let [listed, dropped] = [both, with("resources: [orders.yaml]")]
+        .map(|files| [files[0], ("web/clicks.yaml", invalid.as_str()), files[2]]);
+    repository.prints(&listed, &dropped, 1, "default/clicks is removed");
+    repository.prints(&dropped, &listed, 1, "spec.config.retention.ms");
+    let selected = repository
+        .plan(&[], &both)
+        .args(["-l", "team=web", "-o", "markdown"])
+        .run();
+    assert!(selected.contains("2 manifests are not checked"), "{selected}");
+
     let chart = |template| {
         [
             both[0],

@@ -271,6 +271,12 @@ impl Read {
                 format!("{file}:{line}")
             }
         };
+        let left_out = |kind: TopicKind, name: &str| SkippedManifest {
+            place: place(),
+            subject: format!("{kind:?} {name}"),
+            reason: "it is not among the resources of the kustomization above it".to_owned(),
+            fingerprint,
+        };
         let (kind, mut topic, desired, not_applied) = match meaning {
             Meaning::Topic(topic) => (TopicKind::Topic, *topic, None, None),
             Meaning::KafkaTopic(strimzi) => {
@@ -283,6 +289,12 @@ impl Read {
                 )
             }
             Meaning::Invalid(invalid) => {
+                // Also an invalid one is deleted when it leaves the resources.
+                if let (Inclusion::LeftOut, Some(kind), Some((_, name))) =
+                    (inclusion, invalid.kind, &invalid.key)
+                {
+                    return self.skipped.push(left_out(kind, name));
+                }
                 let hides = invalid.key.is_none();
                 let key = invalid
                     .key
@@ -307,12 +319,7 @@ impl Read {
             Meaning::Kustomization(_) | Meaning::Unrelated => return,
         };
         if inclusion == Inclusion::LeftOut {
-            return self.skipped.push(SkippedManifest {
-                place: place(),
-                subject: format!("{kind:?} {}", contents::key(&topic).1),
-                reason: "it is not among the resources of the kustomization above it".to_owned(),
-                fingerprint,
-            });
+            return self.skipped.push(left_out(kind, &contents::key(&topic).1));
         }
         if let Some(namespace) = inclusion.namespace() {
             topic.metadata.namespace = Some(namespace.to_owned());

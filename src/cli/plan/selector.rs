@@ -10,8 +10,9 @@ use tidemark_core::keys::shortened;
 use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
 
 use super::job_log;
-use super::manifests::{Declared, ManifestError};
+use super::manifests::Declared;
 use super::planner::Question;
+use super::subject::Subject;
 use crate::output;
 
 /// The label by which `deploy/` assigns Topics to engines.
@@ -70,8 +71,9 @@ pub fn select(
     selector: Option<&TopicSelector>,
     clusters: &BTreeSet<String>,
     questions: Vec<Question>,
-    errors: &mut Vec<ManifestError>,
+    Subject { errors, notes, .. }: &mut Subject,
 ) -> Vec<Question> {
+    let mut left_out = 0;
     let mut selected = Vec::with_capacity(questions.len());
     for question in questions {
         let (topic, file) = (&question.manifest().topic, &question.manifest().file);
@@ -88,6 +90,7 @@ pub fn select(
                     selector.0
                 );
                 output::note(&job_log::inert(&note));
+                left_out += 1;
             }
             None if other.is_some() => {
                 let [own, other] = [own, other].map(|cluster| shortened(cluster.map_or("", String::as_str)));
@@ -104,6 +107,16 @@ pub fn select(
             }
             _ => selected.push(question),
         }
+    }
+    if let Some(TopicSelector(selector)) = selector.filter(|_| left_out > 0) {
+        let what = if left_out == 1 {
+            "manifest is"
+        } else {
+            "manifests are"
+        };
+        notes.push(format!(
+            "{left_out} {what} not checked, because of the selector {selector}"
+        ));
     }
     selected
 }

@@ -5,8 +5,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use clap::Args;
+use kube::ResourceExt as _;
 use tidemark_core::contract::DeletionPolicy;
 use tidemark_operator::resource::contents;
+use tidemark_operator::resource::waiver::WAIVER_ANNOTATION;
 use tidemark_operator::source::directory::scan::Key;
 
 use super::job_log;
@@ -83,7 +85,7 @@ impl ManifestFlags {
         compare_skipped(&now.skipped, &base.skipped, &mut subject.notes);
         let clusters = selector::strimzi_clusters(now.valid.values().map(|valid| &valid.declared));
         let questions = self.compare_valid(now, base, is_hidden, &mut subject);
-        for question in selector::select(selector, &clusters, questions, &mut subject.errors) {
+        for question in selector::select(selector, &clusters, questions, &mut subject) {
             let Declared {
                 topic,
                 removes_others,
@@ -237,6 +239,7 @@ fn is_same(before: &ValidManifest, after: &ValidManifest) -> bool {
     was.spec == is.spec
         && was.metadata.labels == is.metadata.labels
         && was.is_paused() == is.is_paused()
+        && was.annotations().get(WAIVER_ANNOTATION) == is.annotations().get(WAIVER_ANNOTATION)
         && before.not_applied == after.not_applied
         && !was_ambiguous
 }
