@@ -29,7 +29,14 @@ fn variable<'a>(container: &'a Value, name: &str) -> &'a Value {
 /// Flux drops symbolic links, so the chart has copies. `TIDEMARK_UPDATE=1` writes them.
 #[test]
 fn the_files_of_the_chart_are_copies_of_their_sources() {
-    let sources = ["crds", "deploy/admission", "deploy/cluster", "deploy/monitoring", "deploy/strimzi"].map(peers::source);
+    let sources = [
+        "crds",
+        "deploy/admission",
+        "deploy/cluster",
+        "deploy/monitoring",
+        "deploy/strimzi",
+    ]
+    .map(peers::source);
     let files = std::fs::read_dir(peers::source("deploy/helm/tidemark/files")).unwrap();
     let files: Vec<_> = files.map(Result::unwrap).collect();
     assert!(!files.is_empty());

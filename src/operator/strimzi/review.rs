@@ -61,7 +61,9 @@ impl<'a> KafkaTopicWrite<'a> {
     pub(super) fn is_late_deletion(self) -> bool {
         let deleted = |object: &DynamicObject| {
             let handling = StrimziHandling::of(&api::json(object));
-            handling.deletes_topic().then_some((handling.cluster, handling.topic_name))
+            handling
+                .deletes_topic()
+                .then_some((handling.cluster, handling.topic_name))
         };
         self.new.metadata.deletion_timestamp.is_some()
             && deleted(self.new).is_some_and(|topic| self.old.and_then(deleted) != Some(topic))

@@ -345,7 +345,11 @@ impl Strimzi {
 /// A KafkaTopic of the Kafka `prod`.
 pub fn kafka_topic(name: &str, config: &Value, annotations: &Value) -> Value {
     // A server-side apply of an empty map over one with keys leaves a null, which the schema refuses.
-    let spec = if *config == json!({}) { json!({"partitions": 1}) } else { json!({"partitions": 1, "config": config}) };
+    let spec = if *config == json!({}) {
+        json!({"partitions": 1})
+    } else {
+        json!({"partitions": 1, "config": config})
+    };
     json!({"apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic", "spec": spec,
         "metadata": {"name": name, "namespace": KAFKA_NAMESPACE, "labels": {"strimzi.io/cluster": "prod"}, "annotations": annotations}})
 }

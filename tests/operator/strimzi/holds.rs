@@ -61,7 +61,9 @@ fn a_change_waits_for_its_reader_and_a_deletion_is_denied() {
 
     apply(strimzi, &retaining("clicks", DAY));
     until_held(strimzi, "clicks", Some("SlowReader"));
-    strimzi.shell("helm uninstall tidemark -n tidemark --no-hooks").run();
+    strimzi
+        .shell("helm uninstall tidemark -n tidemark --no-hooks")
+        .run();
     let listed = strimzi.shell(&list_holds).run();
     assert!(
         listed.contains("clicks: ") && listed.contains("group billing"),

@@ -89,7 +89,10 @@ fn managing_a_terminating_topic_again_is_a_deletion() {
         object.metadata.deletion_timestamp = serde_json::from_value(json!("2026-01-01T00:00:00Z")).unwrap();
         object
     };
-    let (unmanaged, managed) = (terminating(json!({MANAGED_ANNOTATION: "false"})), terminating(json!({})));
+    let (unmanaged, managed) = (
+        terminating(json!({MANAGED_ANNOTATION: "false"})),
+        terminating(json!({})),
+    );
     assert!(update(&unmanaged, &managed).is_late_deletion());
     assert!(!update(&managed, &unmanaged).is_late_deletion());
     assert!(!update(&managed, &managed).is_late_deletion());
