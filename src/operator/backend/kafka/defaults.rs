@@ -180,7 +180,7 @@ mod tests {
     fn what_is_pinned_is_the_most_that_a_broker_of_the_topic_kept() {
         const AGE: &str = "retention.ms";
         let one = |key: &str, value: &str| Overrides::from([(key.to_owned(), value.to_owned())]);
-        let table: [(&str, [&str; 2], [&str; 2], &[i32], Option<&str>); 8] = [
+        let table: [(_, _, _, &[i32], _); 8] = [
             (AGE, ["7", "7"], ["1", "1"], &[1, 2], Some("7")),
             (AGE, ["-1", "-1"], ["9", "9"], &[1], Some("-1")),
             (AGE, ["7", "14"], ["1", "14"], &[1, 2], Some("14")),
