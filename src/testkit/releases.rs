@@ -104,12 +104,46 @@ pub fn broken(recorded: &str, facts: &Facts) -> Vec<String> {
     let subject = |fact: &str| fact.rsplit_once(' ').map(|(subject, _)| subject.to_owned());
     let mut lines = Vec::new();
     for gone in recorded.iter().filter(|fact| !facts.contains(**fact)) {
+        let mut successors = facts
+            .iter()
+            .filter(|fact| subject(fact) == subject(gone))
+            .peekable();
+        if successors.peek().is_some() && successors.all(|fact| accepts_as_much(fact, gone)) {
+            continue;
+        }
         lines.push(format!("- {gone}"));
         let added = facts.iter().filter(|fact| !recorded.contains(fact.as_str()));
         let instead = added.filter(|fact| subject(fact) == subject(gone));
         lines.extend(instead.map(|fact| format!("+ {fact}")));
     }
     lines
+}
+
+/// Whether a fact on the bounds or the required fields of a schema accepts all that the recorded one does.
+fn accepts_as_much(fact: &str, recorded: &str) -> bool {
+    fn listed<'a>(fact: &'a str, kind: &str) -> Option<Vec<&'a str>> {
+        let list = fact.rsplit_once(kind)?.1.strip_suffix(']')?;
+        Some(list.split(',').filter(|item| !item.is_empty()).collect())
+    }
+    let is_no_tighter = |now: &str, before: &str| {
+        let ((name, now), (name_before, before)) = (now.split_once('=')?, before.split_once('=')?);
+        let (now, before): (f64, f64) = (now.parse().ok()?, before.parse().ok()?);
+        let is_wider =
+            (name.starts_with("min") && now <= before) || (name.starts_with("max") && now >= before);
+        Some(name == name_before && is_wider)
+    };
+    [" bounds [", " requires ["].into_iter().any(|kind| {
+        listed(fact, kind)
+            .zip(listed(recorded, kind))
+            .is_some_and(|(now, before)| {
+                let is_implied = |now: &&str| {
+                    before
+                        .iter()
+                        .any(|before| before == now || is_no_tighter(now, before) == Some(true))
+                };
+                now.iter().all(is_implied)
+            })
+    })
 }
 
 /// Each scalar and each empty list or object in a document, with its path after `prefix`.

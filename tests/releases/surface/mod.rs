@@ -57,3 +57,27 @@ fn only_additions_are_allowed() {
         ["- --data default ./data", "+ --data default /data"]
     );
 }
+
+#[test]
+fn a_schema_may_accept_more_and_never_less() {
+    for (recorded, now, holds) in [
+        (
+            "a bounds [minimum=1.0,maxLength=24]",
+            "a bounds [minimum=-1.0]",
+            true,
+        ),
+        ("a bounds [minimum=1.0]", "a bounds [minimum=2.0]", false),
+        ("a bounds [maximum=2.0]", "a bounds [maximum=1.0]", false),
+        (
+            "a bounds [minimum=1.0]",
+            "a bounds [minimum=1.0,maxLength=24]",
+            false,
+        ),
+        ("a requires [b,c]", "a requires [c]", true),
+        ("a requires [b]", "a requires [b,c]", false),
+        ("a requires [b]", "z requires []", false),
+    ] {
+        let facts = Facts::from([now.to_owned()]);
+        assert_eq!(broken(recorded, &facts).is_empty(), holds, "{recorded} → {now}");
+    }
+}
