@@ -12,6 +12,7 @@ const T: i64 = 1_700_000_000_000;
 async fn engine(home: &std::path::Path, clock: Arc<ManualClock>) -> (Arc<Engine>, DesiredTopic) {
     let mut config = EngineConfig::new(home.join("data"));
     config.listen = ([127, 0, 0, 1], 0).into();
+    config.control = None;
     config.clock = clock;
     let engine = Engine::start(config).await.unwrap();
     let desired = DesiredTopic {
