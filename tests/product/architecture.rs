@@ -72,7 +72,7 @@ fn the_operator_reaches_kafka_only_in_its_backend() {
 #[test]
 fn no_component_uses_the_whole_engine() {
     let wiring = ["lib.rs", "start.rs", "wiring.rs", "stop.rs"];
-    let unrelated = regex::Regex::new(r"(?m)^\s*//.*|\b(?:Table|base64)::Engine\b").unwrap();
+    let unrelated = regex::Regex::new(r"(?m)^\s*//.*|\b(?:Table|base64|StorageKind)::Engine\b").unwrap();
     let engine = regex::Regex::new(r"\bEngine\b").unwrap();
     let mut found = Vec::new();
     for (file, code) in shipped() {

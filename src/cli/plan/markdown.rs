@@ -3,7 +3,7 @@ use std::fmt::Write;
 
 use super::planned::{Planned, sum, unchanged};
 use super::render;
-use super::report::Report;
+use super::report::PlanOutput;
 
 /// The first line, by which a later run finds the comment that it replaces.
 const MARKER: &str = "<!-- tidemark-plan -->";
@@ -13,7 +13,7 @@ const LONGEST: usize = 60_000;
 const MAX_NOTES: usize = 20;
 
 /// Validation errors and notes, a verdict table, then a section a Topic, folded where it applies.
-pub fn document(report: &Report) -> String {
+pub fn document(report: &PlanOutput) -> String {
     let (planned, errors) = (&report.planned, report.error_lines());
     let sum = if errors.is_empty() {
         sum(planned)
@@ -114,10 +114,10 @@ mod tests {
     use super::super::planned::examples;
     use super::*;
 
-    fn report(planned: Vec<Planned>) -> Report {
-        Report {
+    fn report(planned: Vec<Planned>) -> PlanOutput {
+        PlanOutput {
             planned,
-            ..Report::default()
+            ..PlanOutput::default()
         }
     }
 

@@ -39,7 +39,7 @@ pub(crate) use manifests::Declared;
 use manifests::Kinds;
 pub(crate) use planner::{Planner, Question};
 use reader_flags::WithReaderFlags;
-use report::{Output, Report};
+use report::{Output, PlanOutput};
 use selector::TopicSelector;
 use settings::{SettingsFlags, SettingsPlanner};
 use subject::{ManifestFlags, Subject};
@@ -160,25 +160,25 @@ impl PlanCommand {
         report.print(&self.view.output)
     }
 
-    async fn at_rest(&self, data: &Path) -> anyhow::Result<Report> {
+    async fn at_rest(&self, data: &Path) -> anyhow::Result<PlanOutput> {
         if self.given.has("kafka") {
             bail!("--data and --kafka both name what is asked; leave one out");
         }
         self.given.note_ignored::<BackendFlags>(&[], "with --data");
         let subject = self.subject(Kinds::Topic)?;
         if subject.has_only_errors() {
-            return Ok(Report::of(&subject));
+            return Ok(PlanOutput::of(&subject));
         }
         let asked = format!("the data directory {}", data.display());
         self.ask(&engine::at_rest(data, self.check_interval)?, &asked, &subject)
             .await
     }
 
-    async fn on_kafka(&self, cluster: KafkaAddress<'_>, asked: String) -> anyhow::Result<Report> {
+    async fn on_kafka(&self, cluster: KafkaAddress<'_>, asked: String) -> anyhow::Result<PlanOutput> {
         // KafkaTopics are about topics of a Kafka cluster.
         let subject = self.subject(Kinds::TopicAndKafkaTopic)?;
         if subject.has_only_errors() {
-            return Ok(Report::of(&subject));
+            return Ok(PlanOutput::of(&subject));
         }
         let client = cluster.client()?;
         let polling = ClusterPlanner::poll(&client, &subject, self.settings.topic.as_deref());
@@ -199,7 +199,7 @@ impl PlanCommand {
         planner: &(impl Planner + SettingsPlanner),
         asked: &str,
         subject: &Subject,
-    ) -> anyhow::Result<Report> {
+    ) -> anyhow::Result<PlanOutput> {
         let mut report = self.view.report(planner, asked, subject).await?;
         report
             .planned
@@ -246,8 +246,13 @@ impl PlanView {
         self.manifests.read(kinds, self.selector.as_ref(), namespace)
     }
 
-    async fn report(&self, planner: &impl Planner, asked: &str, subject: &Subject) -> anyhow::Result<Report> {
-        let mut report = Report::of(subject);
+    async fn report(
+        &self,
+        planner: &impl Planner,
+        asked: &str,
+        subject: &Subject,
+    ) -> anyhow::Result<PlanOutput> {
+        let mut report = PlanOutput::of(subject);
         if !subject.has_only_errors() {
             let flags = &self.readers;
             let planner = WithReaderFlags { planner, flags };

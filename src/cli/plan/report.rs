@@ -43,7 +43,7 @@ impl FromStr for Output {
 
 /// The verdicts of one run, and what has none.
 #[derive(Debug, Default)]
-pub struct Report {
+pub struct PlanOutput {
     /// What gave the verdicts: "the engine at URL". `None` where nothing was asked.
     pub asked: Option<String>,
     pub planned: Vec<Planned>,
@@ -60,7 +60,7 @@ struct PlannedJson<'a> {
     asked: Option<&'a str>,
 }
 
-impl Report {
+impl PlanOutput {
     /// What there is to say before anything is asked.
     pub fn of(subject: &Subject) -> Self {
         Self {

@@ -5,7 +5,7 @@
 
 /// What a change of a topic setting can delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Effect {
+pub enum KeyEffect {
     /// Whole segments, by their age or by the size of the log.
     Segments,
     /// Selects the rules that delete: by age and size, by key, or both.
@@ -29,7 +29,7 @@ pub enum Effect {
     Nothing,
 }
 
-impl Effect {
+impl KeyEffect {
     /// Whether the guard has to check a change of such a setting.
     pub fn decides(self) -> bool {
         match self {
@@ -47,56 +47,56 @@ impl Effect {
 }
 
 /// The topic settings of Apache Kafka 2.8 to 4.4 and ours, in alphabetical order.
-pub const EFFECTS: &[(&str, Effect)] = &[
-    ("cleanup.policy", Effect::Policy),
-    ("compression.gzip.level", Effect::Nothing),
-    ("compression.lz4.level", Effect::Nothing),
-    ("compression.type", Effect::Nothing),
-    ("compression.zstd.level", Effect::Nothing),
-    ("delete.retention.ms", Effect::Tombstones),
-    ("errors.deadletterqueue.group.enable", Effect::Nothing),
-    ("file.delete.delay.ms", Effect::Nothing),
-    ("flush.messages", Effect::Durability),
-    ("flush.ms", Effect::Durability),
-    ("follower.replication.throttled.replicas", Effect::Nothing),
+pub const EFFECTS: &[(&str, KeyEffect)] = &[
+    ("cleanup.policy", KeyEffect::Policy),
+    ("compression.gzip.level", KeyEffect::Nothing),
+    ("compression.lz4.level", KeyEffect::Nothing),
+    ("compression.type", KeyEffect::Nothing),
+    ("compression.zstd.level", KeyEffect::Nothing),
+    ("delete.retention.ms", KeyEffect::Tombstones),
+    ("errors.deadletterqueue.group.enable", KeyEffect::Nothing),
+    ("file.delete.delay.ms", KeyEffect::Nothing),
+    ("flush.messages", KeyEffect::Durability),
+    ("flush.ms", KeyEffect::Durability),
+    ("follower.replication.throttled.replicas", KeyEffect::Nothing),
     // A full index closes the segment.
-    ("index.interval.bytes", Effect::Roll),
-    ("internal.segment.bytes", Effect::Roll),
-    ("leader.replication.throttled.replicas", Effect::Nothing),
-    ("local.retention.bytes", Effect::LocalCopy),
-    ("local.retention.ms", Effect::LocalCopy),
+    ("index.interval.bytes", KeyEffect::Roll),
+    ("internal.segment.bytes", KeyEffect::Roll),
+    ("leader.replication.throttled.replicas", KeyEffect::Nothing),
+    ("local.retention.bytes", KeyEffect::LocalCopy),
+    ("local.retention.ms", KeyEffect::LocalCopy),
     // It caps `segment.ms` of a compacted topic (`LogConfig.maxSegmentMs`).
-    ("max.compaction.lag.ms", Effect::Roll),
-    ("max.decompressed.message.bytes", Effect::Nothing),
-    ("max.message.bytes", Effect::Nothing),
-    ("message.downconversion.enable", Effect::Nothing),
-    ("message.format.version", Effect::Timestamps),
-    ("message.timestamp.after.max.ms", Effect::Timestamps),
-    ("message.timestamp.before.max.ms", Effect::Timestamps),
-    ("message.timestamp.difference.max.ms", Effect::Timestamps),
-    ("message.timestamp.type", Effect::Timestamps),
-    ("min.cleanable.dirty.ratio", Effect::CleaningTime),
-    ("min.compaction.lag.ms", Effect::Superseded),
-    ("min.insync.replicas", Effect::Durability),
-    ("preallocate", Effect::Nothing),
-    ("remote.copy.lag.bytes", Effect::LocalCopy),
-    ("remote.copy.lag.ms", Effect::LocalCopy),
-    ("remote.log.copy.disable", Effect::LocalCopy),
+    ("max.compaction.lag.ms", KeyEffect::Roll),
+    ("max.decompressed.message.bytes", KeyEffect::Nothing),
+    ("max.message.bytes", KeyEffect::Nothing),
+    ("message.downconversion.enable", KeyEffect::Nothing),
+    ("message.format.version", KeyEffect::Timestamps),
+    ("message.timestamp.after.max.ms", KeyEffect::Timestamps),
+    ("message.timestamp.before.max.ms", KeyEffect::Timestamps),
+    ("message.timestamp.difference.max.ms", KeyEffect::Timestamps),
+    ("message.timestamp.type", KeyEffect::Timestamps),
+    ("min.cleanable.dirty.ratio", KeyEffect::CleaningTime),
+    ("min.compaction.lag.ms", KeyEffect::Superseded),
+    ("min.insync.replicas", KeyEffect::Durability),
+    ("preallocate", KeyEffect::Nothing),
+    ("remote.copy.lag.bytes", KeyEffect::LocalCopy),
+    ("remote.copy.lag.ms", KeyEffect::LocalCopy),
+    ("remote.log.copy.disable", KeyEffect::LocalCopy),
     // It only permits switching `remote.storage.enable` off, which is checked.
-    ("remote.log.delete.on.disable", Effect::Nothing),
-    ("remote.storage.enable", Effect::RemoteSegments),
-    ("retention.bytes", Effect::Segments),
-    ("retention.ms", Effect::Segments),
-    ("segment.bytes", Effect::Roll),
-    ("segment.index.bytes", Effect::Roll),
-    ("segment.jitter.ms", Effect::Roll),
-    ("segment.ms", Effect::Roll),
-    ("tidemark.ignore.timestamps.ahead.ms", Effect::Segments),
-    ("unclean.leader.election.enable", Effect::Durability),
+    ("remote.log.delete.on.disable", KeyEffect::Nothing),
+    ("remote.storage.enable", KeyEffect::RemoteSegments),
+    ("retention.bytes", KeyEffect::Segments),
+    ("retention.ms", KeyEffect::Segments),
+    ("segment.bytes", KeyEffect::Roll),
+    ("segment.index.bytes", KeyEffect::Roll),
+    ("segment.jitter.ms", KeyEffect::Roll),
+    ("segment.ms", KeyEffect::Roll),
+    ("tidemark.ignore.timestamps.ahead.ms", KeyEffect::Segments),
+    ("unclean.leader.election.enable", KeyEffect::Durability),
 ];
 
 /// What a change of the setting `name` can delete; `None` for a setting that is not known.
-pub fn effect(name: &str) -> Option<Effect> {
+pub fn effect(name: &str) -> Option<KeyEffect> {
     let row = EFFECTS.binary_search_by_key(&name, |(name, _)| name).ok()?;
     Some(EFFECTS[row].1)
 }

@@ -5,7 +5,7 @@ use tidemark_core::retention::Headroom;
 
 use super::error::PlanError;
 use super::missing_proof::MissingProof;
-use super::probe::{Claim, FetchBudget, Probe};
+use super::probe::{FetchBudget, PartitionProbe, ProofTarget};
 use super::prover::{COMPACTION_LAG, Grounds, Prover};
 use super::unread::NextBatch;
 use crate::client::ClusterClient;
@@ -39,7 +39,7 @@ pub struct PartitionOutcome {
 /// The check of one partition.
 #[derive(Debug)]
 pub struct PartitionCheck<'a, C> {
-    pub probe: Probe<'a, C>,
+    pub probe: PartitionProbe<'a, C>,
     pub prover: &'a Prover,
     /// Of the readers that count; none is below the log start.
     pub positions: BTreeSet<i64>,
@@ -118,7 +118,7 @@ impl<C: ClusterClient> PartitionCheck<'_, C> {
     /// The least of `candidates` and the readers' positions at which `claim` holds; the high watermark if none.
     async fn least_safe(
         &mut self,
-        claim: Claim,
+        claim: ProofTarget,
         (slowest, is_safe): (i64, bool),
         mut candidates: BTreeSet<i64>,
     ) -> Result<i64, PlanError> {

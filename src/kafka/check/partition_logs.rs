@@ -12,7 +12,7 @@ use super::bounds::{ClusterLog, arrivals_bytes};
 use super::error::PlanError;
 use super::growth::Growth;
 use super::prover::{CLOCK_AHEAD_MS, Prover};
-use super::unread::LogReader;
+use super::unread::RemoteLogReader;
 use crate::client::{
     Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicMetadata, TopicPartition,
 };
@@ -28,7 +28,7 @@ const SAMPLE_BYTES: i32 = 64 << 10;
 
 /// One partition, without its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PartitionLog {
+pub struct ObservedLog {
     pub bounds: ClusterLog,
     /// The timestamp of the record at [`ClusterLog::first_kept`], ms.
     pub first_kept_ms: Option<i64>,
@@ -47,7 +47,7 @@ pub struct PartitionLog {
     pub in_sync: bool,
 }
 
-impl PartitionLog {
+impl ObservedLog {
     /// Whether a replica may hold more bytes from a position on than the leader returns, with or without `gaps`.
     pub fn hides_bytes(&self, gaps: bool) -> bool {
         !self.in_sync || (self.replicated && gaps)
@@ -86,7 +86,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
     ///
     /// # Errors
     /// When a partition has no leader that answers.
-    pub async fn read(&self) -> Result<(Vec<PartitionLog>, Option<ClusterError>), PlanError> {
+    pub async fn read(&self) -> Result<(Vec<ObservedLog>, Option<ClusterError>), PlanError> {
         let change = &self.prover.change;
         let mut logs = self.by_time().await?;
         let is_limited = change.limits.size_limit_bytes.is_some();
@@ -95,7 +95,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
         } else {
             None
         };
-        let frees = |log: &PartitionLog| change.age && log.bounds.first_kept != Some(log.bounds.log_start);
+        let frees = |log: &ObservedLog| change.age && log.bounds.first_kept != Some(log.bounds.log_start);
         let mut size_error = None;
         if !change.foreign && (is_limited || (self.estimates && logs.iter().any(frees))) {
             let (sizes, error) = largest_replicas(self.client, self.topic, self.metadata).await;
@@ -127,7 +127,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
     }
 
     /// The logs as the poll found them, with the first records that the new limits by time keep.
-    async fn by_time(&self) -> Result<Vec<PartitionLog>, PlanError> {
+    async fn by_time(&self) -> Result<Vec<ObservedLog>, PlanError> {
         let (client, limits, keys) = (self.client, self.prover.change.limits, self.keys());
         let cutoff_ms = self.prover.reader_check().oldest_kept_ms();
         let cleaner_ms = self.prover.cleaner_cutoff_ms().filter(|ms| *ms > 0);
@@ -165,7 +165,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
                     .and_then(|newest| newest.timestamp_ms);
                 let first_kept = found(&first_kept)?;
                 let replicated = replicas.replicas.len() > 1;
-                Ok(PartitionLog {
+                Ok(ObservedLog {
                     bounds: ClusterLog {
                         partition: key.partition,
                         log_start: polled.log_start,
@@ -191,7 +191,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
 
     /// Adds what may arrive within the headroom. The offsets are read after the sizes: all from the log start on
     /// is then part of those.
-    async fn add_growth(&self, logs: &mut [PartitionLog], growth: &Growth) -> Result<(), PlanError> {
+    async fn add_growth(&self, logs: &mut [ObservedLog], growth: &Growth) -> Result<(), PlanError> {
         let only = Answers::from([(Arc::clone(self.topic), Ok(self.metadata.clone()))]);
         // A few seconds can miss a producer that writes in bursts. Timestamps can only raise the rate.
         let since_ms = self.prover.now_ms.saturating_sub(STAMPED_WITHIN_S * 1_000).max(0);
@@ -241,14 +241,14 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
 
     /// The size of the records of the last second, which may be larger than the old ones; 0 where there are none
     /// or they cannot be fetched.
-    async fn new_record_bytes(&self, log: &PartitionLog, end: i64, records_per_second: f64) -> f64 {
+    async fn new_record_bytes(&self, log: &ObservedLog, end: i64, records_per_second: f64) -> f64 {
         let from = end
             .saturating_sub(records_per_second.ceil() as i64)
             .max(log.bounds.log_start);
         if from >= end {
             return 0.0;
         }
-        let reader = LogReader {
+        let reader = RemoteLogReader {
             client: self.client,
             partition: &self.key(log.bounds.partition),
             high_watermark: end,

@@ -11,7 +11,7 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::error::PlanError;
 use super::prover::{COMPACTION_LAG, TOMBSTONES};
-use super::report::Report;
+use super::report::VerdictReport;
 use super::settings::SettingsChange;
 use super::support::check_support;
 use super::tightening::Tightening;
@@ -107,7 +107,7 @@ pub async fn check(
         }
         CheckedChange::Deletion => (settings.brokers.clone(), Some(Tightening::DELETION)),
     };
-    let report = Report {
+    let report = VerdictReport {
         topic,
         state,
         change,

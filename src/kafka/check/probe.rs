@@ -6,10 +6,10 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::error::PlanError;
 use super::missing_proof::MissingProof;
-use super::partition_logs::PartitionLog;
+use super::partition_logs::ObservedLog;
 use super::prover::{Evidence, Grounds, Prover, Unproved};
-use super::survey::Survey;
-use super::unread::{LogReader, NextBatch};
+use super::survey::LogSamples;
+use super::unread::{NextBatch, RemoteLogReader};
 use crate::client::{ClusterClient, ClusterError};
 
 /// Bytes that one fetch of a scan asks for.
@@ -20,7 +20,7 @@ const MIN_FETCH_COST: i64 = 64 << 10;
 const RUNS_PER_LOG: i64 = 4_096;
 
 /// One of the two proofs of a [`Prover`].
-pub type Claim = fn(&Prover, &Evidence<'_>) -> Result<Grounds, Unproved>;
+pub type ProofTarget = fn(&Prover, &Evidence<'_>) -> Result<Grounds, Unproved>;
 
 /// How much may be fetched, bytes.
 #[derive(Debug, Clone, Copy)]
@@ -40,18 +40,23 @@ impl FetchBudget {
 
 /// A partition with what was fetched of it.
 #[derive(Debug)]
-pub struct Probe<'a, C> {
-    reader: LogReader<'a, C>,
-    pub log: &'a PartitionLog,
-    pub survey: Survey,
+pub struct PartitionProbe<'a, C> {
+    reader: RemoteLogReader<'a, C>,
+    pub log: &'a ObservedLog,
+    pub survey: LogSamples,
     next: BTreeMap<i64, NextBatch>,
     pub budget: FetchBudget,
     /// Why this client may not fetch. What needs no record is then all there is.
     pub denied: Option<ClusterError>,
 }
 
-impl<'a, C: ClusterClient> Probe<'a, C> {
-    pub fn new(reader: LogReader<'a, C>, log: &'a PartitionLog, survey: Survey, budget: FetchBudget) -> Self {
+impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
+    pub fn new(
+        reader: RemoteLogReader<'a, C>,
+        log: &'a ObservedLog,
+        survey: LogSamples,
+        budget: FetchBudget,
+    ) -> Self {
         Self {
             reader,
             log,
@@ -78,7 +83,7 @@ impl<'a, C: ClusterClient> Probe<'a, C> {
     pub async fn prove(
         &mut self,
         prover: &Prover,
-        claim: Claim,
+        claim: ProofTarget,
         position: i64,
     ) -> Result<Result<Grounds, MissingProof>, PlanError> {
         loop {

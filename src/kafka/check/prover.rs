@@ -7,8 +7,8 @@
 //! record must be young itself.
 use super::bounds::{Proof, ReaderCheck, SizeProof, TimeProof, Unread};
 use super::missing_proof::MissingProof;
-use super::partition_logs::PartitionLog;
-use super::survey::Survey;
+use super::partition_logs::ObservedLog;
+use super::survey::LogSamples;
 use super::tightening::Tightening;
 use super::unread::NextBatch;
 
@@ -85,8 +85,8 @@ pub struct Prover {
 /// What is known of a reader's position.
 #[derive(Debug, Clone, Copy)]
 pub struct Evidence<'a> {
-    pub log: &'a PartitionLog,
-    pub survey: &'a Survey,
+    pub log: &'a ObservedLog,
+    pub survey: &'a LogSamples,
     /// Not below the log start.
     pub position: i64,
     /// `None` before it is fetched.
@@ -150,7 +150,7 @@ impl Prover {
     }
 
     /// Whether the size rule takes nothing of this log within the headroom.
-    pub fn fits(&self, log: &PartitionLog) -> bool {
+    pub fn fits(&self, log: &ObservedLog) -> bool {
         self.change.limits.size_limit_bytes.is_none()
             || (self.change.opaque_size.is_none()
                 && self.reader_check().size_proof(&log.bounds, None).is_some())

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{
     ClosestReader, OnLoss, Outcome, ReaderKind, ReadersPolicy, SafeLimit, SettingChange, Verdict,
 };
-use tidemark_core::keys::effects::{Effect, effect};
+use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::keys::shown;
 use tidemark_core::newtypes::Millis;
 use tidemark_core::reason::Reason;
@@ -19,7 +19,7 @@ use tidemark_core::telemetry::text;
 use super::deciding::DecidingSettings;
 use super::missing_proof::MissingProof;
 use super::partition::PartitionOutcome;
-use super::partition_logs::PartitionLog;
+use super::partition_logs::ObservedLog;
 use super::plan::CheckedChange;
 use super::prover::{Prover, RETENTION_BYTES, RETENTION_MS};
 use super::settings::{LIMIT_KEYS, SettingsChange};
@@ -35,7 +35,7 @@ pub(super) const NOT_ATOMIC: &str = "On a Kafka cluster check and change are not
 /// A partition after its check.
 #[derive(Debug, Clone)]
 pub struct CheckedPartition {
-    pub log: PartitionLog,
+    pub log: ObservedLog,
     pub outcome: PartitionOutcome,
     /// Its slowest reader.
     pub slowest: Option<(ReaderKind, Arc<str>)>,
@@ -45,7 +45,7 @@ pub struct CheckedPartition {
 
 /// The change that a verdict is about.
 #[derive(Debug, Clone, Copy)]
-pub struct Report<'a> {
+pub struct VerdictReport<'a> {
     pub topic: &'a Arc<str>,
     pub state: &'a ClusterState,
     pub change: CheckedChange<'a>,
@@ -55,7 +55,7 @@ pub struct Report<'a> {
     pub policy: &'a ReadersPolicy,
 }
 
-impl Report<'_> {
+impl VerdictReport<'_> {
     /// Whether the topic is compacted before or after the change.
     pub fn is_compacted(&self) -> bool {
         self.brokers
@@ -245,7 +245,7 @@ impl Report<'_> {
 
     fn deciding_changes(&self) -> impl Iterator<Item = &SettingChange> {
         let changes = self.settings.changes.iter();
-        changes.filter(|change| effect(&change.key).is_some_and(Effect::decides))
+        changes.filter(|change| effect(&change.key).is_some_and(KeyEffect::decides))
     }
 
     /// `orders: min.compaction.lag.ms 30d → 1h`, where the change has keys that the shared rules do not name.

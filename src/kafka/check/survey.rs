@@ -42,9 +42,9 @@ impl BatchRun {
 
 /// The stretches of a partition that were fetched. They do not overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Survey(BTreeMap<i64, BatchRun>);
+pub struct LogSamples(BTreeMap<i64, BatchRun>);
 
-impl Survey {
+impl LogSamples {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

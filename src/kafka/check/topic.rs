@@ -9,14 +9,14 @@ use tidemark_core::retention::{CountedReader, Reader, counted_readers};
 use super::bounds::ReaderVerdict;
 use super::error::PlanError;
 use super::partition::PartitionCheck;
-use super::partition_logs::{MAX_CONCURRENT_FETCHES, PartitionLog, TopicLogs};
+use super::partition_logs::{MAX_CONCURRENT_FETCHES, ObservedLog, TopicLogs};
 use super::plan::CheckedChange;
-use super::probe::{FetchBudget, Probe};
+use super::probe::{FetchBudget, PartitionProbe};
 use super::prover::Prover;
-use super::report::{CheckedPartition, Report};
-use super::survey::Survey;
+use super::report::{CheckedPartition, VerdictReport};
+use super::survey::LogSamples;
 use super::tightening::Tightening;
-use super::unread::LogReader;
+use super::unread::RemoteLogReader;
 use crate::client::{ClusterClient, TopicMetadata, TopicPartition};
 use crate::observe::declared::declared_readers;
 
@@ -36,7 +36,7 @@ const MIN_FIGURES_BYTES: i64 = 1 << 20;
 pub struct TopicCheck<'a, C> {
     pub client: &'a C,
     pub metadata: &'a TopicMetadata,
-    pub report: &'a Report<'a>,
+    pub report: &'a VerdictReport<'a>,
     pub now_ms: i64,
 }
 
@@ -44,7 +44,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     /// # Errors
     /// When a partition has no leader that answers.
     pub async fn verdict(&self, mut change: Tightening) -> Result<Verdict, PlanError> {
-        let Report {
+        let VerdictReport {
             topic,
             state,
             settings,
@@ -86,7 +86,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     }
 
     async fn readers(&self) -> Result<Vec<Reader>, PlanError> {
-        let Report {
+        let VerdictReport {
             topic, state, policy, ..
         } = *self.report;
         let mut readers = state.groups.readers(topic, self.metadata.partitions.len());
@@ -103,7 +103,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         &self,
         prover: &Prover,
         counted: &[CountedReader],
-        log: PartitionLog,
+        log: ObservedLog,
     ) -> Result<CheckedPartition, PlanError> {
         let (report, bounds) = (self.report, log.bounds);
         let key = TopicPartition {
@@ -142,14 +142,14 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         };
         let mut survey = remembered.unwrap_or_default();
         survey.forget_below(bounds.log_start);
-        let reader = LogReader {
+        let reader = RemoteLogReader {
             client: self.client,
             partition: &key,
             high_watermark: bounds.high_watermark,
             compacted,
         };
         let mut check = PartitionCheck {
-            probe: Probe::new(reader, &log, survey, FetchBudget { left, later }),
+            probe: PartitionProbe::new(reader, &log, survey, FetchBudget { left, later }),
             prover,
             positions,
             figures_bytes: share(figures_bytes).max(MIN_FIGURES_BYTES),
@@ -157,13 +157,13 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             is_certain: report.is_certain(&prover.change),
         };
         let outcome = check.run().await;
-        let Probe { survey, denied, .. } = check.probe;
+        let PartitionProbe { survey, denied, .. } = check.probe;
         if let Some(memory) = memory {
             memory.store(
                 &key,
                 self.metadata.id,
                 epoch,
-                if compacted { Survey::default() } else { survey },
+                if compacted { LogSamples::default() } else { survey },
             );
         }
         let outcome = outcome?;

@@ -41,7 +41,7 @@ pub struct FetchedRuns {
 
 /// Fetches from a partition below a high watermark.
 #[derive(Debug)]
-pub struct LogReader<'a, C> {
+pub struct RemoteLogReader<'a, C> {
     pub client: &'a C,
     pub partition: &'a TopicPartition,
     pub high_watermark: i64,
@@ -49,7 +49,7 @@ pub struct LogReader<'a, C> {
     pub compacted: bool,
 }
 
-impl<C: ClusterClient> LogReader<'_, C> {
+impl<C: ClusterClient> RemoteLogReader<'_, C> {
     /// One fetch from `offset`.
     ///
     /// # Errors
@@ -157,7 +157,7 @@ pub async fn unread(
     position: i64,
     high_watermark: i64,
 ) -> Result<Option<Unread>, ClusterError> {
-    let reader = LogReader {
+    let reader = RemoteLogReader {
         client,
         partition,
         high_watermark,

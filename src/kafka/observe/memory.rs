@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::check::survey::Survey;
+use crate::check::survey::LogSamples;
 use crate::client::TopicPartition;
 
 /// The shortest time over which growth is measured.
@@ -33,7 +33,7 @@ struct TopicMemory {
     /// The oldest first.
     samples: VecDeque<GrowthSample>,
     /// By partition: when it was stored, and the leader epoch that it was fetched in.
-    surveys: HashMap<i32, (Instant, i32, Survey)>,
+    surveys: HashMap<i32, (Instant, i32, LogSamples)>,
 }
 
 /// The high watermarks of a topic at one moment.
@@ -75,7 +75,7 @@ impl LogMemory {
     }
 
     /// What was fetched of a partition in this leader epoch. Another leader may have other records.
-    pub(crate) fn survey(&self, partition: &TopicPartition, id: Uuid, leader_epoch: i32) -> Survey {
+    pub(crate) fn survey(&self, partition: &TopicPartition, id: Uuid, leader_epoch: i32) -> LogSamples {
         let mut topics = self.0.lock();
         let stored = topics
             .entry(&partition.topic, id)
@@ -86,7 +86,7 @@ impl LogMemory {
     }
 
     /// Replaces what was fetched of a partition.
-    pub(crate) fn store(&self, partition: &TopicPartition, id: Uuid, leader_epoch: i32, survey: Survey) {
+    pub(crate) fn store(&self, partition: &TopicPartition, id: Uuid, leader_epoch: i32, survey: LogSamples) {
         let mut topics = self.0.lock();
         let surveys = &mut topics.entry(&partition.topic, id).surveys;
         if survey.is_empty() {

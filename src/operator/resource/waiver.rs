@@ -3,7 +3,7 @@
 //! It names the values that it permits, so it does not cover a later edit to other values.
 use kube::ResourceExt as _;
 use tidemark_core::contract::{Outcome, Verdict};
-use tidemark_core::keys::effects::{Effect, effect};
+use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 
@@ -26,7 +26,7 @@ impl Waiver {
     pub fn of_settings(config: &Overrides) -> Self {
         let deciding = config
             .iter()
-            .filter(|(key, _)| effect(key).is_some_and(Effect::decides));
+            .filter(|(key, _)| effect(key).is_some_and(KeyEffect::decides));
         let mut words: Vec<String> = deciding
             .map(|(key, value)| format!("{key}={}", value.replace(' ', "")))
             .collect();

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tidemark_core::contract::{EngineEvent, EventKind, ReadersPolicy, Verdict};
 use tidemark_core::telemetry::clock::Clock;
 
-use super::check::{self, LiveTopics};
+use super::check;
 use super::{api, review};
 use crate::events::{self, TopicEvent};
 use crate::metrics::OperatorMetrics;
@@ -20,6 +20,7 @@ use crate::resource::hold::{self, Annotations, HELD, Pause, VERDICT};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::kafka_topic::{PAUSE_ANNOTATION, StrimziTopic};
 use crate::source::kafka_clusters::Place;
+use crate::source::kafka_clusters::live_topics::LiveTopics;
 use crate::source::publisher::EventPublisher;
 use crate::source::writes::MANAGER;
 

@@ -32,7 +32,7 @@ pub(super) struct KafkaTopicWrite<'a> {
 
 /// The answer to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Admission {
+pub(super) enum ReviewOutcome {
     /// It is stored as it is.
     Allow,
     /// It is stored with these annotations, which make no hold.
@@ -70,10 +70,10 @@ impl<'a> KafkaTopicWrite<'a> {
     }
 
     /// The answer where Kafka need not be asked.
-    pub(super) fn without_check(self) -> Option<Admission> {
+    pub(super) fn without_check(self) -> Option<ReviewOutcome> {
         let is_terminating = self.new.metadata.deletion_timestamp.is_some();
         if is_terminating || self.old.is_some_and(|old| self.changes_nothing_since(old)) {
-            return Some(Admission::Allow);
+            return Some(ReviewOutcome::Allow);
         }
         let is_ignored = !is_managed(&self.new.metadata) || Pause::of(self.new.annotations()) == Pause::User;
         is_ignored.then(|| self.admitted())
@@ -100,16 +100,16 @@ impl<'a> KafkaTopicWrite<'a> {
     }
 
     /// The answer that a verdict comes to.
-    pub(super) fn decide(self, verdict: &Verdict, effect: StrimziEffect) -> Admission {
+    pub(super) fn decide(self, verdict: &Verdict, effect: StrimziEffect) -> ReviewOutcome {
         if !is_blocked(verdict) {
             return self.admitted();
         }
         match effect {
-            StrimziEffect::Warn => Admission::Allow,
+            StrimziEffect::Warn => ReviewOutcome::Allow,
             // As one that cannot be read.
-            StrimziEffect::Hold if verdict.reason == Reason::Invalid => Admission::Deny,
-            StrimziEffect::Deny => Admission::Deny,
-            StrimziEffect::Hold => Admission::Hold(self.held(verdict)),
+            StrimziEffect::Hold if verdict.reason == Reason::Invalid => ReviewOutcome::Deny,
+            StrimziEffect::Deny => ReviewOutcome::Deny,
+            StrimziEffect::Hold => ReviewOutcome::Hold(self.held(verdict)),
         }
     }
 
@@ -128,21 +128,21 @@ impl<'a> KafkaTopicWrite<'a> {
         annotations
     }
 
-    fn admitted(self) -> Admission {
+    fn admitted(self) -> ReviewOutcome {
         let released = hold::released(self.new.annotations());
         if released == *self.new.annotations() {
-            return Admission::Allow;
+            return ReviewOutcome::Allow;
         }
-        Admission::Release(released)
+        ReviewOutcome::Release(released)
     }
 }
 
 /// The answer to a deletion. Strimzi deletes the topic of a paused KafkaTopic too, so none can be held.
-pub(super) fn decide_deletion(verdict: &Verdict, effect: StrimziEffect) -> Admission {
+pub(super) fn decide_deletion(verdict: &Verdict, effect: StrimziEffect) -> ReviewOutcome {
     if is_blocked(verdict) && effect != StrimziEffect::Warn {
-        return Admission::Deny;
+        return ReviewOutcome::Deny;
     }
-    Admission::Allow
+    ReviewOutcome::Allow
 }
 
 /// Strimzi would apply all of a change that is safe only in part.

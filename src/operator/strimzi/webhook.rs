@@ -23,8 +23,8 @@ use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::text;
 use tokio::sync::Semaphore;
 
-use super::check::{self, LiveTopics};
-use super::review::{self, Admission, KafkaTopicWrite};
+use super::check;
+use super::review::{self, KafkaTopicWrite, ReviewOutcome};
 use super::{api, raises};
 use crate::admission::answer::Answer;
 use crate::metrics::OperatorMetrics;
@@ -32,6 +32,7 @@ use crate::resource::hold::Annotations;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::kafka_topic::StrimziTopic;
 use crate::resource::strimzi_spec::KafkaTopicScope;
+use crate::source::kafka_clusters::live_topics::LiveTopics;
 use crate::source::kafka_clusters::{ClusterLookup, Place};
 
 /// The largest request. An API server takes objects of 3 MiB, and sends one before and after its change.
@@ -60,17 +61,17 @@ pub(crate) struct KafkaTopicWebhook {
 
 /// An admission, and the verdict that led to it.
 struct Reviewed {
-    admission: Admission,
+    admission: ReviewOutcome,
     verdict: Option<Verdict>,
 }
 
 impl Reviewed {
     const ALLOWED: Self = Self {
-        admission: Admission::Allow,
+        admission: ReviewOutcome::Allow,
         verdict: None,
     };
 
-    fn of(admission: Admission, verdict: Verdict) -> Self {
+    fn of(admission: ReviewOutcome, verdict: Verdict) -> Self {
         let verdict = Some(verdict);
         Self { admission, verdict }
     }
@@ -88,7 +89,7 @@ impl Reviewed {
     fn starting() -> Self {
         let why = "the operator has not listed its KafkaClusters yet; try again";
         Self::of(
-            Admission::Deny,
+            ReviewOutcome::Deny,
             check::unchecked(&NotApplied::new(Reason::Progressing, why)),
         )
     }
@@ -128,7 +129,7 @@ impl KafkaTopicWebhook {
         let write = write.filter(|_| !is_late_deletion);
         let without_check = match write {
             Some(write) => write.without_check(),
-            None => (!is_late_deletion && !review::deletes_topic(object)).then_some(Admission::Allow),
+            None => (!is_late_deletion && !review::deletes_topic(object)).then_some(ReviewOutcome::Allow),
         };
         if let Some(admission) = without_check {
             return Reviewed {
@@ -229,7 +230,7 @@ impl KafkaTopicWebhook {
         let reviews = futures::future::join_all(reviews).await.into_iter();
         let gravest = reviews.max_by_key(|reviewed| {
             (
-                reviewed.admission == Admission::Deny,
+                reviewed.admission == ReviewOutcome::Deny,
                 reviewed.verdict.as_ref().is_some_and(review::is_blocked),
             )
         });
@@ -281,27 +282,27 @@ impl KafkaTopicWebhook {
         let Reviewed { admission, verdict } = reviewed;
         let is_blocked = verdict.as_ref().is_some_and(review::is_blocked);
         self.metrics.admission(match admission {
-            Admission::Deny => "denied",
-            Admission::Hold(_) => "held",
+            ReviewOutcome::Deny => "denied",
+            ReviewOutcome::Hold(_) => "held",
             _ if is_blocked => "warned",
             _ => "safe",
         });
         let mut response = AdmissionResponse::from(request);
-        if let (Admission::Deny, Some(verdict)) = (&admission, &verdict) {
+        if let (ReviewOutcome::Deny, Some(verdict)) = (&admission, &verdict) {
             let message = text::escaped(verdict.message.trim_end_matches('.'));
             return response.deny(format!("{message}. See tidemark explain {}", verdict.reason));
         }
         let mut warnings = verdict
             .map(|verdict| Answer::from(Ok(verdict)).warnings)
             .unwrap_or_default();
-        if matches!(admission, Admission::Hold(_)) {
+        if matches!(admission, ReviewOutcome::Hold(_)) {
             warnings.push(HELD_WARNING.to_owned());
         }
         response.warnings = (!warnings.is_empty()).then_some(warnings);
         match admission {
-            Admission::Allow => response,
-            Admission::Deny => response.deny("blocked"),
-            Admission::Hold(annotations) | Admission::Release(annotations) => {
+            ReviewOutcome::Allow => response,
+            ReviewOutcome::Deny => response.deny("blocked"),
+            ReviewOutcome::Hold(annotations) | ReviewOutcome::Release(annotations) => {
                 with_annotations(response, &annotations)
             }
         }

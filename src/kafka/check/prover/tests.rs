@@ -36,10 +36,10 @@ fn prover(before: DecidingSettings, after: DecidingSettings, headroom_ms: i64) -
     })
 }
 
-fn log(prover: &Prover, batches: &Batches) -> PartitionLog {
+fn log(prover: &Prover, batches: &Batches) -> ObservedLog {
     let cutoff = prover.reader_check().oldest_kept_ms();
     let first_kept = cutoff.and_then(|cutoff| batches.iter().position(|(stamped, _)| *stamped >= cutoff));
-    PartitionLog {
+    ObservedLog {
         bounds: ClusterLog {
             partition: 0,
             log_start: 0,
@@ -62,11 +62,11 @@ fn log(prover: &Prover, batches: &Batches) -> PartitionLog {
 /// Follows the prover, a batch a fetch; returns its result and the bytes that it asked for.
 fn proved(
     prover: &Prover,
-    log: &PartitionLog,
+    log: &ObservedLog,
     batches: &Batches,
     position: i64,
 ) -> (Result<Grounds, MissingProof>, i64) {
-    let (mut survey, mut next, mut fetched) = (Survey::default(), None, 0);
+    let (mut survey, mut next, mut fetched) = (LogSamples::default(), None, 0);
     loop {
         let evidence = Evidence {
             log,
@@ -210,7 +210,7 @@ fn a_follower_may_be_less_compacted_than_the_leader() {
     )
     .unwrap();
     let mut log = log(&prover, &[(NOW, 100); 10]);
-    let mut survey = Survey::default();
+    let mut survey = LogSamples::default();
     let run = BatchRun {
         offsets: 2..10,
         bytes: 200,

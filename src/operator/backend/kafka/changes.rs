@@ -13,7 +13,7 @@ use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::{CheckedChange, ClusterState, check, lost_since};
 
 use super::decide::{
-    ChangeAction, ChangeFacts, DeclaredSettings, decide_change, is_clamped, recognise_clamp, settle,
+    ChangeAction, DeclaredChange, DeclaredSettings, decide_change, is_clamped, recognise_clamp, settle,
 };
 use super::{ClusterStorage, describe};
 use crate::backend::storage::StorageError;
@@ -131,7 +131,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             ..Note::default()
         };
         let (manages, rival) = (self.mode.manages(), self.rival(topic));
-        let action = decide_change(ChangeFacts {
+        let action = decide_change(DeclaredChange {
             differs: note.before != note.after,
             lowers: manages
                 && rival.is_none()

@@ -57,7 +57,7 @@ struct SurveyedPoll {
 }
 
 /// One topic of it.
-struct ListedTopic<'a> {
+struct InspectedTopic<'a> {
     survey: &'a TopicSurvey,
     managed: Option<&'a ManagedTopic>,
 }
@@ -74,12 +74,12 @@ impl Default for ClusterView {
 }
 
 impl SurveyedPoll {
-    fn listed<'a>(&'a self, survey: &'a TopicSurvey) -> ListedTopic<'a> {
+    fn listed<'a>(&'a self, survey: &'a TopicSurvey) -> InspectedTopic<'a> {
         let managed = self.managed.get(&survey.name);
-        ListedTopic { survey, managed }
+        InspectedTopic { survey, managed }
     }
 
-    fn topics(&self) -> impl Iterator<Item = ListedTopic<'_>> {
+    fn topics(&self) -> impl Iterator<Item = InspectedTopic<'_>> {
         self.cluster
             .survey
             .topics
@@ -88,7 +88,7 @@ impl SurveyedPoll {
     }
 }
 
-impl ListedTopic<'_> {
+impl InspectedTopic<'_> {
     /// A reader that blocks the pending change is at risk too.
     fn observed(&self, reader: &ReaderSurvey) -> ObservedReader {
         let pending = self.managed.and_then(|managed| managed.pending.as_ref());
@@ -101,7 +101,7 @@ impl ListedTopic<'_> {
     }
 }
 
-impl TopicFigures for ListedTopic<'_> {
+impl TopicFigures for InspectedTopic<'_> {
     fn name(&self) -> &str {
         &self.survey.name
     }

@@ -6,17 +6,17 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 /// Held while the settings of a topic, or its record, are changed.
-pub type TopicLock = OwnedMutexGuard<()>;
+pub type TopicChangeLock = OwnedMutexGuard<()>;
 
 #[derive(Debug, Default)]
 pub struct TopicLocks(Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>);
 
 impl TopicLocks {
-    pub async fn lock(&self, topic: &str) -> TopicLock {
+    pub async fn lock(&self, topic: &str) -> TopicChangeLock {
         self.of(topic).lock_owned().await
     }
 
-    pub fn try_lock(&self, topic: &str) -> Option<TopicLock> {
+    pub fn try_lock(&self, topic: &str) -> Option<TopicChangeLock> {
         self.of(topic).try_lock_owned().ok()
     }
 

@@ -3,6 +3,7 @@
 mod connection;
 mod discovery;
 mod kafka_topics;
+pub(crate) mod live_topics;
 mod lookup;
 mod records;
 mod served_cluster;

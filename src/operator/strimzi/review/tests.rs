@@ -25,9 +25,13 @@ fn update<'a>(old: &'a DynamicObject, new: &'a DynamicObject) -> KafkaTopicWrite
 fn what_strimzi_does_not_apply_needs_no_check() {
     let old = object(7, &json!({}));
     for (retention_ms, written, expected) in [
-        (7, json!({"team": "shop"}), Some(Admission::Allow)),
-        (1, json!({PAUSE_ANNOTATION: "TRUE"}), Some(Admission::Allow)),
-        (1, json!({MANAGED_ANNOTATION: "false"}), Some(Admission::Allow)),
+        (7, json!({"team": "shop"}), Some(ReviewOutcome::Allow)),
+        (1, json!({PAUSE_ANNOTATION: "TRUE"}), Some(ReviewOutcome::Allow)),
+        (
+            1,
+            json!({MANAGED_ANNOTATION: "false"}),
+            Some(ReviewOutcome::Allow),
+        ),
         (1, json!({MANAGED_ANNOTATION: "False"}), None),
         (1, json!({PAUSE_ANNOTATION: "yes"}), None),
         (7, json!({READERS_ANNOTATION: "required: [billing]"}), None),
@@ -45,7 +49,7 @@ fn a_user_who_pauses_a_held_topic_owns_the_pause() {
     let kept = annotations(json!({PAUSE_ANNOTATION: "true"}));
     assert_eq!(
         update(&old, &object(1, &written)).without_check(),
-        Some(Admission::Release(kept))
+        Some(ReviewOutcome::Release(kept))
     );
 }
 
@@ -60,23 +64,23 @@ fn a_verdict_holds_denies_or_ends_a_hold() {
             &unpaused,
             &blocked,
             StrimziEffect::Hold,
-            Admission::Hold(annotations(hold("before"))),
+            ReviewOutcome::Hold(annotations(hold("before"))),
         ),
         (
             &edited,
             &blocked,
             StrimziEffect::Hold,
-            Admission::Hold(annotations(hold("now"))),
+            ReviewOutcome::Hold(annotations(hold("now"))),
         ),
-        (&edited, &blocked, StrimziEffect::Deny, Admission::Deny),
-        (&edited, &blocked, StrimziEffect::Warn, Admission::Allow),
+        (&edited, &blocked, StrimziEffect::Deny, ReviewOutcome::Deny),
+        (&edited, &blocked, StrimziEffect::Warn, ReviewOutcome::Allow),
         (
             &edited,
             &safe,
             StrimziEffect::Hold,
-            Admission::Release(Annotations::new()),
+            ReviewOutcome::Release(Annotations::new()),
         ),
-        (&unpaused, &safe, StrimziEffect::Deny, Admission::Allow),
+        (&unpaused, &safe, StrimziEffect::Deny, ReviewOutcome::Allow),
     ] {
         assert_eq!(update(&old, new).decide(verdict, effect), expected);
     }

@@ -18,7 +18,7 @@ const READ_TO_END_FOR_MS: i64 = 60_000;
 
 /// What a change of settings is decided by.
 #[derive(Debug, Clone, Copy)]
-pub struct ChangeFacts<'a> {
+pub struct DeclaredChange<'a> {
     /// Whether the overrides differ from those that are declared.
     pub differs: bool,
     /// Whether the declared ones can delete anything sooner.
@@ -49,7 +49,7 @@ pub enum ChangeAction<'a> {
     Lower,
 }
 
-pub fn decide_change(facts: ChangeFacts<'_>) -> ChangeAction<'_> {
+pub fn decide_change(facts: DeclaredChange<'_>) -> ChangeAction<'_> {
     match facts.rival.filter(|_| facts.manages) {
         Some(rival @ Rival::KafkaTopic(_)) => ChangeAction::Yield(rival),
         Some(rival @ Rival::Unnamed) => ChangeAction::RaiseOnly(rival),

@@ -41,7 +41,7 @@ fn changes() {
         (true, false, true, Some(strimzi), true, Yield(strimzi)),
         (false, false, true, Some(strimzi), true, Yield(strimzi)),
     ] {
-        let facts = ChangeFacts {
+        let facts = DeclaredChange {
             differs,
             lowers,
             manages,

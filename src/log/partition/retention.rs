@@ -1,0 +1,72 @@
+//! Retention passes over one partition, and the unlinking of what they deleted.
+use std::time::Duration;
+
+use tidemark_core::retention::{PassView, Plan, Promises, Rules};
+
+use super::PartitionLog;
+use crate::error::LogError;
+use crate::retain::RetentionOutcome;
+use crate::retention_pass::RetentionPass;
+
+impl PartitionLog {
+    /// Gives the log as a pass at `now_ms` would find it to `read`. Keep it short: appends wait.
+    pub fn with_pass_view<T>(&self, now_ms: i64, read: impl FnOnce(&PassView<'_>) -> T) -> T {
+        read(&self.log.state.lock().pass_view(now_ms))
+    }
+
+    /// What a pass at `now_ms` under `rules` would do. Nothing is changed and no file is accessed.
+    pub fn plan(&self, now_ms: i64, rules: &Rules) -> Plan {
+        self.with_pass_view(now_ms, |view| view.plan(rules))
+    }
+
+    /// What a pass at `now_ms` under the settings in force would do without breaking a promise.
+    pub fn plan_keeping(&self, now_ms: i64, promises: &Promises) -> Plan {
+        self.log.plan_keeping(now_ms, promises)
+    }
+
+    /// Runs one retention pass at wall time `now_ms` under the settings in force. If nothing is to be
+    /// deleted, no file is accessed.
+    ///
+    /// # Errors
+    /// The log is closed or deleted. Files that cannot be renamed are no error: they are reported once and
+    /// tried again.
+    pub fn retain(&self, now_ms: i64) -> Result<RetentionOutcome, LogError> {
+        self.retain_keeping(now_ms, &Promises::NONE)
+    }
+
+    /// As [`PartitionLog::retain`], keeping `promises`: they are compared with the log as it is when its
+    /// segments are deleted.
+    ///
+    /// # Errors
+    /// As [`PartitionLog::retain`].
+    pub fn retain_keeping(&self, now_ms: i64, promises: &Promises) -> Result<RetentionOutcome, LogError> {
+        let pass = RetentionPass {
+            log: &self.log,
+            writer: &self.writer,
+            now_ms,
+            promises,
+        };
+        let outcome = pass.run(&*self.clock)?;
+        if outcome.records() > 0 {
+            self.waiters.wake();
+        }
+        Ok(outcome)
+    }
+
+    /// Unlinks the files whose `file.delete.delay.ms` has passed on the monotonic clock and returns how many
+    /// files that was. A file that cannot be unlinked is tried again by the next call.
+    pub fn unlink_due(&self) -> usize {
+        self.unlink_until(self.clock.monotonic())
+    }
+
+    /// As [`PartitionLog::unlink_due`], without waiting for any delay: for a disk that is full. Readers keep
+    /// the files that they have open.
+    pub fn unlink_now(&self) -> usize {
+        self.unlink_until(Duration::MAX)
+    }
+
+    fn unlink_until(&self, until: Duration) -> usize {
+        let mut deleted = self.log.deleted.lock();
+        deleted.unlink(self.log.directory.files.as_ref(), until, self.clock.monotonic())
+    }
+}
