@@ -38,6 +38,7 @@ async fn readers_stay_protected_whatever_happens_around_the_manager() {
     clamps::a_clamp_stays_below_an_inherited_limit(&broker).await;
     clamps::no_clamp_is_tried_against_compaction(&broker).await;
     outside::a_reader_from_the_start_blocks_the_deletion(&broker).await;
+    outside::a_limit_is_set_back_with_the_policy(&broker).await;
     outside::every_loss_is_an_event_and_is_counted(&broker).await;
     side_by_side::repairs_and_raises_do_not_wait_for_lowerings(&broker).await;
     outside::a_lowered_default_is_reported_and_pinned(&broker).await;

@@ -5,6 +5,8 @@ use kafka_protocol::messages::{DeleteRecordsRequest, IncrementalAlterConfigsRequ
 use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::{DeclaredReader, DeleteTopic, DeletionPolicy, EventKind, Outcome, WhenNone};
 use tidemark_core::reason::Reason;
+use tidemark_kafka::apply::steps::edits;
+use tidemark_kafka::client::ClusterClient as _;
 use tidemark_operator::backend::storage::Storage as _;
 
 use super::{AGE, Broker, DAY, until};
@@ -103,6 +105,24 @@ pub async fn a_lowered_default_is_reported_and_pinned(broker: &Broker) {
     manager.poll().await;
     assert_eq!(broker.retention_ms("behind").await, None);
     assert_eq!(manager.counter(LOWERED, "behind"), 1);
+}
+
+/// Under `compact` an hour deletes nothing, and under the policy from before it would.
+pub async fn a_limit_is_set_back_with_the_policy(broker: &Broker) {
+    let (topic, manager) = ("policy-and-limit", broker.manager());
+    broker.days(topic, &[(AGE, 30 * DAY)], 3).await;
+    manager.apply(topic, &declared(&[])).await;
+    let mut theirs = declared(&[(AGE, HOUR)]).config;
+    theirs.insert("cleanup.policy".to_owned(), "compact".to_owned());
+    let edits = edits(&Default::default(), &theirs);
+    broker.client.alter_topic(topic, &edits, false).await.unwrap();
+    until("the edit", async || {
+        (broker.retention_ms(topic).await == Some(HOUR)).then_some(())
+    })
+    .await;
+    manager.poll().await;
+    assert_eq!(broker.retention_ms(topic).await, Some(30 * DAY));
+    assert_eq!(manager.events(EventKind::LoweredBehindReader, topic).len(), 1);
 }
 
 pub async fn every_loss_is_an_event_and_is_counted(broker: &Broker) {

@@ -2,8 +2,10 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, Outcome, ProblemCode, Verdict};
+use tidemark_core::keys::effects::effect;
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
 use tidemark_kafka::apply::batching_client::BatchingClient;
 use tidemark_kafka::apply::change::{Changed, Changing};
@@ -200,13 +202,23 @@ impl<C: ClusterClient> ClusterStorage<C> {
         managed: &mut ManagedTopic,
         note: &Note,
     ) -> Result<Verdict, StorageError> {
-        self.changing(topic)
-            .alter(&edits(&note.before, &note.after))
-            .await?;
+        let mut edits = edits(&note.before, &note.after);
+        self.changing(topic).alter(&edits).await?;
         self.applied(topic, managed, note);
         let change = describe(&note.before, &note.after);
-        let message = format!("{topic}: {change} applied: retention is not lowered");
-        Ok(Verdict::of(Outcome::Applied, Reason::Applied, message))
+        edits.retain(|edit| effect(&edit.name).is_none());
+        let known = if edits.is_empty() {
+            ": retention is not lowered"
+        } else {
+            ""
+        };
+        let message = format!("{topic}: {change} applied{known}");
+        let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);
+        for unknown in edits {
+            let key = text::name(&unknown.name);
+            verdict.add_not_checked(format!("what {key} deletes; Tidemark does not know this setting"));
+        }
+        Ok(verdict)
     }
 
     async fn lower_or_clamp(

@@ -11,7 +11,7 @@ use tidemark_protocol::admin::ConfigResource;
 
 pub const CLEANUP_POLICY: &str = "cleanup.policy";
 /// The keys whose default is watched. Of the numbers, a higher one deletes later.
-const WATCHED_KEYS: [&str; 7] = [
+pub const WATCHED_KEYS: [&str; 7] = [
     CLEANUP_POLICY,
     "delete.retention.ms",
     "min.compaction.lag.ms",
@@ -167,7 +167,7 @@ fn lowered(
 }
 
 /// A limit; the greatest number for none.
-fn limit(value: &str) -> i64 {
+pub fn limit(value: &str) -> i64 {
     let limit = value.trim().parse().ok();
     limit.filter(|limit| *limit >= 0).unwrap_or(i64::MAX)
 }

@@ -9,8 +9,7 @@ use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::{CheckedChange, DECIDING_KEYS};
 use tidemark_protocol::admin::ConfigEdit;
 
-use super::decide::{OutsideFacts, RepairAction, decide_repair, restore};
-use super::defaults::CLEANUP_POLICY;
+use super::decide::{OutsideFacts, RepairAction, decide_repair, restore_policy};
 use super::other_writers::Rival;
 use super::{ClusterStorage, describe};
 use crate::backend::storage::StorageError;
@@ -122,8 +121,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let (changing, present) = (self.changing(topic), change.present);
         let mut restored = changing.raised(present, change.former).await?;
         let lowers = restored != *present;
-        // Between `compact` and `delete` neither direction is a raise.
-        restore(&mut restored, change.former, CLEANUP_POLICY);
+        restore_policy(&mut restored, change.former);
         let undo = undo_of_drift(change.former, present, managed);
         let checked = changing.verdict_sharing(&self.checks, CheckedChange::Made(&undo), managed);
         let (is_blocked, why) = match checked.await {

@@ -9,7 +9,9 @@ use tidemark_core::settings::Overrides;
 use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_kafka::can_clamp;
 
-pub use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp, restore};
+use self::clamp::restore;
+pub use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
+use super::defaults::{CLEANUP_POLICY, WATCHED_KEYS, limit};
 use super::other_writers::Rival;
 
 /// How long every reader must have read everything before a topic is deleted, ms: a deletion cannot be taken
@@ -145,6 +147,25 @@ pub fn decide_repair(facts: OutsideFacts) -> RepairAction {
         true => RepairAction::Warn,
         false if facts.lowers => RepairAction::Count,
         false => RepairAction::Nothing,
+    }
+}
+
+/// Gives `overrides` the `cleanup.policy` of `former`: between `compact` and `delete` neither direction is a raise.
+///
+/// A limit that deletes nothing under the present policy acts again under the former one, so the limits return with
+/// it, except those that are higher now.
+pub fn restore_policy(overrides: &mut Overrides, former: &Overrides) {
+    if overrides.get(CLEANUP_POLICY) == former.get(CLEANUP_POLICY) {
+        return;
+    }
+    for key in WATCHED_KEYS {
+        let is_higher = key != CLEANUP_POLICY
+            && overrides.get(key).is_some_and(|now| {
+                limit(now) == i64::MAX || former.get(key).is_some_and(|former| limit(now) > limit(former))
+            });
+        if !is_higher {
+            restore(overrides, former, key);
+        }
     }
 }
 

@@ -12,6 +12,8 @@ const SIZE: &str = "retention.bytes";
 const MARGIN: i64 = 600_000 + MARK_MS;
 
 type Pairs<'a> = &'a [(&'a str, i64)];
+/// The overrides before and those declared, the `retention.ms` that readers need, and the steps.
+type ClampCase<'a> = (Pairs<'a>, Pairs<'a>, i64, &'a [Pairs<'a>]);
 
 fn overrides(pairs: Pairs<'_>) -> Overrides {
     let pairs = pairs.iter();
@@ -73,6 +75,23 @@ fn repairs() {
             repairs,
         };
         assert_eq!(decide_repair(facts), expected, "{facts:?}");
+    }
+}
+
+#[test]
+fn limits_return_with_the_policy_under_which_they_act() {
+    let table: [[Pairs<'_>; 3]; 5] = [
+        [&[(AGE, 30 * DAY)], &[(AGE, 1)], &[(AGE, 30 * DAY)]],
+        [&[], &[(AGE, 1), (SIZE, 1)], &[]],
+        [&[(AGE, -1)], &[], &[(AGE, -1)]],
+        [&[(AGE, DAY)], &[(AGE, 2 * DAY)], &[(AGE, 2 * DAY)]],
+        [&[], &[(AGE, -1)], &[(AGE, -1)]],
+    ];
+    for [former, present, expected] in table {
+        let mut present = overrides(present);
+        present.insert(CLEANUP_POLICY.to_owned(), "compact".to_owned());
+        restore_policy(&mut present, &overrides(former));
+        assert_eq!(present, overrides(expected));
     }
 }
 
@@ -176,7 +195,7 @@ fn next_steps(
 #[test]
 fn a_clamp_lies_between_what_was_and_what_is_declared() {
     let (month, day): (Pairs<'_>, Pairs<'_>) = (&[(AGE, 30 * DAY)], &[(AGE, DAY)]);
-    let table: [(Pairs<'_>, Pairs<'_>, i64, &[Pairs<'_>]); 9] = [
+    let table: [ClampCase<'_>; 9] = [
         (month, day, 3 * DAY, &[&[(AGE, 3 * DAY + MARGIN)], month]),
         (
             &[(AGE, -1)],
