@@ -17,8 +17,8 @@ pub const RETENTION_BYTES: &str = "retention.bytes";
 pub const COMPACTION_LAG: &str = "min.compaction.lag.ms";
 pub const TOMBSTONES: &str = "delete.retention.ms";
 
-/// So many young unread bytes stand for all, where the change can cost the reader a record only after an
-/// unchanged size limit or an earlier cleaning has passed every one of them.
+/// At least so many young unread bytes stand for all, where the change can cost the reader a record only after
+/// an earlier cleaning has passed every one of them, or brokers no longer stamp in order.
 pub const YOUNG_BYTES: i64 = 16 << 20;
 /// Counting so few bytes is cheaper than to trust an estimate.
 const FEW_BYTES: i64 = 8 << 20;
@@ -34,7 +34,7 @@ pub enum Grounds {
     LogFits,
     /// T4: every unread record is young.
     AllYoung,
-    /// T5: the first [`YOUNG_BYTES`] are.
+    /// T5: the first [`YOUNG_BYTES`] are, and all up to a batch that the size rule leaves.
     ManyYoung,
     /// C1: its next batch is younger than the limits of the cleaner.
     NotCleaned,
@@ -202,7 +202,7 @@ impl Prover {
                 self.next_is_young(evidence, key, cutoff_ms)?;
                 // The cleaner passes a young segment that it has cleaned before, and the size rule may take it.
                 if key == COMPACTION_LAG {
-                    all_are_young(evidence, key, cutoff_ms, Some(YOUNG_BYTES))?;
+                    all_are_young(evidence, key, cutoff_ms, self.young_bytes(evidence))?;
                 }
             }
             Ok(Grounds::NotCleaned)
@@ -279,12 +279,12 @@ impl Prover {
                 return both(TimeProof::NextIsKept);
             }
             // Where an older record follows, it is still enough that the size rule leaves the next one.
-            return all_are_young(evidence, RETENTION_MS, cutoff_ms, Some(YOUNG_BYTES)).map_err(|unproved| {
-                match (unproved, size) {
+            return all_are_young(evidence, RETENTION_MS, cutoff_ms, self.young_bytes(evidence)).map_err(
+                |unproved| match (unproved, size) {
                     (Unproved::Missing(_), Err(scan @ Unproved::Scan { .. })) => scan,
                     _ => unproved,
-                }
-            });
+                },
+            );
         }
         // Where brokers stamp, and have stamped these records, the later ones are no older.
         let next = Unread::Data {
@@ -302,6 +302,25 @@ impl Prover {
             cutoff_ms,
             is_ordered.then_some(YOUNG_BYTES),
         )
+    }
+
+    /// How many young unread bytes stand for all; `None` where all must be young.
+    ///
+    /// They must reach a batch that the size rule leaves. It takes those before it, also after the reader has read
+    /// them, and then nothing would stop the time rule or the cleaner ahead of older records.
+    fn young_bytes(&self, evidence: &Evidence<'_>) -> Option<i64> {
+        let log = evidence.log;
+        let Some(limit) = self.change.limits.size_limit_bytes.filter(|_| !self.fits(log)) else {
+            return Some(YOUNG_BYTES);
+        };
+        if self.change.opaque_size.is_some() {
+            return None;
+        }
+        let at_most = evidence.unread_bytes_at_most()?;
+        let beyond_limit = at_most
+            .saturating_add(log.bounds.arrivals_bytes)
+            .saturating_sub(limit);
+        Some(beyond_limit.saturating_add(1).max(YOUNG_BYTES))
     }
 
     /// The largest timestamp of the next batch, if it is not below `cutoff_ms`.

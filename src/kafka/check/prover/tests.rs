@@ -198,6 +198,14 @@ fn an_unchanged_size_limit_needs_young_records_instead_of_a_count() {
     assert_eq!(at_start(&batches), (Ok(Grounds::ManyYoung), YOUNG_BYTES));
     batches[3].0 = 0;
     assert_eq!(at_start(&batches).0, Err(MissingProof::LaterIsOld(RETENTION_MS)));
+
+    // The size rule takes the first 30 MiB, read or not, and the time rule then goes on.
+    let mut backfilled = vec![(NOW, MIB); 130];
+    backfilled[20..60].fill((0, MIB));
+    assert_eq!(
+        at_start(&backfilled).0,
+        Err(MissingProof::LaterIsOld(RETENTION_MS))
+    );
 }
 
 #[test]
