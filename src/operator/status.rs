@@ -474,7 +474,7 @@ fn retention_applied(facts: &Facts<'_>) -> (ConditionStatus, Reason, String) {
                 _ => verdict.reason,
             };
             let message = match drift.filter(|_| pending.request_id.starts_with(DRIFT_REQUEST)) {
-                Some(drift) => format!("Drift: {drift}. {}", verdict.message),
+                Some(drift) => format!("Drift: {drift}. {}", facts.topic.without_name(&verdict.message)),
                 None => verdict.message.clone(),
             };
             (ConditionStatus::False, reason, message)
