@@ -1,6 +1,8 @@
 //! One reader on one partition, as the control API shows it. What is not known is absent, with the cause.
 use tidemark_core::contract::ReaderPosition;
-use tidemark_core::retention::CountedReader;
+use tidemark_core::retention::{CountedPosition, CountedReader};
+use tidemark_core::survey::UnknownCause;
+use tidemark_log::log_state::OffsetBounds;
 
 use crate::readers::headroom_of;
 use crate::topics::catalog::TopicState;
@@ -38,6 +40,14 @@ pub(crate) fn position_of(
         return Some(without_figures(position.why_unknown()));
     };
     let left = headroom_of(topic, partition, &counted.reader, now_ms);
+    if lacks_commit(counted, position, &bounds) {
+        // It is counted from the log start, so it has at least this headroom.
+        return Some(ReaderPosition {
+            headroom_ms: left.and_then(|left| left.ms),
+            headroom_bytes: left.and_then(|left| left.bytes),
+            ..without_figures(Some(UnknownCause::NoCommit.to_string()))
+        });
+    }
     Some(ReaderPosition {
         position: Some(next),
         lag: Some(
@@ -51,6 +61,17 @@ pub(crate) fn position_of(
         already_lost: bounds.log_start.saturating_sub(next).max(0),
         ..without_figures(None)
     })
+}
+
+/// Whether a group reads a partition with records and has committed nothing there: it may be anywhere in them.
+pub(crate) fn lacks_commit(
+    counted: &CountedReader,
+    position: CountedPosition,
+    bounds: &OffsetBounds,
+) -> bool {
+    position == CountedPosition::FromStart
+        && counted.reader.kind.is_group()
+        && bounds.log_start < bounds.high_watermark
 }
 
 /// With the age of the first unread record, from the log. Transaction markers at its end are no lag.

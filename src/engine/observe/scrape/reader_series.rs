@@ -9,6 +9,7 @@ use tidemark_core::telemetry::metrics::MOST_SERIES;
 use tidemark_log::partition::PartitionLog;
 
 use crate::guard::checker::Checker;
+use crate::observe::positions::lacks_commit;
 use crate::readers::headroom_of;
 use crate::topics::catalog::{Catalog, TopicState};
 
@@ -83,7 +84,8 @@ impl ReaderSeries {
             guarded: topic.record.is_guarded(),
             next,
             committed,
-            lag: (!position.is_unknown()).then(|| bounds.high_watermark.saturating_sub(next).max(0)),
+            lag: (!position.is_unknown() && !lacks_commit(counted, position, &bounds))
+                .then(|| bounds.high_watermark.saturating_sub(next).max(0)),
             headroom_ms: ms,
             headroom_bytes: bytes,
             at_risk,

@@ -38,7 +38,7 @@ pub(super) fn gauges(
     let mut lag = Series::new("tidemark_reader_lag_records", "Records a reader has not read");
     let mut unknown = Series::new(
         "tidemark_reader_position_unknown",
-        "1 if the position of a reader is not known, else 0; it has no lag and no headroom then",
+        "1 if the position of a reader is not known, else 0; it has no lag then",
     );
     let mut behind = Series::new(
         "tidemark_reader_behind_seconds",
