@@ -1,6 +1,6 @@
 //! What a change of each topic setting can delete.
 //!
-//! The guard on a Kafka cluster checks the settings whose effect [decides](Effect::decides) what is deleted.
+//! The guard on a Kafka cluster checks the settings whose effect [decides](KeyEffect::decides) what is deleted.
 //! A setting without a row here is reported as not checked; it is never taken to be harmless.
 
 /// What a change of a topic setting can delete.
