@@ -35,7 +35,10 @@ pub fn install(kube: &KubeApi) {
         "--timeout=300s",
         "crd/topics.tidemark.dev",
     ];
-    kube.kubectl(crd).run();
+    // `kubectl wait` fails on a CRD that has no conditions yet.
+    until("the CRD to be served", TIMEOUT, || {
+        kube.kubectl(crd).output().status.success()
+    });
 }
 
 /// A running operator.

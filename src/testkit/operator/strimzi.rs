@@ -72,15 +72,7 @@ impl Strimzi {
         let install = script("strimzi.enabled=true");
         let (helm, applies) = install.split_at(install.find("kubectl").expect("applies"));
         strimzi.shell(helm).run();
-        strimzi
-            .kubectl(&[
-                "wait",
-                "--for=condition=Established",
-                "--timeout=300s",
-                "crd",
-                "--all",
-            ])
-            .run();
+        strimzi.until_crds_are_served();
         strimzi.shell(applies).run();
         let often = r#"--patch={"spec": {"poll": "1s"}}"#;
         strimzi
@@ -102,14 +94,7 @@ impl Strimzi {
         let definitions = peers::folder("strimzi").display().to_string();
         self.kubectl(&["create", "namespace", KAFKA_NAMESPACE]).run();
         self.kubectl(&["create", "-f", &definitions]).run();
-        self.kubectl(&[
-            "wait",
-            "--for=condition=Established",
-            "--timeout=300s",
-            "crd",
-            "--all",
-        ])
-        .run();
+        self.until_crds_are_served();
         let listeners = json!([
             {"name": "plain", "port": 9092, "type": "internal", "tls": false},
             {"name": "tls", "port": 9093, "type": "internal", "tls": true, "authentication": {"type": "scram-sha-512"}},
@@ -128,6 +113,14 @@ impl Strimzi {
             &status.to_string(),
         ])
         .run();
+    }
+
+    /// `kubectl wait` fails on a CRD that has no conditions yet.
+    fn until_crds_are_served(&self) {
+        let wait = self.kubectl(&["wait", "--for=condition=Established", "crd", "--all"]);
+        until("the CRDs to be served", TIMEOUT, || {
+            wait.output().status.success()
+        });
     }
 
     /// In Strimzi's namespace.
