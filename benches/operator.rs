@@ -114,7 +114,7 @@ fn strimzi(topics: usize) {
     println!(
         "{} lowerings, {} held: median {} ms, 99th percentile {} ms",
         ms.len(),
-        log.matches("Warning: held: ").count(),
+        log.matches("Warning: blocked: of-").count(),
         percentile(50),
         percentile(99)
     );
