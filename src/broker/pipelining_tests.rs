@@ -5,9 +5,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
-use kafka_protocol::messages::{ApiVersionsRequest, ProduceResponse};
+use kafka_protocol::messages::{ApiVersionsRequest, ProduceRequest, ProduceResponse};
 use kafka_protocol::protocol::Decodable;
 use tidemark_protocol::client::Client;
+use tidemark_protocol::error_code::ErrorCode;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -22,11 +23,23 @@ const DEADLINE: Duration = Duration::from_secs(240);
 
 /// A request with one record of `bytes`.
 async fn request(topic: &ServedTopic, acks: i16, bytes: usize) -> Vec<u8> {
+    frame_of(&produce_request(topic, VERSION, acks, vec![(0, batch(1, bytes))])).await
+}
+
+async fn frame_of(request: &ProduceRequest) -> Vec<u8> {
     let mut frame = Vec::new();
-    let request = produce_request(topic, VERSION, acks, vec![(0, batch(1, bytes))]);
     let mut client = Client::new(Cursor::new(&mut frame), "tests");
-    client.send(VERSION, &request).await.unwrap();
+    client.send(VERSION, request).await.unwrap();
     frame
+}
+
+async fn next_response(stream: &mut TcpStream) -> ProduceResponse {
+    let length = tokio::time::timeout(DEADLINE, stream.read_u32()).await;
+    let mut frame = vec![0; length.expect("no response").unwrap() as usize];
+    stream.read_exact(&mut frame).await.unwrap();
+    let mut frame = Bytes::from(frame);
+    let _correlation_id = frame.get_i32();
+    ProduceResponse::decode(&mut frame, VERSION).unwrap()
 }
 
 fn appended(topic: &ServedTopic) -> i64 {
@@ -44,13 +57,7 @@ async fn assert_acknowledged(broker: &Arc<TestBroker>, limits: Limits, requests:
     let mut stream = TcpStream::connect(address).await.unwrap();
     stream.write_all(requests).await.unwrap();
     for offset in 0..count {
-        let length = tokio::time::timeout(DEADLINE, stream.read_u32()).await;
-        let mut frame = vec![0; length.expect("no response").unwrap() as usize];
-        stream.read_exact(&mut frame).await.unwrap();
-        let mut frame = Bytes::from(frame);
-        let _correlation_id = frame.get_i32();
-        let response = ProduceResponse::decode(&mut frame, VERSION).unwrap();
-        assert_eq!(codes(&response), [(0, 0, offset)]);
+        assert_eq!(codes(&next_response(&mut stream).await), [(0, 0, offset)]);
     }
 }
 
@@ -70,6 +77,37 @@ async fn requests_of_any_size_are_acknowledged_in_order_with_and_without_a_reuse
             ..Limits::default()
         };
         assert_acknowledged(&broker, limits, &requests, 400).await;
+    }
+}
+
+#[tokio::test]
+async fn each_of_many_requests_gets_the_outcomes_of_its_own_batches() {
+    let mut random = fastrand::Rng::with_seed(1);
+    let broker = TestBroker::new();
+    let topic = broker.add("events", 3);
+    let (mut requests, mut expected, mut ends) = (Vec::new(), Vec::new(), [0; 3]);
+    for _ in 0..300 {
+        let (mut partitions, mut outcomes) = (Vec::new(), Vec::new());
+        for _ in 0..random.usize(1..4) {
+            let (index, count) = (random.i32(0..3), random.usize(1..5));
+            let mut records = batch(count, 1_500).to_vec();
+            if random.u8(..20) == 0 {
+                records[100] ^= 1;
+                outcomes.push((index, ErrorCode::CorruptMessage.code(), -1));
+            } else {
+                outcomes.push((index, 0, ends[index as usize]));
+                ends[index as usize] += count as i64;
+            }
+            partitions.push((index, records.into()));
+        }
+        requests.extend(frame_of(&produce_request(&topic, VERSION, 1, partitions)).await);
+        expected.push(outcomes);
+    }
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    stream.write_all(&requests).await.unwrap();
+    for outcomes in expected {
+        assert_eq!(codes(&next_response(&mut stream).await), outcomes);
     }
 }
 

@@ -28,6 +28,7 @@ mod log_writer;
 pub mod open_log;
 pub mod partition;
 pub mod phase;
+pub mod pipelined;
 pub mod producer;
 pub mod read;
 pub mod record;

@@ -67,16 +67,16 @@ impl LocalLog {
         state.pass_view(now_ms).plan_keeping(&rules, promises)
     }
 
-    /// Writes a batch at the end of the active segment; it becomes part of the log with [`LogState::append`].
+    /// Writes batches at the end of the active segment; each becomes part of the log with [`LogState::append`].
     /// What a failed write leaves after the end is cut off. If that fails too, the next append writes over
     /// it, and a close or a recovery cuts it off.
-    pub fn write(&self, batch: &StampedBatch<'_>) -> Result<(), LogError> {
+    pub fn write(&self, batches: &[StampedBatch<'_>]) -> Result<(), LogError> {
         let (base_offset, position) = {
             let active = &self.state.lock().segments.active;
             (active.base_offset, active.size)
         };
         let file = self.directory.writer(base_offset, SegmentFile::Log)?;
-        let Err(error) = batch.write(file.as_ref(), position) else {
+        let Err(error) = StampedBatch::write_all(batches, file.as_ref(), position) else {
             return Ok(());
         };
         if let Err(error) = file.set_len(position) {

@@ -78,11 +78,16 @@ impl LogWriter {
                 duplicate: true,
             });
         }
-        log.write(&batch)?;
+        log.write(std::slice::from_ref(&batch))?;
+        Ok(self.add(log, &batch.header, now_ms))
+    }
+
+    /// Makes a batch that was written at the end of the active segment a part of the log.
+    pub fn add(&mut self, log: &LocalLog, batch: &BatchHeader, now_ms: i64) -> Appended {
         let mut state = log.state.lock();
         // The log end moves before anything can fail, so that no offset is given twice.
-        state.append(&batch.header, now_ms);
-        self.producers.apply(&batch.header, None);
+        state.append(batch, now_ms);
+        self.producers.apply(batch, None);
         self.producers.set_high_watermark(state.high_watermark);
         state.first_unstable = self.producers.first_unstable_offset();
         let active = &mut state.segments.active;
@@ -92,16 +97,16 @@ impl LogWriter {
             tracing::warn!(topic = log.directory.topic, partition = log.directory.partition, %error,
                 "cannot write index entries; they stay in memory");
         }
-        Ok(Appended {
-            base_offset,
-            last_offset,
-            log_append_time_ms: match batch.header.is_log_append_time() {
-                true => batch.header.max_timestamp,
+        Appended {
+            base_offset: batch.base_offset,
+            last_offset: batch.last_offset(),
+            log_append_time_ms: match batch.is_log_append_time() {
+                true => batch.max_timestamp,
                 false => -1,
             },
             log_start_offset: state.log_start,
             duplicate: false,
-        })
+        }
     }
 
     /// Writes a new leader epoch to disk before its first record.

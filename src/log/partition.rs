@@ -43,14 +43,13 @@ use crate::read::data_search::DataSearch;
 use crate::read::log_reader::LogReader;
 use crate::read::request::{ByteLimit, FetchedSlice, Isolation, ReadError};
 use crate::read::timestamp_lookup::{FoundOffset, TimestampLookup};
-use crate::record::validate;
-use crate::record::validate::AppendRules;
 use crate::recovery::load_report::LoadReport;
 use crate::recovery::log_loader::LogLoader;
 use crate::recovery::recovery_progress::RecoveryProgress;
 use crate::segment::damage::DamagedRange;
 use crate::waiters::{Registration, Waiters};
 
+mod pipelined;
 mod retention;
 
 /// A partition's log. Shared as `Arc<PartitionLog>`; all methods may be called from any thread and may block
@@ -238,17 +237,9 @@ impl PartitionLog {
         leader_epoch: i32,
         most: usize,
     ) -> Result<Appended, AppendError> {
-        let settings = self.log.settings.load();
-        let now_ms = self.clock.wall_ms();
-        let sent = validate::single_batch(records)?;
-        let accepted = validate::validate(&sent, &AppendRules::from(settings.as_ref()), now_ms, most)?;
-        let bytes = accepted.rebuilt.as_deref().unwrap_or(sent.bytes);
-        let (size, max) = (i64::from(accepted.header.size), settings.segment_bytes);
-        if size > max {
-            return Err(AppendError::RecordListTooLarge { size, max });
-        }
+        let batch = self.check(records, most)?;
         let mut writer = self.writer.lock();
-        let appended = writer.append(&self.log, &accepted.header, bytes, leader_epoch, now_ms)?;
+        let appended = writer.append(&self.log, &batch.header, &batch.bytes, leader_epoch, batch.now_ms)?;
         drop(writer);
         self.waiters.wake();
         Ok(appended)

@@ -20,6 +20,7 @@ mod inspect_command;
 mod kill;
 mod log_start;
 mod model;
+mod pipelined;
 mod power_loss;
 mod random_damage;
 mod reading;

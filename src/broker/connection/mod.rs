@@ -4,8 +4,8 @@
 //! open a second connection for requests that may wait. A malformed frame or body and an unsupported version
 //! close the connection, because the client could not read an error response.
 //!
-//! Produce requests that arrive together are acknowledged together: one write to the socket costs as much as
-//! appending a small batch.
+//! Produce requests that arrive together are appended together and acknowledged together: one write to a file
+//! or to the socket costs as much as checking and copying a small batch.
 //!
 //! Before that comes what its listener demands: a TLS handshake, then a SASL authentication.
 pub(crate) mod close_reason;
@@ -48,6 +48,7 @@ use crate::connection::tls_session::TlsSession;
 use crate::connection::transport::Transport;
 use crate::group_coordinator::ClientIdentity;
 use crate::limits::{AnswerBudget, Charge, FREE_FRAME_BYTES, UNAUTHENTICATED_BYTES};
+use crate::produce::pipelined::{self, Ahead};
 use crate::registry::{ApiEntry, ApiHandler, Call};
 use crate::server::Server;
 use crate::{fetch, produce};
@@ -85,6 +86,7 @@ pub(crate) struct Connection<S> {
     input: RequestBuffer,
     writer: ResponseWriter,
     fetch: fetch::FetchState,
+    ahead: Ahead,
 }
 
 impl<S: Broker> Connection<S> {
@@ -109,6 +111,7 @@ impl<S: Broker> Connection<S> {
             input: RequestBuffer::default(),
             writer: ResponseWriter::default(),
             fetch: fetch::FetchState::default(),
+            ahead: Ahead::new(),
         }
     }
 
@@ -134,10 +137,12 @@ impl<S: Broker> Connection<S> {
                 Some(_) if is_request(&frame.body, ApiKey::SaslHandshake) => {
                     Box::pin(self.reauthenticate(frame)).await?;
                 }
-                Some(session) if self.has_expired(session) => return Err(CloseReason::SessionExpired),
+                Some(session) if self.ahead.is_empty() && self.has_expired(session) => {
+                    return Err(CloseReason::SessionExpired);
+                }
                 _ => self.handle(frame).await?,
             }
-            if self.server.stop.is_cancelled() {
+            if self.ahead.is_empty() && self.server.stop.is_cancelled() {
                 return Err(CloseReason::Stopping);
             }
             // Requests that have arrived already and need no response never wait for anything.
@@ -415,6 +420,13 @@ impl<S: Broker> Connection<S> {
             charges: Vec::new(),
             answer: AnswerBudget::ordinary(&server.budget),
         };
+        if matches!(entry.handler, ApiHandler::Produce)
+            && self.ahead.is_empty()
+            && self.input.has_produce_request()
+        {
+            let frames = std::iter::once(&frame.body[..]).chain(self.input.produce_requests());
+            self.ahead = pipelined::append_ahead(&*server.service, &call.permissions, frames);
+        }
         let length = frame.body.len();
         let response = self.respond(&server, entry, call, frame, body_at).await?;
         let failed = response.failed;
@@ -452,11 +464,14 @@ impl<S: Broker> Connection<S> {
                 Ok(EncodedResponse::whole(response))
             }
             ApiHandler::Produce => {
+                let mut ahead = std::mem::take(&mut self.ahead);
                 let response = async {
                     let (body, _charge) = (body.freeze(), charge);
-                    produce::respond(server, &call, &body).await
+                    produce::respond(server, &call, &body, &mut ahead).await
                 };
-                self.without_delaying_others(pin!(response)).await
+                let response = self.without_delaying_others(pin!(response)).await;
+                self.ahead = ahead;
+                response
             }
             ApiHandler::Fetch => {
                 let fetch = fetch::respond(server, &mut self.fetch, &call, body.freeze(), charge);

@@ -54,9 +54,19 @@ impl RequestBuffer {
 
     /// Whether the next frame is a Produce request that has arrived completely.
     pub fn has_produce_request(&self) -> bool {
-        let length = u32::from_be_bytes(self.prefix()) as usize;
-        let next = self.bytes.get(LENGTH_BYTES..length.saturating_add(LENGTH_BYTES));
-        next.is_some_and(|next| frame::is_request(next, ApiKey::Produce))
+        self.produce_requests().next().is_some()
+    }
+
+    /// The next frames, as far as they are Produce requests that have arrived completely.
+    pub fn produce_requests(&self) -> impl Iterator<Item = &[u8]> {
+        let mut rest = &self.bytes[..];
+        std::iter::from_fn(move || {
+            let (length, behind) = rest.split_first_chunk::<LENGTH_BYTES>()?;
+            let (next, behind) = behind.split_at_checked(u32::from_be_bytes(*length) as usize)?;
+            rest = behind;
+            Some(next)
+        })
+        .take_while(|next| frame::is_request(next, ApiKey::Produce))
     }
 
     /// Reads without waiting, as a step towards holding `whole` bytes; returns how many came.

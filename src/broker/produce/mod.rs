@@ -4,6 +4,7 @@
 //! the log from there. The whole envelope is read before the first append, so that a malformed request
 //! changes nothing. Versions 0 to 2 are advertised and not served: librdkafka compresses only where it sees
 //! version 0 (KAFKA-18659).
+pub(crate) mod pipelined;
 pub(crate) mod produce_budget;
 
 use std::ops::Range;
@@ -31,6 +32,7 @@ use crate::connection::response_writer::EncodedResponse;
 use crate::limits::{AnswerBudget, Budget, Charge, FREE_ELEMENTS};
 use crate::partition;
 use crate::partition::Partition;
+use crate::produce::pipelined::Ahead;
 use crate::produce::produce_budget::ProduceBudget;
 use crate::registry::{ApiEntry, ApiHandler, Call};
 use crate::server::Server;
@@ -219,11 +221,12 @@ fn rejected(code: ErrorCode, message: impl Into<String>) -> Rejected {
     ApiError::new(code, message).into()
 }
 
-/// Appends and answers one request.
+/// Appends and answers one request. While there is anything `ahead`, its batches have been appended already.
 pub(crate) async fn respond<S: Broker>(
     server: &Server<S>,
     call: &Call,
     body: &Bytes,
+    ahead: &mut Ahead,
 ) -> Result<EncodedResponse, CloseReason> {
     let service = &server.service;
     let (envelope, _charge) = read_charged(&server.budget, call.version, body).await?;
@@ -249,9 +252,10 @@ pub(crate) async fn respond<S: Broker>(
                 records: partition.records.clone().unwrap_or_default(),
             };
             let size = sent.records.len() as u64;
-            let outcome = match denied.as_ref().or(rejection.as_ref()) {
-                Some(error) => Err(error.clone().into()),
-                None => match find(topic.key, known.as_deref(), partition.index) {
+            let outcome = match (ahead.pop_front(), denied.as_ref().or(rejection.as_ref())) {
+                (Some((partition, appended)), _) => outcome_of(partition, appended),
+                (None, Some(error)) => Err(error.clone().into()),
+                (None, None) => match find(topic.key, known.as_deref(), partition.index) {
                     Ok((topic, partition)) => append(&mut budget, topic, partition, sent).await,
                     Err(rejected) => Err(rejected),
                 },
@@ -350,21 +354,22 @@ async fn append(
         let message = format!("Partition {name}-{index} is offline: {reason}");
         rejected(ErrorCode::KafkaStorageError, message)
     })?;
-    match budget
-        .append(log, sent.body, records, partition.leader_epoch())
-        .await
-    {
+    let appended = budget.append(log, sent.body, records, partition.leader_epoch());
+    outcome_of(Arc::clone(partition), appended.await)
+}
+
+fn outcome_of(
+    partition: Arc<Partition>,
+    appended: Result<Appended, AppendError>,
+) -> Result<(Arc<Partition>, Appended), Rejected> {
+    match appended {
         // A code on which clients retry.
         Err(AppendError::Costly) => Err(rejected(ErrorCode::RequestTimedOut, TOO_COSTLY)),
-        Ok(appended) => Ok((Arc::clone(partition), appended)),
+        Ok(appended) => Ok((partition, appended)),
         Err(error) => {
-            let log_start = if returns_log_start(&error) {
-                log.log_start()
-            } else {
-                -1
-            };
+            let log = partition.log().filter(|_| returns_log_start(&error));
             Err(Rejected {
-                log_start,
+                log_start: log.map_or(-1, |log| log.log_start()),
                 ..error.into()
             })
         }

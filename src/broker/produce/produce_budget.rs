@@ -15,7 +15,12 @@ const MAX_RATIO: usize = 1_024;
 /// Plain bytes of a compressed batch that are checked on the thread of the connection: about a millisecond.
 const CHECKED_AT_ONCE: usize = 1 << 20;
 /// How long a request keeps its thread before other connections get it.
-const TIME_SLICE: Duration = Duration::from_millis(2);
+pub(super) const TIME_SLICE: Duration = Duration::from_millis(2);
+
+/// The plain bytes of these records that may be checked on the thread of the connection.
+pub(super) fn checked_at_once(records: &[u8]) -> usize {
+    CHECKED_AT_ONCE.min(records.len().saturating_mul(MAX_RATIO))
+}
 
 pub(crate) struct ProduceBudget<'a> {
     shared: &'a Budget,
@@ -51,8 +56,7 @@ impl<'a> ProduceBudget<'a> {
             tokio::task::yield_now().await;
             self.slice_began = Instant::now();
         }
-        let at_once = CHECKED_AT_ONCE.min(records.len().saturating_mul(MAX_RATIO));
-        match log.append_within(records, epoch, at_once) {
+        match log.append_within(records, epoch, checked_at_once(records)) {
             Err(AppendError::Costly) => self.append_costly(log, body.slice_ref(records), epoch).await,
             appended => appended,
         }

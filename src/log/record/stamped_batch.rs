@@ -51,9 +51,9 @@ impl<'a> StampedBatch<'a> {
         })
     }
 
-    /// Writes it to `position`.
-    pub fn write(&self, file: &dyn FileHandle, position: u64) -> io::Result<()> {
-        let mut slices = [IoSlice::new(&self.head), IoSlice::new(self.records)];
-        file.write_all_vectored_at(&mut slices, position)
+    /// Writes them to `position`, one after the other.
+    pub fn write_all(batches: &[Self], file: &dyn FileHandle, position: u64) -> io::Result<()> {
+        let parts = batches.iter().flat_map(|batch| [&batch.head, batch.records]);
+        file.write_all_vectored_at(&mut parts.map(IoSlice::new).collect::<Vec<_>>(), position)
     }
 }

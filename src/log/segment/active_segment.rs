@@ -168,6 +168,16 @@ impl ActiveSegment {
             || !(0..=i64::from(i32::MAX)).contains(&relative)
     }
 
+    /// Whether [`Self::should_roll`] holds for so many batches together as it does for each in its turn: the age
+    /// does not count from one of them, and no index fills up before the last.
+    pub fn takes_at_once(&self, batches: usize) -> bool {
+        let free = self
+            .offset_index
+            .free_entries()
+            .min(self.time_index.free_entries());
+        matches!(self.first_timestamp, FirstTimestamp::Known(_)) && self.size > 0 && free as usize > batches
+    }
+
     /// Whether a segment to which nothing is appended should be closed: its first batch is older than
     /// `segment.ms`. Kafka never rolls an idle partition.
     pub fn should_roll_idle(&self, settings: &TopicSettings, now_ms: i64) -> bool {
