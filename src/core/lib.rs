@@ -7,6 +7,7 @@ pub mod access;
 pub mod contract;
 pub mod event_history;
 pub mod keys;
+pub mod max_age;
 pub mod names;
 pub mod newtypes;
 pub mod note;
@@ -17,6 +18,7 @@ pub mod spec_rules;
 pub mod suggestions;
 pub mod survey;
 pub mod telemetry;
+pub mod trim;
 pub mod units;
 
 /// The version that `--version` prints: the release and the commit it was built from.

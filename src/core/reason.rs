@@ -83,6 +83,8 @@ reasons! {
     Applied => Settled, Info;
     /// The settings in force are as close to the declared ones as the readers allow.
     Clamped => Reconciling, Info;
+    /// The wall clock jumped, so nothing is trimmed.
+    ClockInDoubt => Reconciling, Info;
     /// The Kafka cluster does not answer.
     ClusterUnreachable => Reconciling, Error;
     /// A compacted topic would lose the latest values of its keys.
@@ -113,6 +115,8 @@ reasons! {
     InUse => Reconciling, Error;
     /// The spec is invalid.
     Invalid => Stalled, Error;
+    /// Records older than `olderThan` are kept for a reader.
+    KeptForReader => Settled, Info;
     /// The file system of the data directory cannot lock files.
     LockUnsupported => Stalled, Error;
     /// On a Kafka cluster, the size of a log cannot be read.
@@ -127,6 +131,8 @@ reasons! {
     NotAuthorized => Stalled, Error;
     /// The KafkaCluster has the mode Observe: nothing is changed on it.
     ObserveOnly => Settled, Info;
+    /// A record outlives `maxAge`.
+    Overdue => Settled, Error;
     /// Fewer partitions are asked for than there are.
     PartitionDecrease => Stalled, Error;
     /// The pause annotation is set.
@@ -149,10 +155,16 @@ reasons! {
     StateMissing => Stalled, Error;
     /// The topic vanished from the engine.
     TopicMissing => Reconciling, Error;
+    /// Trim is active, and every reader is within `olderThan`.
+    Trimming => Settled, Info;
     /// A listener accepts clients from other machines without authentication.
     Unauthenticated => Settled, Info;
     /// A Kafka cluster cannot do it, or a policy of it forbids it.
     Unsupported => Stalled, Error;
+    /// No record can outlive `maxAge`.
+    WithinMaxAge => Settled, Info;
+    /// The settings let a record outlive `maxAge`.
+    WorstCaseExceedsMaxAge => Settled, Error;
     /// The most a topic can hold exceeds the volume.
     WorstCaseExceedsVolume => Settled, Info;
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::trim::TrimPolicy;
 use crate::access::AccessRule;
 
 /// The resource that a topic belongs to.
@@ -190,6 +191,12 @@ pub struct DesiredTopic {
     pub config: BTreeMap<String, String>,
     pub partition_config: Vec<PartitionConfig>,
     pub readers: ReadersPolicy,
+    /// Deletes what is read before `retention.ms` does; absent is off.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trim: Option<TrimPolicy>,
+    /// The promise that no record stays longer, ms. It is checked and reported, and deletes nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_age_ms: Option<i64>,
     /// Who may do what.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub access: Vec<AccessRule>,

@@ -58,6 +58,10 @@ event_kinds! {
     /// The summary of readers, or the verdict on a pending change, differs. Only notifies listeners: it is
     /// not stored, and has the number of the event before it.
     ReadersChanged,
+    /// The reason of `TrimActive` changed.
+    TrimChanged,
+    /// The reason of `MaxAgeOk` changed.
+    MaxAgeChanged,
 }
 
 impl EventKind {

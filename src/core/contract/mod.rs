@@ -4,6 +4,7 @@
 //! `curl`. Field names on the wire are camelCase; offsets, sizes and times are integers (bytes, milliseconds
 //! since 1970). A reader of these types ignores fields it does not know; a writer of [`DesiredTopic`] is
 //! refused on one.
+mod compaction;
 mod desired;
 mod events;
 mod observed;
@@ -11,8 +12,10 @@ mod overview;
 mod pass;
 mod problem;
 mod queries;
+mod trim;
 mod verdict;
 
+pub use self::compaction::ObservedCompaction;
 pub use self::desired::{
     DeclaredReader, DeleteTopic, DeletionPolicy, DesiredTopic, IgnoredReader, OnLoss, Owner, PartitionConfig,
     ReadersPolicy, WhenNone, merged,
@@ -27,6 +30,7 @@ pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews
 pub use self::pass::{PartitionPass, PassReport};
 pub use self::problem::{Problem, ProblemCode};
 pub use self::queries::{EventQuery, PlanQuery, PositionQuery, ReaderQuery, SegmentQuery};
+pub use self::trim::{KeptBytes, ObservedMaxAge, ObservedTrim, PartitionTrim, TrimPolicy};
 pub use self::verdict::{
     ClosestReader, EffectiveConfig, InForce, MOST_READERS_LISTED, NotApplied, Outcome, PartitionInForce,
     PartitionVerdict, PendingChange, ReaderAtRisk, ReaderKind, SafeLimit, SettingChange, Verdict,

@@ -1,7 +1,9 @@
 //! The present state of topics, partitions, segments, readers and storage.
 use serde::{Deserialize, Serialize};
 
+use super::compaction::ObservedCompaction;
 use super::desired::{DeletionPolicy, Owner, ReadersPolicy};
+use super::trim::{ObservedMaxAge, ObservedTrim};
 use super::verdict::{InForce, PendingChange, ReaderKind};
 use crate::access;
 use crate::access::AccessRule;
@@ -19,6 +21,9 @@ pub struct ObservedPartition {
     pub log_start: i64,
     pub high_watermark: i64,
     pub log_end: i64,
+    /// On the engine, while a transaction is open: its first offset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_stable_offset: Option<i64>,
     /// Bytes of its live segments.
     pub size_bytes: i64,
     pub segments: i32,
@@ -37,6 +42,9 @@ pub struct ObservedPartition {
     /// Reason from `StorageHealthy` if the partition does not serve, or not all of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unhealthy: Option<Health>,
+    /// On the engine, with `cleanup.policy=compact`: how far it is cleaned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compaction: Option<ObservedCompaction>,
 }
 
 /// The slowest reader of a topic.
@@ -159,6 +167,12 @@ pub struct ObservedTopic {
     /// When the next retention pass is due, ms.
     #[serde(default)]
     pub next_pass_ms: i64,
+    /// Present where `trim` is declared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trim: Option<ObservedTrim>,
+    /// Present where `maxAge` is declared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_age: Option<ObservedMaxAge>,
 }
 
 impl ObservedTopic {
@@ -234,6 +248,9 @@ pub struct ReaderPosition {
     /// When the position was last committed or fetched, ms; -1 where unknown.
     #[serde(default)]
     pub updated_ms: i64,
+    /// With `trim`: bytes older than `olderThan` that are kept for it; an estimate on a Kafka cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept_bytes: Option<i64>,
 }
 
 /// One reader of a topic: an element of `GET /v1/topics/{topic}/readers`.
@@ -300,6 +317,9 @@ pub struct ReaderOverview {
     /// out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unknown: Option<String>,
+    /// With `trim`: bytes older than `olderThan` that are kept for it, all partitions together.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept_bytes: Option<i64>,
 }
 
 impl ReaderOverview {
@@ -317,11 +337,15 @@ impl ReaderOverview {
             headroom_bytes: None,
             already_lost: 0,
             unknown: None,
+            kept_bytes: None,
         }
     }
 
     /// Counts in its position on another partition.
     pub fn add(&mut self, on: &ReaderPosition) {
+        if let Some(kept) = on.kept_bytes {
+            self.kept_bytes = Some(self.kept_bytes.unwrap_or(0).saturating_add(kept));
+        }
         if let Some(cause) = &on.unknown {
             self.unknown
                 .get_or_insert_with(|| format!("partition {}: {cause}", on.partition));
@@ -377,7 +401,7 @@ pub struct ObservedSegment {
     pub active: bool,
     /// When the time rule lets it go, ms; `None` = never.
     pub expires_ms: Option<i64>,
-    /// `time`, `size`, `start`: what would take it in a pass now; `None` = it would stay.
+    /// `time`, `size`, `start`, `trim`: what would take it in a pass now; `None` = it would stay.
     pub deletable: Option<String>,
 }
 

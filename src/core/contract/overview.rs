@@ -100,7 +100,8 @@ impl TopicQuery {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct TopicOverview {
-    /// The topic without access rules and with one partition: that on which a reader has least headroom.
+    /// The topic without access rules and with one partition: that on which a reader has least headroom. Of
+    /// the readers of `trim` it has the slowest.
     pub topic: ObservedTopic,
     pub partition_count: i32,
     /// Bytes of all partitions.
@@ -126,6 +127,10 @@ impl TopicOverview {
             .in_force
             .partition_config
             .retain(|one| one.partition == shown);
+        if let Some(trim) = &mut topic.trim {
+            trim.partitions.retain(|one| one.partition == shown);
+            trim.readers.truncate(1);
+        }
         if let Some(pending) = &mut topic.pending {
             pending.partition_config.retain(|one| one.partition == shown);
             pending.verdict.partitions.retain(|one| one.partition == shown);

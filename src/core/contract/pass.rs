@@ -17,6 +17,9 @@ pub struct PartitionPass {
     pub deleted_by_size: i32,
     /// Segments deleted by `retention.ms`.
     pub deleted_by_time: i32,
+    /// Segments deleted by `trim`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub deleted_by_trim: i32,
     pub bytes_freed: i64,
     /// Why something past its limit was left, if so: `future_timestamp`, `clock_jump`, `error`, `unread`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -24,6 +27,11 @@ pub struct PartitionPass {
     /// The same in a sentence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "the form that serde asks for")]
+fn is_zero(count: &i32) -> bool {
+    *count == 0
 }
 
 /// Answer of `POST /v1/retention/pass`.

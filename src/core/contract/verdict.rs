@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::desired::{IgnoredReader, PartitionConfig};
+use super::trim::{ObservedMaxAge, ObservedTrim};
 use crate::keys;
 use crate::reason::Reason;
 use crate::settings::EffectiveValue;
@@ -291,6 +292,12 @@ pub struct Verdict {
     /// Of a lowering that no reader blocks: the reader with least time left; the message has it too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub closest_reader: Option<ClosestReader>,
+    /// In the answer to a plan with `trim`: the first trim, by the present positions of the readers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trim: Option<Box<ObservedTrim>>,
+    /// In the answer to a plan with `maxAge`: whether the settings keep it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_age: Option<Box<ObservedMaxAge>>,
 }
 
 /// The lowest value of a lowered limit under which no reader loses a record at the time of the check.
@@ -361,6 +368,8 @@ impl Verdict {
             warnings: Vec::new(),
             not_checked: Vec::new(),
             closest_reader: None,
+            trim: None,
+            max_age: None,
         }
     }
 

@@ -61,6 +61,12 @@ pub struct OutcomeLabel {
     pub outcome: Fixed,
 }
 
+/// Label `result`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ResultLabel {
+    result: Fixed,
+}
+
 /// Label `mechanism`: how a client authenticates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct MechanismLabel {
@@ -229,6 +235,11 @@ metrics! {
     pub retention_pass_seconds: Histogram = Seconds.new_metric(),
         "tidemark_retention_pass_duration_seconds", "Time of one retention pass";
     pub retention_errors: Counter, "tidemark_retention_errors", "Partitions that a pass could not finish";
+    pub compaction_removed_records: Counter,
+        "tidemark_compaction_removed_records", "Records removed by compaction";
+    pub compaction_errors: Counter, "tidemark_compaction_errors", "Cleanings that failed";
+    transactions_completed: Family<ResultLabel, Counter>,
+        "tidemark_transactions_completed", "Transactions completed";
     pub guard_verdicts: Family<OutcomeLabel, Counter>, "tidemark_guard_verdicts", "Verdicts of the guard";
     pub indexes_rebuilt: Counter, "tidemark_indexes_rebuilt", "Indexes rebuilt at start";
     /// Label sets of `fetches_below_log_start`.
@@ -316,8 +327,8 @@ impl Metrics {
         self.lost_records.lock().clone()
     }
 
-    /// Counts what a pass deleted for one reason: `start`, `size` or `time`. With nothing, the series begin
-    /// at 0.
+    /// Counts what a pass deleted for one reason: `start`, `size`, `time` or `trim`. With nothing, the
+    /// series begin at 0.
     pub fn retention_deleted(&self, reason: &'static str, segments: u64, records: u64, bytes: u64) {
         let label = ReasonLabel {
             reason: Fixed(reason),
@@ -329,6 +340,14 @@ impl Metrics {
             .get_or_create(&label)
             .inc_by(records);
         self.retention_deleted_bytes.get_or_create(&label).inc_by(bytes);
+    }
+
+    /// Counts completed transactions; with none, the series begins at 0.
+    pub fn transactions_completed(&self, result: &'static str, count: u64) {
+        let label = ResultLabel {
+            result: Fixed(result),
+        };
+        self.transactions_completed.get_or_create(&label).inc_by(count);
     }
 
     /// Counts answers of the guard; with none, the series begins at 0.

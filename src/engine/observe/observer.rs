@@ -166,6 +166,8 @@ impl Observer {
             volume: self.health.volume(),
             last_applied_ms: record.last_applied_ms,
             next_pass_ms: self.passes.state.next_ms(),
+            trim: None,
+            max_age: None,
         }
     }
 
@@ -227,6 +229,8 @@ impl Observer {
             log_start: bounds.log_start,
             high_watermark: bounds.high_watermark,
             log_end: bounds.log_end,
+            last_stable_offset: Some(bounds.last_stable_offset)
+                .filter(|stable| *stable < bounds.high_watermark),
             size_bytes: profile.total_bytes(),
             segments: i32::try_from(profile.len()).unwrap_or(i32::MAX),
             oldest_segment_ms: profile.get(0).map_or(-1, |segment| segment.largest_timestamp),
@@ -234,6 +238,7 @@ impl Observer {
             held_back_bytes: by_future.map_or(0, |(_, bytes)| bytes),
             warnings,
             unhealthy,
+            compaction: None,
         })
     }
 

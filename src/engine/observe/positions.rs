@@ -24,6 +24,7 @@ pub(crate) fn position_of(
         already_lost: 0,
         unknown,
         updated_ms: counted.reader.position(partition).updated_ms,
+        kept_bytes: None,
     };
     let bounds = match topic.partition(partition)? {
         Ok(log) => log.bounds(),

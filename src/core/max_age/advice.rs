@@ -1,0 +1,141 @@
+//! The settings that keep a `maxAge`.
+use std::fmt;
+
+use super::{AgeSettings, is_unlimited};
+use crate::keys;
+use crate::settings::{CleanupPolicy, Overrides};
+use crate::units::show_duration_ms;
+
+/// Edits after which no partition or broker exceeds `maxAge`. None raises the largest value of a setting.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct MaxAgeAdvice {
+    /// Keys of `spec.config` with canonical values, in the order in which they are shown.
+    pub config: Vec<(&'static str, String)>,
+    /// A shorter check interval, ms, which is a setting of the engine or the brokers.
+    pub check_interval_ms: Option<i64>,
+    /// A lower `spec.trim.olderThan`, ms, where the declared one is not below the advised `retention.ms`.
+    pub trim_older_than_ms: Option<i64>,
+    /// Whether entries of `partitionConfig` need the edits too.
+    pub in_partition_config: bool,
+    /// Whether it ends compaction.
+    pub ends_compaction: bool,
+}
+
+impl MaxAgeAdvice {
+    /// Lowers one setting after the other to a twelfth of `maxAge` until the promise holds, and `retention.ms`
+    /// last, because that one costs readers their time. `None` without settings, and for a few milliseconds.
+    pub fn new(settings: &[AgeSettings], max_age_ms: i64, trim_older_than_ms: Option<i64>) -> Option<Self> {
+        let largest = |term: fn(&AgeSettings) -> i64| {
+            let values = settings.iter().map(term);
+            values
+                .map(|ms| if is_unlimited(ms) { i64::MAX } else { ms })
+                .max()
+        };
+        let retention_ms = largest(|one| one.retention_ms)?;
+        let mut check_interval_ms = largest(|one| one.check_interval_ms)?;
+        let mut terms = [
+            ("segment.ms", largest(|one| one.segment_ms)?),
+            ("message.timestamp.after.max.ms", largest(|one| one.ahead_ms)?),
+            ("file.delete.delay.ms", largest(|one| one.file_delete_delay_ms)?),
+        ];
+        let sum = |terms: &[(&str, i64)]| terms.iter().fold(0_i64, |sum, (_, ms)| sum.saturating_add(*ms));
+        let twelfth = rounded_down(max_age_ms / 12).max(1);
+
+        let mut advice = Self::for_policies(settings);
+        // It holds for every topic, so it is changed only where it leaves too little.
+        if check_interval_ms > max_age_ms / 4 {
+            check_interval_ms = twelfth;
+            advice.check_interval_ms = Some(twelfth);
+        }
+        let budget_ms = max_age_ms.saturating_sub(check_interval_ms);
+        let mut excess_ms = i128::from(retention_ms) - i128::from(budget_ms)
+            + terms.iter().map(|(_, ms)| i128::from(*ms)).sum::<i128>();
+        for (key, ms) in &mut terms {
+            if (excess_ms > 0 || *ms == i64::MAX) && *ms > twelfth {
+                excess_ms -= i128::from(*ms - twelfth);
+                *ms = twelfth;
+                advice.config.push((key, twelfth.to_string()));
+            }
+        }
+        if excess_ms > 0 {
+            let advised_ms =
+                Some(rounded_down(budget_ms.saturating_sub(sum(&terms)))).filter(|ms| *ms > 0)?;
+            advice.config.push(("retention.ms", advised_ms.to_string()));
+            advice.trim_older_than_ms = trim_older_than_ms
+                .filter(|older_than| *older_than >= advised_ms)
+                .map(|_| rounded_down(advised_ms / 2));
+        }
+        advice.in_partition_config =
+            !advice.config.is_empty() && settings.iter().any(|one| one.has_partition_config);
+        Some(advice)
+    }
+
+    /// The edits without which there is no bound at all.
+    fn for_policies(settings: &[AgeSettings]) -> Self {
+        let mut config = Vec::new();
+        if settings
+            .iter()
+            .any(|one| one.cleanup_policy != CleanupPolicy::DELETE)
+        {
+            config.push(("cleanup.policy", "delete".to_owned()));
+        }
+        if settings.iter().any(|one| one.tiered) {
+            // Kafka refuses the first without the second.
+            config.push(("remote.storage.enable", "false".to_owned()));
+            config.push(("remote.log.delete.on.disable", "true".to_owned()));
+        }
+        Self {
+            config,
+            ends_compaction: settings.iter().any(|one| one.cleanup_policy.compact),
+            ..Self::default()
+        }
+    }
+
+    /// `values` with the advised keys.
+    pub fn applied_to(&self, values: &Overrides) -> Overrides {
+        let advised = self
+            .config
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), value.clone()));
+        values.clone().into_iter().chain(advised).collect()
+    }
+}
+
+/// `set segment.ms: 2h and retention.ms: 20h`.
+impl fmt::Display for MaxAgeAdvice {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let config = self.config.iter();
+        let mut edits: Vec<String> = config
+            .map(|(key, value)| format!("{key}: {}", keys::shown(key, value)))
+            .collect();
+        if let Some(ms) = self.trim_older_than_ms {
+            edits.push(format!("trim.olderThan: {}", show_duration_ms(ms)));
+        }
+        if let Some(ms) = self.check_interval_ms {
+            edits.push(format!(
+                "a check interval of {} (--check-interval of the engine, log.retention.check.interval.ms of \
+                 brokers)",
+                show_duration_ms(ms)
+            ));
+        }
+        match edits.split_last() {
+            None => return formatter.write_str("change nothing"),
+            Some((only, [])) => write!(formatter, "set {only}")?,
+            Some((last, others)) => write!(formatter, "set {} and {last}", others.join(", "))?,
+        }
+        if self.in_partition_config {
+            formatter.write_str(", also where partitionConfig has these keys")?;
+        }
+        if self.ends_compaction {
+            formatter.write_str("; without compact, the latest value of a key expires too")?;
+        }
+        Ok(())
+    }
+}
+
+/// Down to whole days, hours, minutes or seconds, whichever is the largest to cost at most a tenth.
+fn rounded_down(ms: i64) -> i64 {
+    let units = [86_400_000, 3_600_000, 60_000, 1_000];
+    let unit = units.into_iter().find(|unit| ms % unit <= ms / 10);
+    unit.map_or(ms, |unit| ms - ms % unit)
+}

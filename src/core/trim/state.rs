@@ -1,0 +1,126 @@
+//! The condition `TrimActive`, from what was found on each partition.
+use std::collections::BTreeMap;
+
+use crate::contract::{KeptBytes, ObservedTrim, PartitionTrim, ReaderKind, TrimPolicy};
+use crate::reason::Reason;
+use crate::telemetry::text;
+use crate::units::show_duration_ms;
+
+/// Why nothing of a topic is trimmed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TrimObstacle {
+    /// `Paused`, `ObserveOnly`, `NotAuthorized`, `ReadersIncomplete`, `ClockInDoubt` and the like.
+    pub reason: Reason,
+    /// Follows "nothing is trimmed: ". It has no figures that change.
+    pub cause: String,
+}
+
+impl TrimObstacle {
+    pub fn new(reason: Reason, cause: impl Into<String>) -> Self {
+        Self {
+            reason,
+            cause: cause.into(),
+        }
+    }
+
+    pub fn paused() -> Self {
+        Self::new(Reason::Paused, "the Topic is paused")
+    }
+}
+
+/// A counted reader on a partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReaderFinding {
+    pub kind: ReaderKind,
+    pub name: String,
+    /// Bytes older than `olderThan` that are kept for it; at least 1 where any record is.
+    pub kept_bytes: i64,
+    /// Why its position is unknown, if it is and the partition has records.
+    pub unknown: Option<String>,
+}
+
+/// What was found on one partition.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PartitionFinding {
+    pub trim: PartitionTrim,
+    /// The counted readers of this partition.
+    pub readers: Vec<ReaderFinding>,
+}
+
+/// The state of trim on a topic. The caller adds what only it knows, such as `exact` and the times.
+pub fn trim_state(
+    policy: TrimPolicy,
+    obstacle: Option<&TrimObstacle>,
+    partitions: &[PartitionFinding],
+) -> ObservedTrim {
+    let readers = kept_by_reader(partitions);
+    let (reason, message) = match obstacle {
+        Some(obstacle) => (obstacle.reason, format!("nothing is trimmed: {}", obstacle.cause)),
+        None => condition(policy, &readers, partitions),
+    };
+    let kept = partitions.iter().map(|found| found.trim.kept_bytes);
+    ObservedTrim {
+        older_than_ms: policy.older_than_ms,
+        reason,
+        message,
+        readers,
+        partitions: partitions.iter().map(|found| found.trim.clone()).collect(),
+        kept_bytes: kept.fold(0, i64::saturating_add),
+        exact: false,
+        waiting_until_ms: None,
+        last_success_ms: None,
+        retention_ms: None,
+        worst_case_bytes: None,
+    }
+}
+
+fn kept_by_reader(partitions: &[PartitionFinding]) -> Vec<KeptBytes> {
+    let mut sums: BTreeMap<(&str, ReaderKind), i64> = BTreeMap::new();
+    for reader in partitions.iter().flat_map(|found| &found.readers) {
+        let sum = sums.entry((&reader.name, reader.kind)).or_default();
+        *sum = sum.saturating_add(reader.kept_bytes);
+    }
+    let kept = sums.into_iter().map(|((name, kind), bytes)| KeptBytes {
+        kind,
+        name: name.to_owned(),
+        bytes,
+    });
+    let mut readers: Vec<KeptBytes> = kept.collect();
+    readers.sort_by_key(|reader| std::cmp::Reverse(reader.bytes));
+    readers
+}
+
+fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionFinding]) -> (Reason, String) {
+    let floor = show_duration_ms(policy.older_than_ms);
+    let named = |kind: ReaderKind, name: &str| format!("{} {}", kind.noun(), text::name(name));
+    let Some(slowest) = readers.first() else {
+        let message = "nothing is trimmed: no reader is known; list readers under spec.readers.required or \
+                       spec.readers.declared";
+        return (Reason::NoReadersKnown, message.to_owned());
+    };
+    let unknown = partitions.iter().find_map(|found| {
+        let mut readers = found.readers.iter();
+        readers.find_map(|reader| Some((found.trim.partition, reader, reader.unknown.as_ref()?)))
+    });
+    if let Some((partition, reader, cause)) = unknown {
+        let reader = named(reader.kind, &reader.name);
+        let message =
+            format!("partition {partition} is not trimmed: the position of {reader} is unknown: {cause}");
+        return (Reason::ReaderUnknown, message);
+    }
+    let is_unread = |found: &&PartitionFinding| {
+        found.readers.is_empty() && found.trim.floor_offset > found.trim.log_start
+    };
+    if let Some(found) = partitions.iter().find(is_unread) {
+        let partition = found.trim.partition;
+        let message = format!("partition {partition} is not trimmed: no reader of it is known");
+        return (Reason::NoReadersKnown, message);
+    }
+    if slowest.bytes > 0 {
+        let reader = named(slowest.kind, &slowest.name);
+        let message = format!("records older than {floor} are kept for {reader}");
+        return (Reason::KeptForReader, message);
+    }
+    let message = format!("records older than {floor} are deleted once every reader has read them");
+    (Reason::Trimming, message)
+}
