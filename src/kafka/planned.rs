@@ -51,6 +51,8 @@ impl<'a> KnownSpec<'a> {
                 readers: &managed.readers,
                 deletion_policy: managed.deletion_policy,
                 access: &[],
+                trim: None,
+                max_age_ms: None,
             }),
         });
         SpecFacts {

@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::CurrentTopic;
 use crate::access::AccessRule;
-use crate::contract::{DeletionPolicy, DesiredTopic, ReadersPolicy, SettingChange};
+use crate::contract::{DeletionPolicy, DesiredTopic, ReadersPolicy, SettingChange, TrimPolicy};
 use crate::telemetry::text;
 use crate::units;
 
@@ -15,6 +15,8 @@ pub struct DeclaredPolicies<'a> {
     pub readers: &'a ReadersPolicy,
     pub deletion_policy: DeletionPolicy,
     pub access: &'a [AccessRule],
+    pub trim: Option<TrimPolicy>,
+    pub max_age_ms: Option<i64>,
 }
 
 /// Whether the key of a change is the path of such a part, and no setting of the topic.

@@ -243,6 +243,7 @@ impl ReaderSurvey {
             already_lost: one.lost,
             unknown: one.unknown.first().map(ToString::to_string),
             updated_ms: -1,
+            kept_bytes: None,
         };
         ObservedReader {
             kind: self.kind,

@@ -3,7 +3,7 @@
 use tidemark_core::access;
 use tidemark_core::access::AccessRule;
 use tidemark_core::contract::{
-    DeletionPolicy, EventKind, NotApplied, Outcome, Owner, ReadersPolicy, Verdict,
+    DeletionPolicy, EventKind, NotApplied, Outcome, Owner, ReadersPolicy, TrimPolicy, Verdict,
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Decision, GuardVerdict};
@@ -13,6 +13,7 @@ use crate::guard::evaluation::Evaluation;
 use crate::guard::layers;
 use crate::guard::movers::Movers;
 use crate::guard::pending::{PendingRecord, PendingTarget};
+use crate::guard::trim_spec;
 use crate::topics::promises::PromiseRecord;
 use crate::topics::record::{Layers, TopicRecord};
 
@@ -42,6 +43,8 @@ pub(crate) enum Change {
 pub(crate) struct DeclaredTopic {
     pub owner: Option<Owner>,
     pub readers: ReadersPolicy,
+    pub trim: Option<TrimPolicy>,
+    pub max_age_ms: Option<i64>,
     pub access: Vec<AccessRule>,
     /// What becomes of the data when the resource is deleted.
     pub deletion_policy: DeletionPolicy,
@@ -205,6 +208,7 @@ pub(crate) fn release(record: &TopicRecord) -> Transition {
     released.retained_for = released.owner.take();
     released.paused = false;
     released.access.clear();
+    (released.trim, released.trim_edited_ms, released.max_age_ms) = (None, None, None);
     // Part of a change was in force only as long as its resource followed it.
     released.layers = record.baseline().clone();
     released.before = None;
@@ -297,6 +301,12 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     record.access = declaration.access;
     record.deletion_policy = declaration.deletion_policy;
     record.paused = declaration.paused;
+    let trim_changed = trim_spec::declare(
+        &mut record,
+        declaration.trim,
+        declaration.max_age_ms,
+        facts.now_ms,
+    );
     let Settled {
         mut verdict,
         is_pending,
@@ -307,7 +317,7 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
         .then(|| format!("{}: access: {}", record.name, access::summary(&record.access)));
     if !is_pending && !is_applied {
         verdict.verdict = Outcome::Unchanged;
-        if let Some(message) = &access_changed {
+        if let Some(message) = trim_changed.as_ref().or(access_changed.as_ref()) {
             verdict.verdict = Outcome::Applied;
             verdict.message.clone_from(message);
         }
@@ -343,7 +353,8 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
         _ => None,
     };
     events.extend(kind.map(|kind| (kind, verdict.message.clone())));
-    events.extend(access_changed.map(|message| (EventKind::TopicChanged, message)));
+    let changed = [access_changed, trim_changed].into_iter().flatten();
+    events.extend(changed.map(|message| (EventKind::TopicChanged, message)));
     let accepted = match verdict.verdict {
         Outcome::Applied => facts.evaluation.accepted(&record.name),
         _ => AcceptedLosses::default(),
@@ -526,6 +537,7 @@ fn pending_deletion(request_id: &str, verdict: Verdict, facts: &ChangeFacts<'_>)
     let mut record = facts.record.clone();
     record.layers = facts.record.baseline().clone();
     record.before = None;
+    (record.trim, record.trim_edited_ms) = (None, None);
     let event = (EventKind::Refused, verdict.message.clone());
     Transition {
         topic: TopicChange::Record(Box::new(record)),

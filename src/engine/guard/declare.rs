@@ -109,6 +109,8 @@ pub fn declaration(
     DeclaredTopic {
         owner: desired.owner.clone(),
         readers: desired.readers.clone(),
+        trim: desired.trim,
+        max_age_ms: desired.max_age_ms,
         access: desired.access.clone(),
         deletion_policy: desired.deletion_policy,
         paused: desired.paused,

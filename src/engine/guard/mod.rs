@@ -22,6 +22,7 @@ mod movers;
 pub mod pending;
 pub(crate) mod pending_runner;
 pub(crate) mod planned;
+mod trim_spec;
 
 use std::sync::Arc;
 
@@ -200,6 +201,7 @@ impl Guard {
             return self.create(&lock, name, spec, plan.is_some());
         };
         let target = declare::target(spec)?;
+        trim_spec::check(spec, &target.layers(&self.config.defaults))?;
         let review = planned::facts(name, Some(&topic.record)).review(spec)?;
         if let Some(answer) = topic.record.stale_answer(&spec.request_id) {
             return Ok(answer.clone());
@@ -219,6 +221,7 @@ impl Guard {
         is_dry_run: bool,
     ) -> Result<Verdict, Refusal> {
         let target = declare::target(desired)?;
+        trim_spec::check(desired, &target.layers(&self.config.defaults))?;
         // What is declared is the same on every engine: `num.partitions` is for topics that clients create.
         self.topics.check_new(name, desired.partitions.unwrap_or(1))?;
         let partitions = planned::facts(name, None).review(desired)?.partitions;
@@ -226,6 +229,8 @@ impl Guard {
         let mut record = self.topics.new_record(name, partitions, declaration.layers);
         record.owner = declaration.owner;
         record.readers = declaration.readers;
+        let now_ms = record.created_ms;
+        trim_spec::declare(&mut record, declaration.trim, declaration.max_age_ms, now_ms);
         record.access = declaration.access;
         record.deletion_policy = declaration.deletion_policy;
         record.paused = declaration.paused;

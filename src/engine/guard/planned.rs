@@ -19,6 +19,8 @@ pub(crate) fn facts<'a>(name: &'a str, record: Option<&'a TopicRecord>) -> SpecF
             readers: &record.readers,
             deletion_policy: record.deletion_policy,
             access: &record.access,
+            trim: record.trim,
+            max_age_ms: record.max_age_ms,
         }),
     });
     SpecFacts {

@@ -3,7 +3,7 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 use tidemark_core::access::AccessRule;
-use tidemark_core::contract::{DeletionPolicy, Owner, ReadersPolicy, Verdict};
+use tidemark_core::contract::{DeletionPolicy, Owner, ReadersPolicy, TrimPolicy, Verdict};
 use tidemark_core::retention::Promise;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::creator::Creator;
@@ -47,6 +47,14 @@ pub struct TopicRecord {
     pub made_by: Option<Creator>,
     #[serde(default)]
     pub readers: ReadersPolicy,
+    /// Beside `readers` and not in it: a release without trim drops the field, and so only keeps more.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trim: Option<TrimPolicy>,
+    /// When `trim` was last edited, ms.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trim_edited_ms: Option<i64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_age_ms: Option<i64>,
     /// Who may do what.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub access: Vec<AccessRule>,
@@ -93,6 +101,9 @@ impl TopicRecord {
             retained_for: None,
             made_by: None,
             readers: ReadersPolicy::default(),
+            trim: None,
+            trim_edited_ms: None,
+            max_age_ms: None,
             access: Vec::new(),
             deletion_policy: DeletionPolicy::default(),
             paused: false,

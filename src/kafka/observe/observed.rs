@@ -63,6 +63,8 @@ pub async fn observed(
                 .into_iter()
                 .collect(),
             unhealthy: None,
+            last_stable_offset: None,
+            compaction: None,
         }
     });
     let fewest_replicas = metadata
@@ -94,6 +96,8 @@ pub async fn observed(
         volume: Volume::default(),
         last_applied_ms: managed.last_applied_ms.unwrap_or(-1),
         next_pass_ms: 0,
+        trim: None,
+        max_age: None,
     })
 }
 

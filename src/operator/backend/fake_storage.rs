@@ -298,5 +298,7 @@ fn observed(name: &str, id: &str, desired: &DesiredTopic) -> ObservedTopic {
         },
         last_applied_ms: 5_000,
         next_pass_ms: 0,
+        trim: None,
+        max_age: None,
     }
 }

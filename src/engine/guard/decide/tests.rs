@@ -295,6 +295,8 @@ impl Model {
                 headroom_ms: Some(10 * HOUR),
                 ..ReadersPolicy::default()
             },
+            trim: None,
+            max_age_ms: None,
             access: Vec::new(),
             deletion_policy: DeletionPolicy::Delete,
             paused,

@@ -76,6 +76,8 @@ fn only_a_repeated_old_request_is_answered_from_memory() {
         warnings: Vec::new(),
         not_checked: Vec::new(),
         closest_reader: None,
+        trim: None,
+        max_age: None,
     };
     let mut record = TopicRecord::new("orders", Uuid::new_v4(), 1, Layers::default(), 0);
     record.answered("", &verdict("no id"));

@@ -160,6 +160,8 @@ fn note_policies(verdict: &mut Verdict, defaults: &ManagedTopic, desired: &Desir
         readers: &defaults.readers,
         deletion_policy: defaults.deletion_policy,
         access: &[],
+        trim: None,
+        max_age_ms: None,
     };
     let changes = spec_rules::policy_changes(defaults, desired);
     let fields = changes
