@@ -249,6 +249,7 @@ impl<'a> Wiring<'a> {
         TopicRegistry {
             config: Arc::clone(&self.config),
             catalog: Arc::clone(&self.catalog),
+            directory: Arc::clone(&self.directory),
             store: self.store.clone(),
             checkpoints: Checkpoints::new(
                 self.directory.logs(),
@@ -265,6 +266,11 @@ impl<'a> Wiring<'a> {
                 recovery: self.control.recovery(),
                 durability: self.config.durability,
                 producer_expiration_ms: millis(self.config.producer_id_expiration),
+                max_expanded_batch_bytes: self
+                    .config
+                    .max_expanded_batch_bytes
+                    .try_into()
+                    .unwrap_or(i64::MAX),
             },
             removals: Removals::default(),
             authorizer: self.authorizer.clone(),

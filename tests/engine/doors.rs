@@ -251,7 +251,7 @@ async fn what_is_wrong_gets_kafkas_code_and_leaves_everything() {
         ("__consumer_offsets", &[], 17),
         ("a", &[("retention.ms", "x")], 40),
         ("a", &[("log.retention.ms", "1")], 40),
-        ("a", &[("cleanup.policy", "compact")], 40),
+        ("a", &[("cleanup.policy", "remove")], 40),
         ("a", &[("segment.bytes", "100000")], 40),
     ] {
         let (found, message) = create_topic(&mut scene, topic, configs).await;

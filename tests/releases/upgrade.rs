@@ -59,7 +59,7 @@ fn every_file_gets_a_format_version_and_a_newer_one_is_refused() {
             .into_iter::<Value>()
             .next();
         assert_eq!(first.unwrap().unwrap()["formatVersion"], 1, "{file}");
-        let newer = "{\"formatVersion\": 2, \"anything\": \"else\"}\n";
+        let newer = "{\"formatVersion\": 9, \"anything\": \"else\"}\n";
         std::fs::write(&path, newer).unwrap();
         commands
             .iter()
@@ -69,10 +69,10 @@ fn every_file_gets_a_format_version_and_a_newer_one_is_refused() {
     }
     let store = home.join("data/state.redb");
     assert_eq!(version_of(&store), Some(1));
-    set_version(&store, 2);
+    set_version(&store, 9);
     is_refused(home, run, "state.redb");
     is_refused(home, plan, "state.redb");
-    assert_eq!(version_of(&store), Some(2));
+    assert_eq!(version_of(&store), Some(9));
 
     set_version(&store, 1);
     site.run.start_again();
@@ -96,7 +96,7 @@ fn is_refused(home: &Path, command: &str, file: &str) {
     let error = error.split_whitespace().collect::<Vec<_>>().join(" ");
     assert_eq!(output.status.code(), Some(1), "{command}: {error}");
     assert!(
-        error.contains(file) && error.contains("format version 2") && error.contains("newer release"),
+        error.contains(file) && error.contains("format version 9") && error.contains("newer release"),
         "{command}: {error}"
     );
 }

@@ -13,6 +13,7 @@ use tidemark_engine::config::EngineConfig;
 use tidemark_engine::config::listener_config::{Advertised, ListenerConfig};
 use tidemark_engine::state::data_directory::DataDirectoryError;
 use tidemark_log::open_log::Durability;
+use tidemark_log::record::compression::DEFAULT_CAP;
 use tidemark_net::secret::Secret;
 use tidemark_operator::resource::schema::MOST_PARTITIONS;
 
@@ -68,7 +69,15 @@ pub struct EngineFlags {
     /// repeated. Without it, Kafka's defaults apply
     #[arg(long = "default", env = "TIDEMARK_DEFAULT", value_name = "KEY=VALUE", value_delimiter = ';', value_parser = setting)]
     defaults: Vec<(String, String)>,
-    /// Behave exactly as Kafka: do not roll idle segments or pause retention after a clock jump
+    /// How long the cleaner waits when no compacted log is due
+    #[arg(long, env = "TIDEMARK_CLEANER_BACKOFF", default_value = "15s", value_name = "DURATION", value_parser = duration)]
+    cleaner_backoff: Duration,
+    /// Reject a produced batch that decompresses to more than this and more than its topic's
+    /// max.message.bytes; 1Mi to 256Mi
+    #[arg(long, env = "TIDEMARK_MAX_EXPANDED_BATCH", default_value = "64Mi", value_name = "SIZE", value_parser = expanded_bytes)]
+    max_expanded_batch: u64,
+    /// Behave exactly as Kafka: do not roll idle segments, pause retention after a clock jump, or keep
+    /// tombstones until they are read
     #[arg(long, env = "TIDEMARK_KAFKA_EXACT")]
     kafka_exact: bool,
     /// When acknowledged records are flushed to disk: page-cache (by the kernel), interval=DURATION, ack
@@ -131,6 +140,8 @@ impl EngineFlags {
         if let Some(count) = config.defaults.remove(PARTITIONS) {
             config.default_partitions = partitions(&count)?;
         }
+        config.cleaner_backoff = self.cleaner_backoff;
+        config.max_expanded_batch_bytes = self.max_expanded_batch;
         config.kafka_exact = self.kafka_exact;
         config.durability = self.durability;
         config.identity.clone_from(&self.identity);
@@ -242,6 +253,14 @@ fn bytes(text: &str) -> anyhow::Result<u64> {
     let bytes = u64::try_from(units::parse_bytes(text)?).unwrap_or(0);
     if bytes < LEAST {
         bail!("it must be 128Mi or more");
+    }
+    Ok(bytes)
+}
+
+fn expanded_bytes(text: &str) -> anyhow::Result<u64> {
+    let bytes = u64::try_from(units::parse_bytes(text)?).unwrap_or(0);
+    if !(1 << 20..=DEFAULT_CAP as u64).contains(&bytes) {
+        bail!("it must be from 1Mi to 256Mi");
     }
     Ok(bytes)
 }

@@ -94,7 +94,8 @@ topic_keys! {
     "compression.zstd.level": Int None -131_072 to 22, default(3), broker["compression.zstd.level"],
         compression_zstd_level: i32;
         "Level for compression.type zstd.";
-    "delete.retention.ms": Long Ms 0 to _, default(86400000), broker["log.cleaner.delete.retention.ms"];
+    "delete.retention.ms": Long Ms 0 to _, default(86400000), broker["log.cleaner.delete.retention.ms"],
+        delete_retention_ms: i64;
         "How long compaction keeps a delete marker after it has cleaned past it.";
     "errors.deadletterqueue.group.enable": Boolean None, default(false), broker[];
         "Whether share groups may use the topic as a dead letter queue.";
@@ -142,9 +143,11 @@ topic_keys! {
         broker["log.message.timestamp.type"],
         message_timestamp_type: TimestampType = TimestampType::CreateTime;
         "Whose clock stamps a record: the producer's (CreateTime) or the engine's (LogAppendTime).";
-    "min.cleanable.dirty.ratio": Double None 0 to 1, default(0.5), broker["log.cleaner.min.cleanable.ratio"];
+    "min.cleanable.dirty.ratio": Double None 0 to 1, default(0.5), broker["log.cleaner.min.cleanable.ratio"],
+        min_cleanable_dirty_ratio: f64;
         "Part of a log that must be dirty before compaction cleans it.";
-    "min.compaction.lag.ms": Long Ms 0 to _, default(0), broker["log.cleaner.min.compaction.lag.ms"];
+    "min.compaction.lag.ms": Long Ms 0 to _, default(0), broker["log.cleaner.min.compaction.lag.ms"],
+        min_compaction_lag_ms: i64;
         "Shortest time that a record stays out of compaction.";
     "min.insync.replicas": Int None 1 to _, default(1), broker["min.insync.replicas"];
         "Replicas that must have a record before acks=all succeeds.";

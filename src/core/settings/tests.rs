@@ -24,6 +24,7 @@ fn each_key_that_is_acted_on_moves_a_typed_value() {
             "cleanup.policy" => "compact",
             "compression.type" => "zstd",
             "message.timestamp.type" => "LogAppendTime",
+            "min.cleanable.dirty.ratio" => "0.1",
             "preallocate" => "true",
             "compression.gzip.level" | "compression.lz4.level" | "compression.zstd.level" => "5",
             _ => "2000000",

@@ -40,7 +40,12 @@ pub struct EngineConfig {
     pub check_interval: Duration,
     /// Engine-wide defaults of topic keys, canonical text.
     pub defaults: BTreeMap<String, String>,
-    /// Exactly Kafka's behaviour: do not roll idle segments or pause retention after a clock jump.
+    /// How long the cleaner waits when no log is due (`log.cleaner.backoff.ms`).
+    pub cleaner_backoff: Duration,
+    /// The most bytes that a produced batch may decompress to, unless its topic's `max.message.bytes` is more.
+    pub max_expanded_batch_bytes: u64,
+    /// Exactly Kafka's behaviour: do not roll idle segments, pause retention after a clock jump, or keep
+    /// tombstones for readers.
     pub kafka_exact: bool,
     /// When an acknowledged record is on stable storage.
     pub durability: Durability,
@@ -91,6 +96,8 @@ impl EngineConfig {
             control_plaintext: false,
             check_interval: Duration::from_secs(300),
             defaults: BTreeMap::new(),
+            cleaner_backoff: Duration::from_secs(15),
+            max_expanded_batch_bytes: 64 << 20,
             kafka_exact: false,
             durability: Durability::PageCache,
             identity: None,

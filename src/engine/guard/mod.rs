@@ -43,12 +43,13 @@ use tidemark_core::retention::Decision;
 use tidemark_core::spec_rules::{self, Review, SpecFacts};
 use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_core::telemetry::metrics::Metrics;
-use tidemark_log::delete::HIGH_WATERMARK;
+use tidemark_log::delete::{DeleteRecordsError, HIGH_WATERMARK};
 use tidemark_log::store::{Batch, Table};
 
 use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::refusal::Refusal;
+use crate::state::format_mark;
 use crate::topics::alter;
 use crate::topics::catalog::TopicState;
 use crate::topics::registry::{TopicLock, TopicRegistry, partitions_of};
@@ -315,6 +316,8 @@ impl Guard {
                 batch.remove(Table::PendingChanges, name);
             }
             PendingUpdate::Put(pending) => {
+                let layers = pending.target.layers(&self.config.defaults);
+                format_mark::mark_if(format_mark::names_compact(&layers), &self.topics.directory)?;
                 batch.put_json(Table::PendingChanges, name, pending);
             }
             PendingUpdate::Keep => {}
@@ -448,11 +451,15 @@ impl Guard {
     /// `DeleteRecords`; answers the new log start offset. Blocks.
     ///
     /// # Errors
-    /// No such partition; an offset that is not in the log; a reader would lose records.
+    /// No such partition; a topic that is only compacted; an offset that is not in the log; a reader would lose records.
     pub fn delete_records_by_client(&self, name: &str, partition: i32, offset: i64) -> Result<i64, Refusal> {
         let lock = self.topics.lock()?;
         let topic = self.topics.catalog.known(name)?;
         let log = topic.online(partition)?;
+        let policy = log.settings().cleanup_policy;
+        if policy.compact && !policy.delete {
+            return Err(DeleteRecordsError::CompactOnly.into());
+        }
         let high_watermark = log.high_watermark();
         if offset < HIGH_WATERMARK || offset > high_watermark {
             return Err(Refusal::out_of_range(offset, high_watermark));

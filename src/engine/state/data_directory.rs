@@ -15,6 +15,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, Mode, OFlags};
@@ -26,8 +27,10 @@ use tidemark_log::store::format;
 
 use crate::events::event_file;
 
-/// The format version this build reads and writes.
+/// The format version of a directory that every release can open.
 pub const FORMAT_VERSION: u32 = 1;
+/// That of a directory with compacted topics or transactional ids, and the newest that this build reads.
+pub const NEWER_FORMAT_VERSION: u32 = 2;
 
 /// The largest `identity.json` or `lock` that is read.
 const SMALL_FILE: u64 = 64 * 1024;
@@ -126,7 +129,9 @@ pub struct Claim {
 pub struct DataDirectory {
     root: PathBuf,
     identity: Identity,
+    /// Also held while `identity.json` is written.
     state_generation: Mutex<Option<u64>>,
+    format_version: AtomicU32,
     /// Ours on `DATA/lock`, and Kafka's on `DATA/logs/.lock`.
     locks: Mutex<Option<(File, Option<File>)>>,
 }
@@ -174,6 +179,7 @@ impl DataDirectory {
         Ok(Self {
             root: root.to_path_buf(),
             state_generation: Mutex::new(identity.state_generation),
+            format_version: AtomicU32::new(identity.format_version),
             identity,
             locks: Mutex::new(Some((lock, kafka_lock))),
         })
@@ -208,6 +214,7 @@ impl DataDirectory {
     pub fn record_state_generation(&self, generation: u64) -> Result<(), DataDirectoryError> {
         let mut recorded = self.state_generation.lock();
         let identity = Identity {
+            format_version: self.format_version.load(Ordering::Acquire),
             state_generation: Some(generation),
             ..self.identity.clone()
         };
@@ -216,6 +223,31 @@ impl DataDirectory {
         Ok(())
     }
 
+    /// Has earlier releases refuse the directory; called before anything is stored that they would misread.
+    /// Durable when it returns.
+    ///
+    /// # Errors
+    /// `identity.json` cannot be written; the caller must store nothing of that kind.
+    pub fn mark_newer_format(&self) -> Result<(), DataDirectoryError> {
+        self.set_format(NEWER_FORMAT_VERSION)
+    }
+
+    pub(crate) fn set_format(&self, format_version: u32) -> Result<(), DataDirectoryError> {
+        if self.format_version.load(Ordering::Acquire) == format_version {
+            return Ok(());
+        }
+        let generation = self.state_generation.lock();
+        let identity = Identity {
+            format_version,
+            state_generation: *generation,
+            ..self.identity.clone()
+        };
+        write_identity(&self.root, &identity)?;
+        self.format_version.store(format_version, Ordering::Release);
+        Ok(())
+    }
+
+    /// As it was when the directory was opened.
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
@@ -364,7 +396,8 @@ fn read_identity(path: &Path) -> Result<Option<Identity>, DataDirectoryError> {
         path: path.to_path_buf(),
         reason,
     };
-    format::check_json(text.as_bytes(), FORMAT_VERSION).map_err(|newer| unreadable(newer.to_string()))?;
+    format::check_json(text.as_bytes(), NEWER_FORMAT_VERSION)
+        .map_err(|newer| unreadable(newer.to_string()))?;
     serde_json::from_str(&text)
         .map(Some)
         .map_err(|error| unreadable(error.to_string()))

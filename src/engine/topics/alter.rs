@@ -46,24 +46,13 @@ pub fn apply(current: &Overrides, change: &ConfigChange) -> Result<Overrides, Re
     check(&overrides, "config")
 }
 
-/// Checks a layer by Kafka's rules and by what this engine can do; answers it in canonical form. `field` is
-/// where the layer was written, for error messages.
+/// Checks a layer by Kafka's rules; answers it in canonical form. `field` is where the layer was written, for
+/// error messages.
 ///
 /// # Errors
 /// [`Refusal::InvalidConfig`].
 pub fn check(overrides: &Overrides, field: &str) -> Result<Overrides, Refusal> {
-    let canonical = settings::canonical(overrides).map_err(|error| Refusal::invalid(field, &error))?;
-    let compacted = canonical
-        .get("cleanup.policy")
-        .is_some_and(|policy| policy.split(',').any(|member| member.trim() == "compact"));
-    if compacted {
-        return Err(Refusal::InvalidConfig {
-            field: format!("{field}.cleanup.policy"),
-            message: "Invalid value compact for configuration cleanup.policy: compaction is not supported yet; use delete"
-                .to_owned(),
-        });
-    }
-    Ok(canonical)
+    settings::canonical(overrides).map_err(|error| Refusal::invalid(field, &error))
 }
 
 fn present<'a>(name: &str, value: Option<&'a str>) -> Result<&'a str, Refusal> {

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use tidemark_broker::broker::ServedTopic;
 use tidemark_broker::partition::{OfflineLog, OpenRetry, OpenedLog, Partition};
+use tidemark_core::keys::InvalidValue;
 use tidemark_core::names as topic_names;
 use tidemark_core::newtypes::PartitionIndex;
 use tidemark_core::reason::Reason;
+use tidemark_core::settings::TopicSettings;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_log::error::LogError;
 use tidemark_log::fs::files::Files;
@@ -89,9 +91,22 @@ pub(crate) struct PartitionOpener {
     pub recovery: Arc<RecoveryProgress>,
     pub durability: Durability,
     pub producer_expiration_ms: i64,
+    pub max_expanded_batch_bytes: i64,
 }
 
 impl PartitionOpener {
+    /// The settings that the log of a partition works with: the topic's, within the limits of the engine.
+    ///
+    /// # Errors
+    /// They are invalid.
+    pub fn settings(&self, record: &TopicRecord, partition: i32) -> Result<TopicSettings, InvalidValue> {
+        let mut settings = record.layers.settings(partition)?;
+        // What a topic takes uncompressed, it takes compressed too.
+        let limit = self.max_expanded_batch_bytes.max(settings.max_message_bytes);
+        settings.max_decompressed_message_bytes = settings.max_decompressed_message_bytes.min(limit);
+        Ok(settings)
+    }
+
     /// Creates the directory of a partition and opens it.
     ///
     /// # Errors
@@ -130,9 +145,8 @@ impl PartitionOpener {
         directory: PathBuf,
         last_stop: LastStop,
     ) -> Result<Arc<PartitionLog>, LogError> {
-        let settings = record
-            .layers
-            .settings(partition)
+        let settings = self
+            .settings(record, partition)
             .map_err(|error| LogError::malformed(&directory, error.to_string()))?;
         let open = OpenLog {
             files: Arc::clone(&self.files),

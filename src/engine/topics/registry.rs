@@ -31,6 +31,8 @@ use uuid::Uuid;
 use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::refusal::Refusal;
+use crate::state::data_directory::DataDirectory;
+use crate::state::format_mark;
 use crate::threads;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::checkpoints::Checkpoints;
@@ -52,6 +54,7 @@ pub(crate) fn partitions_of(count: i32) -> String {
 pub(crate) struct TopicRegistry {
     pub config: Arc<EngineConfig>,
     pub catalog: Arc<Catalog>,
+    pub directory: Arc<DataDirectory>,
     pub store: Store,
     pub opener: PartitionOpener,
     pub checkpoints: Checkpoints,
@@ -164,6 +167,7 @@ impl TopicRegistry {
     /// # Errors
     /// The disk does not take it; nothing of it stays.
     pub fn create(&self, _lock: &TopicLock<'_>, record: TopicRecord) -> Result<Arc<TopicState>, Refusal> {
+        format_mark::mark_if(format_mark::is_needed_for(&record), &self.directory)?;
         self.checkpoints.forget(&record.name)?;
         let mut batch = Batch::new();
         self.opener.log_starts.forget(&record.name, &mut batch);
@@ -316,12 +320,13 @@ impl TopicRegistry {
     ) -> Result<Arc<TopicState>, Refusal> {
         let mut settings = Vec::with_capacity(topic.partitions.len());
         for (partition, log) in topic.logs() {
-            let own = record.layers.settings(partition);
+            let own = self.opener.settings(&record, partition);
             settings.push((
                 log,
                 Arc::new(own.map_err(|error| Refusal::invalid("config", &error))?),
             ));
         }
+        format_mark::mark_if(format_mark::is_needed_for(&record), &self.directory)?;
         batch.put_json(Table::Topics, record.name.as_str(), &record);
         self.store.write_blocking(batch)?;
         fail_point("guard::persisted");

@@ -182,7 +182,7 @@ fn settings() {
             head(&["key", "default", "values", "meaning"])
         )
         .unwrap();
-        for key in TOPIC_KEYS.iter().filter(|key| has_effect(key) == acted_on) {
+        for key in TOPIC_KEYS.iter().filter(|key| key.acted_on == acted_on) {
             let default = key
                 .default
                 .filter(|value| !value.is_empty())
@@ -193,16 +193,11 @@ fn settings() {
     page_is_current("settings", &text);
 }
 
-fn has_effect(key: &TopicKey) -> bool {
-    // It counts on compacted topics only, and the engine refuses those.
-    key.acted_on && key.name != "max.compaction.lag.ms"
-}
-
 /// The values that a manifest may have, which for some keys are fewer than Kafka's.
 fn values(key: &TopicKey) -> String {
     let kind = key.kind.name().to_lowercase();
     match key.name {
-        "cleanup.policy" => "`delete` or empty; with `compact` on a Kafka cluster only".to_owned(),
+        "cleanup.policy" => "`delete`, `compact`, `compact,delete` or empty".to_owned(),
         "compression.gzip.level" => "int, -1 or 1 to 9".to_owned(),
         "remote.storage.enable" => code([false]),
         _ if !key.allowed.is_empty() => code(key.allowed),

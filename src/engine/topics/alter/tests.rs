@@ -92,24 +92,19 @@ fn what_is_wrong_gets_kafkas_code() {
         ),
         (
             "cleanup.policy",
-            ConfigOperation::Set,
-            Some("compact"),
-            ErrorCode::InvalidConfig,
-        ),
-        (
-            "cleanup.policy",
             ConfigOperation::Append,
-            Some("compact"),
+            Some("remove"),
             ErrorCode::InvalidConfig,
         ),
     ] {
         let error = apply(&none, &edit(name, operation, value)).unwrap_err();
         assert_eq!(error.error_code(), code, "{name} {value:?}: {error}");
     }
-    let error = apply(
-        &none,
-        &edit("cleanup.policy", ConfigOperation::Set, Some("delete,compact")),
-    )
-    .unwrap_err();
-    assert!(error.to_string().contains("not supported yet"), "{error}");
+}
+
+#[test]
+fn compact_is_appended_to_the_default_policy() {
+    let append = edit("cleanup.policy", ConfigOperation::Append, Some("compact"));
+    let overrides = apply(&Overrides::new(), &append).unwrap();
+    assert_eq!(overrides["cleanup.policy"], "delete,compact");
 }
