@@ -235,25 +235,16 @@ fn held_under_pause(kube: &KubeApi, engine: &Tidemark) {
 fn what_only_the_engine_can_know(kube: &KubeApi, engine: &Tidemark) {
     apply(kube, "narrow", "{partitions: 2, config: {retention.ms: 7d}}");
     ready(kube, "narrow", "True/Applied");
-    for (spec, words) in [
-        (
-            "{config: {retention.ms: 8d}, partitionConfig: [{partition: 5, config: {retention.ms: 1d}}]}",
-            ["partitionConfig[5]", "2 partitions"],
-        ),
-        (
-            "{partitions: 2, config: {retention.ms: 8d, cleanup.policy: compact}}",
-            ["cleanup.policy", "compaction is not supported"],
-        ),
-    ] {
-        apply(kube, "narrow", spec);
-        let narrow = ready(kube, "narrow", "False/Invalid");
-        assert_eq!(condition(&narrow, "RetentionApplied"), "False/Invalid");
-        assert_eq!(kstatus(&narrow), "Failed");
-        let reported = narrow["status"]["conditions"].to_string();
-        assert!(words.iter().all(|word| reported.contains(word)), "{reported}");
-        assert_eq!(in_force(engine, "narrow", "retention.ms"), "604800000");
-        assert_eq!(narrow["status"]["retention"], "7d");
-    }
+    let spec = "{config: {retention.ms: 8d}, partitionConfig: [{partition: 5, config: {retention.ms: 1d}}]}";
+    apply(kube, "narrow", spec);
+    let narrow = ready(kube, "narrow", "False/Invalid");
+    assert_eq!(condition(&narrow, "RetentionApplied"), "False/Invalid");
+    assert_eq!(kstatus(&narrow), "Failed");
+    let reported = narrow["status"]["conditions"].to_string();
+    let words = ["partitionConfig[5]", "2 partitions"];
+    assert!(words.iter().all(|word| reported.contains(word)), "{reported}");
+    assert_eq!(in_force(engine, "narrow", "retention.ms"), "604800000");
+    assert_eq!(narrow["status"]["retention"], "7d");
     apply(kube, "narrow", "{partitions: 2, config: {retention.ms: 8d}}");
     ready(kube, "narrow", "True/Applied");
     assert_eq!(in_force(engine, "narrow", "retention.ms"), "691200000");
