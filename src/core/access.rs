@@ -1,4 +1,5 @@
-//! Access rules: who may do what with a topic and with the groups that read it.
+//! Access rules: who may do what with a topic, with the groups that read it and with the transactional ids
+//! that write it.
 use std::fmt;
 
 use schemars::JsonSchema;
@@ -11,7 +12,9 @@ use crate::telemetry::text;
 pub const MOST_RULES: usize = 128;
 /// The most groups of a rule.
 pub const MOST_GROUPS: usize = 32;
-/// The longest principal or group of a rule, characters.
+/// The most transactional ids of a rule.
+pub const MAX_TRANSACTIONAL_IDS: usize = 32;
+/// The longest principal, group or transactional id of a rule, characters.
 pub const LONGEST_NAME: usize = 256;
 /// The longest [`summary`], characters.
 const LONGEST_SUMMARY: usize = 1_000;
@@ -43,6 +46,8 @@ impl Operation {
     ];
     /// Those that a rule can allow on its groups.
     pub const OF_GROUPS: [Self; 3] = [Self::Read, Self::Delete, Self::Describe];
+    /// Those that a rule can allow on its transactional ids.
+    pub const OF_TRANSACTIONAL_IDS: [Self; 2] = [Self::Write, Self::Describe];
 
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -84,6 +89,11 @@ pub struct AccessRule {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MOST_GROUPS), inner(length(min = 1, max = LONGEST_NAME)))]
     pub groups: Vec<String>,
+    /// Transactional ids that the principal may use on this topic: names, or beginnings followed by *. It may
+    /// describe them; with Write also run transactions under them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_TRANSACTIONAL_IDS), inner(length(min = 1, max = LONGEST_NAME)))]
+    pub transactional_ids: Vec<String>,
 }
 
 /// A field of an [`AccessRule`] that is invalid.
@@ -114,6 +124,15 @@ impl AccessRule {
             || (Operation::OF_GROUPS.contains(&operation) && self.allows(operation))
     }
 
+    pub fn names_transactional_id(&self, id: &str) -> bool {
+        self.transactional_ids.iter().any(|pattern| matches(pattern, id))
+    }
+
+    /// Whether it allows the operation on the transactional ids that it names.
+    pub fn allows_on_transactional_ids(&self, operation: Operation) -> bool {
+        operation == Operation::Describe || (operation == Operation::Write && self.allows(operation))
+    }
+
     /// # Errors
     /// The first field that is invalid.
     pub fn check(&self) -> Result<(), InvalidRule> {
@@ -129,15 +148,20 @@ impl AccessRule {
             let all = Operation::ALL.map(Operation::as_str).join(", ");
             return invalid("allow", format!("must list 1 to 8 of {all}"));
         }
-        if self.groups.len() > MOST_GROUPS {
-            let count = self.groups.len();
-            return invalid(
-                "groups",
-                format!("has {count} entries; at most {MOST_GROUPS} are allowed"),
-            );
+        let lists = [
+            ("groups", &self.groups, MOST_GROUPS),
+            ("transactionalIds", &self.transactional_ids, MAX_TRANSACTIONAL_IDS),
+        ];
+        for (field, list, max) in lists {
+            if list.len() > max {
+                let count = list.len();
+                return invalid(field, format!("has {count} entries; at most {max} are allowed"));
+            }
         }
-        let groups = self.groups.iter().map(|group| ("groups", group));
-        for (field, pattern) in groups.chain([("principal", &self.principal)]) {
+        let listed = lists
+            .into_iter()
+            .flat_map(|(field, list, _)| list.iter().map(move |pattern| (field, pattern)));
+        for (field, pattern) in listed.chain([("principal", &self.principal)]) {
             let value = keys::shortened(pattern);
             if !(1..=LONGEST_NAME).contains(&pattern.chars().count()) {
                 return invalid(
@@ -163,10 +187,15 @@ impl fmt::Display for AccessRule {
             text::escaped(&self.principal),
             allow.join(", ")
         )?;
-        if self.groups.is_empty() {
-            return Ok(());
+        for (name, list) in [
+            ("groups", &self.groups),
+            ("transactional ids", &self.transactional_ids),
+        ] {
+            if !list.is_empty() {
+                write!(formatter, " ({name} {})", text::escaped(&list.join(", ")))?;
+            }
         }
-        write!(formatter, " (groups {})", text::escaped(&self.groups.join(", ")))
+        Ok(())
     }
 }
 

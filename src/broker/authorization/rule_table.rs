@@ -114,6 +114,7 @@ mod tests {
         (pattern(), allow, vec(pattern(), 0..3)).prop_map(|(principal, allow, groups)| AccessRule {
             principal,
             allow,
+            transactional_ids: groups.clone(),
             groups,
         })
     }

@@ -47,6 +47,10 @@ tables! {
     Interests = "interests",
     /// Topic id, client id and address -> last position of a consumer without a group (JSON).
     Fetchers = "fetchers",
+    /// Transactional id -> its producer and the state of its transaction (JSON).
+    Transactions = "transactions",
+    /// Producer id, group, topic and partition -> offset that is committed if the producer's transaction is.
+    PendingOffsets = "pending-offsets",
 }
 
 impl Table {

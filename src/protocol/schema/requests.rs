@@ -89,6 +89,39 @@ schemas! {
             partitions: [{ partition: INT32, current_leader_epoch: INT32, leader_epoch: INT32 }],
         }],
     }
+    ADD_PARTITIONS_TO_TXN {
+        transactions since 4: [{
+            transactional_id: STRING, producer_id: INT64, producer_epoch: INT16, verify_only: INT8,
+            topics: [{ name: STRING, partitions: [INT32] }],
+        }],
+        transactional_id until 3: STRING, producer_id until 3: INT64, producer_epoch until 3: INT16,
+        topics until 3: [{ name: STRING, partitions: [INT32] }],
+    }
+    ADD_OFFSETS_TO_TXN { transactional_id: STRING, producer_id: INT64, producer_epoch: INT16, group_id: STRING }
+    END_TXN { transactional_id: STRING, producer_id: INT64, producer_epoch: INT16, committed: INT8 }
+    WRITE_TXN_MARKERS {
+        markers: [{
+            producer_id: INT64, producer_epoch: INT16, transaction_result: INT8,
+            topics: [{ name: STRING, partition_indexes: [INT32] }],
+            coordinator_epoch: INT32,
+        }],
+    }
+    TXN_OFFSET_COMMIT {
+        transactional_id: STRING, group_id: STRING, producer_id: INT64, producer_epoch: INT16,
+        generation_id since 3: INT32, member_id since 3: STRING, group_instance_id since 3: STRING,
+        topics: [{
+            name: STRING,
+            partitions: [{
+                partition_index: INT32, committed_offset: INT64, committed_leader_epoch since 2: INT32,
+                committed_metadata: STRING,
+            }],
+        }],
+    }
+    DESCRIBE_TRANSACTIONS { transactional_ids: [STRING] }
+    LIST_TRANSACTIONS {
+        state_filters: [STRING], producer_id_filters: [INT64], duration_filter since 1: INT64,
+        transactional_id_pattern since 2: STRING,
+    }
     SASL_AUTHENTICATE { auth_bytes: BYTES }
     SASL_HANDSHAKE { mechanism: STRING }
     CREATE_ACLS {

@@ -85,6 +85,13 @@ fn shapes_are_those_the_decoder_reads() {
         ListConfigResourcesRequest LIST_CONFIG_RESOURCES,
         DescribeTopicPartitionsRequest DESCRIBE_TOPIC_PARTITIONS,
         OffsetDeleteRequest OFFSET_DELETE,
+        AddPartitionsToTxnRequest ADD_PARTITIONS_TO_TXN,
+        AddOffsetsToTxnRequest ADD_OFFSETS_TO_TXN,
+        EndTxnRequest END_TXN,
+        WriteTxnMarkersRequest WRITE_TXN_MARKERS,
+        TxnOffsetCommitRequest TXN_OFFSET_COMMIT,
+        DescribeTransactionsRequest DESCRIBE_TRANSACTIONS,
+        ListTransactionsRequest LIST_TRANSACTIONS,
     }
 }
 

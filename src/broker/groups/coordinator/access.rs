@@ -94,6 +94,7 @@ mod tests {
             principal: "User:mallory".to_owned(),
             allow: vec![Operation::Delete],
             groups: vec!["*".to_owned()],
+            transactional_ids: Vec::new(),
         };
         authorizer.set_rules("evil", &[rule]);
         let mallory = Permissions::new(Some(&Arc::new(authorizer)), &Principal::user("mallory"), "");

@@ -1,0 +1,162 @@
+//! The part of a log in transactions: admitting a producer's batches, and the markers that end them.
+use std::sync::Arc;
+
+use tidemark_core::settings::TimestampType;
+use tidemark_core::telemetry::failpoints::fail_point;
+
+use super::PartitionLog;
+use crate::error::{AppendError, LogError, PathContext};
+use crate::fs::files::{FileHandle, OpenMode};
+use crate::fs::names::SegmentFile;
+use crate::index::txn_index;
+use crate::index::txn_index::AbortedTxn;
+use crate::log_writer::LogWriter;
+use crate::phase::Phase;
+use crate::record::batch;
+use crate::record::batch::BatchHeader;
+use crate::record::compression::Codec;
+use crate::record::records::{EndTxnMarker, RecordWriter};
+
+/// The end of one producer's transaction in a log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TransactionEnd {
+    pub producer_id: i64,
+    pub producer_epoch: i16,
+    /// Its coordinator epoch is raised to the one that the log has for the producer: Kafka refuses a lower one.
+    pub marker: EndTxnMarker,
+    /// Writes no marker unless the log has an open transaction of the producer, so that an end can be
+    /// repeated.
+    pub only_if_open: bool,
+}
+
+/// A transaction index that was appended to, with the base offset of its segment.
+type UnflushedIndex = (i64, Arc<dyn FileHandle>);
+
+impl PartitionLog {
+    /// Lets the producer begin a transaction here, until its next marker. The caller has verified with the
+    /// coordinator that the partition is part of it.
+    pub fn admit_transaction(&self, producer_id: i64) {
+        self.writer.lock().producers.admit(producer_id);
+    }
+
+    /// Appends a marker and returns once it is durable, and readers of committed records may pass it.
+    ///
+    /// # Errors
+    /// The storage refused. The transaction may still be open; the call can be repeated.
+    pub fn end_transaction(&self, end: &TransactionEnd, leader_epoch: i32) -> Result<(), AppendError> {
+        let mut writer = self.writer.lock();
+        writer.producers.revoke(end.producer_id);
+        let entry = writer.producers.producers().get(&end.producer_id);
+        let is_open = entry.is_some_and(|entry| entry.open_txn_from.is_some());
+        let index = if is_open || !end.only_if_open {
+            self.append_marker(&mut writer, end, leader_epoch)?
+        } else {
+            None
+        };
+        let log_end = self.log_end();
+        drop(writer);
+        fail_point("log::marker-appended");
+        if let Some(index) = index {
+            self.flush_txn_index(&index)?;
+        }
+        self.commit(log_end)?;
+        let mut writer = self.writer.lock();
+        let mut state = self.log.state.lock();
+        writer.producers.set_high_watermark(state.high_watermark);
+        state.first_unstable = writer.producers.first_unstable_offset();
+        drop((state, writer));
+        self.waiters.wake();
+        Ok(())
+    }
+
+    /// The transaction stays open unless an abort is in the index too, or readers would get its records.
+    fn append_marker(
+        &self,
+        writer: &mut LogWriter,
+        end: &TransactionEnd,
+        leader_epoch: i32,
+    ) -> Result<Option<UnflushedIndex>, AppendError> {
+        let known = writer.producers.producers().get(&end.producer_id);
+        let known_epoch = known.map_or(0, |entry| entry.coordinator_epoch);
+        let marker = EndTxnMarker {
+            coordinator_epoch: end.marker.coordinator_epoch.max(known_epoch),
+            ..end.marker
+        };
+        let now_ms = self.clock.wall_ms();
+        let append_time = self.log.settings.load().message_timestamp_type == TimestampType::LogAppendTime;
+        let bytes = marker_batch(end, marker, append_time, now_ms);
+        let mut header =
+            BatchHeader::parse(&bytes).map_err(|error| AppendError::CorruptMessage(error.to_string()))?;
+        let appended = writer.append(&self.log, &header, &bytes, leader_epoch, now_ms)?;
+        header.base_offset = appended.base_offset;
+        let index = match writer.producers.aborted_at(end.producer_id, header.base_offset) {
+            Some(aborted) if marker.aborted => Some(self.index_abort(&aborted)?),
+            _ => None,
+        };
+        writer.producers.apply(&header, Some(marker));
+        Ok(index)
+    }
+
+    /// Appends to the transaction index of the active segment.
+    fn index_abort(&self, aborted: &AbortedTxn) -> Result<UnflushedIndex, LogError> {
+        let directory = &self.log.directory;
+        let base_offset = self.log.state.lock().segments.active.base_offset;
+        let path = directory.segment_path(base_offset, SegmentFile::TxnIndex);
+        let file = directory.open(base_offset, SegmentFile::TxnIndex, OpenMode::OpenOrCreate)?;
+        let len = file.info().at("read", &path)?.len;
+        let count = usize::try_from(len).unwrap_or(usize::MAX) / txn_index::ENTRY_LEN;
+        if let Err(error) = txn_index::append(file.as_ref(), &path, count, aborted) {
+            // If this fails too, the next entry is written over the torn one.
+            let _ = file.set_len(len);
+            return Err(error);
+        }
+        let mut state = self.log.state.lock();
+        if state.segments.txn_indexes.last() != Some(&base_offset) {
+            state.segments.txn_indexes.push(base_offset);
+            state.flushed.directory_dirty = true;
+        }
+        Ok((base_offset, file))
+    }
+
+    /// Unlike the other indexes this one is no hint, and a recovery rebuilds it only from the recovery point
+    /// on.
+    fn flush_txn_index(&self, (base_offset, file): &UnflushedIndex) -> Result<(), LogError> {
+        file.sync_data().map_err(|error| {
+            let error = self
+                .log
+                .directory
+                .error("fsync", *base_offset, SegmentFile::TxnIndex, error);
+            let mut state = self.log.state.lock();
+            if state.phase == Phase::Open {
+                state.phase = Phase::Poisoned(error.to_string());
+            }
+            error
+        })
+    }
+}
+
+/// A control batch of one record, as Kafka's `MemoryRecords.withEndTransactionMarker`.
+fn marker_batch(end: &TransactionEnd, marker: EndTxnMarker, append_time: bool, now_ms: i64) -> Vec<u8> {
+    // Key and value begin with their version, 0.
+    let key = [0, 0, 0, u8::from(!marker.aborted)];
+    let mut value = [0; 6];
+    value[2..].copy_from_slice(&marker.coordinator_epoch.to_be_bytes());
+    let mut records = RecordWriter::default();
+    records.push(0, Some(&key), Some(&value), 0, &[]);
+    let header = BatchHeader {
+        base_offset: 0,
+        size: 0,
+        leader_epoch: -1,
+        magic: 2,
+        crc: 0,
+        attributes: batch::attributes(Codec::None, append_time, true, true),
+        last_offset_delta: 0,
+        base_timestamp: now_ms,
+        max_timestamp: now_ms,
+        producer_id: end.producer_id,
+        producer_epoch: end.producer_epoch,
+        base_sequence: -1,
+        record_count: 1,
+    };
+    batch::encode(&header, &records.into_bytes())
+}
