@@ -51,6 +51,7 @@ use crate::waiters::{Registration, Waiters};
 
 mod pipelined;
 mod retention;
+pub mod transactions;
 
 /// A partition's log. Shared as `Arc<PartitionLog>`; all methods may be called from any thread and may block
 /// on the disk.

@@ -8,7 +8,7 @@
 //!   [applied](ProducerStates::apply), in offset order.
 //! * Deleting records never forgets a producer (KAFKA-7190); only time does, and never while its transaction
 //!   is open.
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::error::AppendError;
 use crate::index::txn_index::AbortedTxn;
@@ -147,6 +147,8 @@ pub struct ProducerStates {
     open: BTreeMap<i64, i64>,
     /// Completed ones whose marker is not below the high watermark yet: first offset to marker offset.
     unreplicated: BTreeMap<i64, i64>,
+    /// Producers that may begin a transaction (Kafka's `VerificationGuard`). Not stored.
+    admitted: BTreeSet<i64>,
 }
 
 impl ProducerStates {
@@ -163,13 +165,33 @@ impl ProducerStates {
         self.producers.insert(producer_id, entry);
     }
 
-    /// Checks a batch that a client sent, before it is written. Batches without a producer id always pass.
+    pub(crate) fn admit(&mut self, producer_id: i64) {
+        self.admitted.insert(producer_id);
+    }
+
+    pub(crate) fn revoke(&mut self, producer_id: i64) {
+        self.admitted.remove(&producer_id);
+    }
+
+    /// The entry for the transaction index if a marker at this offset aborts the producer's open transaction.
+    pub(crate) fn aborted_at(&self, producer_id: i64, marker_offset: i64) -> Option<AbortedTxn> {
+        let first_offset = self.producers.get(&producer_id)?.open_txn_from?;
+        let still_open = self.open.keys().find(|first| **first != first_offset);
+        Some(AbortedTxn {
+            producer_id,
+            first_offset,
+            last_offset: marker_offset,
+            last_stable_offset: still_open.map_or(marker_offset.saturating_add(1), |first| *first),
+        })
+    }
+
+    /// Checks a batch before it is written. Markers and batches without a producer id always pass.
     ///
     /// # Errors
     /// INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_TXN_STATE.
     pub fn check(&self, header: &BatchHeader) -> Result<SequenceCheck, AppendError> {
         let producer_id = header.producer_id;
-        if producer_id < 0 {
+        if producer_id < 0 || header.is_control() {
             return Ok(SequenceCheck::Fresh);
         }
         let entry = self.producers.get(&producer_id);
@@ -177,7 +199,7 @@ impl ProducerStates {
             return Ok(SequenceCheck::Duplicate(duplicate));
         }
         let in_txn = entry.is_some_and(|entry| entry.open_txn_from.is_some());
-        if header.is_transactional() && !in_txn {
+        if header.is_transactional() && !in_txn && !self.admitted.contains(&producer_id) {
             let message = "the record is not part of an ongoing transaction";
             return Err(AppendError::InvalidTxnState { producer_id, message });
         }
