@@ -19,7 +19,7 @@ use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, PartitionConfig, Re
 use tidemark_core::names::collide;
 use tidemark_core::retention::{
     self, CheckPeriod, Decision, PartitionView, PositionState, ProjectedPartition, Proposed, Reader, Rules,
-    SegmentProfile, check_readers,
+    SegmentProfile,
 };
 use tidemark_core::spec_rules::SpecFacts;
 use tidemark_core::telemetry::clock::{Clock, millis};
@@ -31,6 +31,7 @@ use tidemark_log::inspect::{Depth, partition, plan};
 use tidemark_log::store::{Store, StoreError, Table};
 use uuid::Uuid;
 
+use crate::guard::compaction::{CompactionCheck, CompactionFacts, DataTimes};
 use crate::guard::{declare, planned};
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectoryError;
@@ -196,8 +197,21 @@ impl AtRest {
             Reader::declared(&declared.name, positions.map(PositionState::At))
         }));
         let mut last_data = |number: i32, range: Range<i64>| last_data(reports.get(&number)?, &range);
-        let guard_verdict = check_readers(&projections, &readers, &desired.readers, &mut last_data).on(topic);
-        let mut verdict = guard_verdict.verdict();
+        let facts = CompactionFacts {
+            before: baseline,
+            after: &proposed,
+            readers: &readers,
+            policy: &desired.readers,
+            period,
+            // The flags of the next start are not known; this is their default.
+            keeps_tombstones: true,
+            data: &reports,
+        };
+        let compaction = CompactionCheck::widen(&mut projections, &facts);
+        let guard_verdict = compaction
+            .check_readers(&projections, &readers, &desired.readers, &mut last_data)
+            .on(topic);
+        let mut verdict = compaction.verdict(&guard_verdict);
         for (reader, risk) in verdict.readers_at_risk.iter_mut().zip(&guard_verdict.at_risk) {
             let unread = reports
                 .get(&risk.partition)
@@ -213,7 +227,7 @@ impl AtRest {
             on_loss: OnLoss::Clamp,
             ..desired.readers.clone()
         };
-        let clamp = check_readers(&projections, &readers, &clamping, &mut last_data);
+        let clamp = compaction.check_readers(&projections, &readers, &clamping, &mut last_data);
         if clamp.decision == Decision::Clamp {
             let clamped = clamp.blocked.iter().filter_map(|blocked| {
                 let (number, slowest) = (blocked.partition, blocked.slowest);
@@ -318,6 +332,21 @@ fn with_view<T>(
     Ok(use_view(&view))
 }
 
+impl DataTimes for BTreeMap<i32, PartitionReport> {
+    fn last_data(&self, partition: i32, range: Range<i64>) -> Option<i64> {
+        last_data(self.get(&partition)?, &range)
+    }
+
+    fn timestamp_from(&self, partition: i32, offset: i64) -> Option<i64> {
+        timestamp_from(self.get(&partition)?, offset)
+    }
+
+    fn first_since(&self, partition: i32, since_ms: i64) -> i64 {
+        self.get(&partition)
+            .map_or(0, |report| first_since(report, since_ms))
+    }
+}
+
 /// Offset of the last record within `range` that is no transaction marker.
 fn last_data(report: &PartitionReport, range: &Range<i64>) -> Option<i64> {
     let batches = report
@@ -354,7 +383,8 @@ fn timestamp_from(report: &PartitionReport, offset: i64) -> Option<i64> {
         .segments
         .iter()
         .flat_map(|segment| segment.batches.iter().flatten());
-    let mut unread = batches.filter(|batch| !batch.control && batch.last_offset >= offset);
+    let mut unread =
+        batches.filter(|batch| !batch.control && batch.record_count != 0 && batch.last_offset >= offset);
     unread
         .next()
         .map(|batch| batch.max_timestamp)

@@ -291,6 +291,7 @@ impl<'a> Wiring<'a> {
                 clock_guard: Arc::clone(&self.clock_guard),
                 state_check: Arc::clone(&self.state_check),
                 check_interval: self.config.check_interval,
+                keeps_tombstones: !self.config.kafka_exact,
             },
             pending: Arc::clone(&self.listeners.pending),
             commit_lock: Arc::clone(&self.commit_lock),

@@ -8,13 +8,14 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention;
 use tidemark_core::retention::{
     CheckPeriod, Clamped, CountedReader, Decision, GuardVerdict, ProjectedPartition, Proposed, Rules, Watch,
-    check_readers, counted_readers,
+    counted_readers,
 };
 use tidemark_core::telemetry::clock::millis;
 
+use crate::guard::compaction::{CompactionCheck, CompactionFacts, DataTimes};
 use crate::guard::evaluation::Evaluation;
 use crate::guard::layers;
-use crate::readers::TopicReaders;
+use crate::readers::{TopicReaders, declared};
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::TopicState;
 use crate::topics::record::Layers;
@@ -59,17 +60,29 @@ impl Proposal<'_> {
         let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
         (0..count)
             .filter(|partition| self.concerns(*partition))
-            .any(|partition| {
-                let on = self.on(topic.record.baseline(), partition);
-                on.is_none_or(|(in_force, proposed)| might_lower(&in_force, &proposed))
-            })
+            .any(|partition| self.might_lower(topic.record.baseline(), partition))
+    }
+
+    fn might_lower(&self, baseline: &Layers, partition: i32) -> bool {
+        match self {
+            Self::Settings(proposed) => layers::might_lower_on(baseline, proposed, partition),
+            Self::DeleteRecords { .. } | Self::DeleteTopic => true,
+        }
     }
 }
 
-fn might_lower(in_force: &Rules, proposed: &Proposed) -> bool {
-    match proposed {
-        Proposed::Rules(rules) => layers::might_lower(in_force, rules),
-        Proposed::DeleteRecords(_) | Proposed::DeleteTopic => true,
+impl DataTimes for TopicState {
+    fn last_data(&self, partition: i32, range: Range<i64>) -> Option<i64> {
+        self.log(partition)?.last_data(range)
+    }
+
+    fn timestamp_from(&self, partition: i32, offset: i64) -> Option<i64> {
+        self.log(partition)?.timestamp_from(offset)
+    }
+
+    fn first_since(&self, partition: i32, since_ms: i64) -> i64 {
+        self.log(partition)
+            .map_or(0, |log| declared::first_since(log, since_ms))
     }
 }
 
@@ -81,6 +94,8 @@ pub(crate) struct Checker {
     pub state_check: Arc<StateCheck>,
     /// The headroom of topics that name none.
     pub check_interval: Duration,
+    /// Whether the tombstones of guarded topics stay until they are read.
+    pub keeps_tombstones: bool,
 }
 
 impl Checker {
@@ -153,14 +168,32 @@ impl Checker {
                     );
                     proposed.push((partition, in_force, change));
                 }
-                Err(_) if might_lower(&in_force, &change) => unreadable.push(partition),
+                Err(_) if proposal.might_lower(topic.record.baseline(), partition) => {
+                    unreadable.push(partition)
+                }
                 Err(_) => {}
             }
         }
         let readers = self.readers.under(topic, policy, now_ms);
         let mut last_data = |partition: i32, range: Range<i64>| topic.log(partition)?.last_data(range);
-        let guard_verdict =
-            check_readers(&projections, &readers, policy, &mut last_data).on(&topic.record.name);
+        let compaction = match proposal {
+            Proposal::Settings(after) => {
+                let facts = CompactionFacts {
+                    before: topic.record.baseline(),
+                    after,
+                    readers: &readers,
+                    policy,
+                    period,
+                    keeps_tombstones: self.keeps_tombstones,
+                    data: topic,
+                };
+                CompactionCheck::widen(&mut projections, &facts)
+            }
+            Proposal::DeleteRecords { .. } | Proposal::DeleteTopic => CompactionCheck::default(),
+        };
+        let guard_verdict = compaction
+            .check_readers(&projections, &readers, policy, &mut last_data)
+            .on(&topic.record.name);
         let clamped = match guard_verdict.decision {
             Decision::Clamp => clamp(topic, &guard_verdict, &proposed, period),
             Decision::Apply | Decision::Refuse => Vec::new(),
@@ -184,6 +217,7 @@ impl Checker {
                 .map(|log| log.as_ref().map_or(i64::MAX, |log| log.log_end()))
                 .collect(),
             guard_verdict,
+            compaction,
             clamped,
             unreadable,
             doubt: None,

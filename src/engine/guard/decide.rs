@@ -390,7 +390,7 @@ fn note_promise(record: &mut TopicRecord, facts: &ChangeFacts<'_>) {
 fn loss_accepted(verdict: &Verdict, facts: &ChangeFacts<'_>) -> Vec<(EventKind, String)> {
     let guard_verdict = &facts.evaluation.guard_verdict;
     if verdict.verdict == Outcome::Applied && guard_verdict.reason == Reason::LossAccepted {
-        vec![(EventKind::LossAccepted, guard_verdict.verdict().message)]
+        vec![(EventKind::LossAccepted, facts.evaluation.message())]
     } else {
         Vec::new()
     }

@@ -6,12 +6,14 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Clamped, Decision, GuardVerdict, Rules, Watch};
 
 use crate::guard::accepted_losses::AcceptedLosses;
+use crate::guard::compaction::CompactionCheck;
 use crate::topics::record::TopicRecord;
 
 /// What the guard found about a change.
 #[derive(Debug)]
 pub(crate) struct Evaluation {
     pub guard_verdict: GuardVerdict,
+    pub compaction: CompactionCheck,
     /// The limits that lose nothing, where the decision is to clamp.
     pub clamped: Vec<(i32, Clamped)>,
     /// How old the first record is that each of the readers listed has not read, ms.
@@ -53,6 +55,7 @@ impl Evaluation {
         Self {
             watch: Watch::until_safe(&worse.guard_verdict),
             guard_verdict: worse.guard_verdict.without_clamp(),
+            compaction: worse.compaction,
             clamped: Vec::new(),
             behind_ms: worse.behind_ms,
             closest_reader: None,
@@ -79,9 +82,14 @@ impl Evaluation {
             .collect()
     }
 
+    /// The guard's own words.
+    pub fn message(&self) -> String {
+        self.compaction.verdict(&self.guard_verdict).message
+    }
+
     /// The answer, with what only the engine knows filled in.
     pub fn verdict(&self, record: &TopicRecord) -> Verdict {
-        let mut verdict = self.guard_verdict.verdict();
+        let mut verdict = self.compaction.verdict(&self.guard_verdict);
         for (reader, behind_ms) in verdict.readers_at_risk.iter_mut().zip(&self.behind_ms) {
             reader.behind_ms = *behind_ms;
         }
@@ -96,12 +104,18 @@ impl Evaluation {
             let message = if self.guard_verdict.decision == Decision::Refuse {
                 format!("{}; {unreadable}", verdict.message)
             } else {
-                format!("{} blocked: {unreadable}", self.guard_verdict.subject())
+                format!(
+                    "{} blocked: {unreadable}",
+                    self.compaction.subject(&self.guard_verdict)
+                )
             };
             verdict.refuse(Reason::ReaderUnknown, message);
         }
         if let Some(doubt) = &self.doubt {
-            let message = format!("{} blocked: {doubt}", self.guard_verdict.subject());
+            let message = format!(
+                "{} blocked: {doubt}",
+                self.compaction.subject(&self.guard_verdict)
+            );
             verdict.refuse(Reason::ReaderUnknown, message);
         }
         record.describe(&mut verdict);

@@ -5,14 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::retention::Rules;
 use tidemark_core::settings::Overrides;
 
+use crate::guard::compaction::CompactionChange;
 use crate::topics::record::Layers;
 
-/// The keys that decide what a pass deletes. Changes of them are applied together or not at all, changes of
-/// other keys at once.
-const GUARDED_KEYS: [&str; 9] = [
+/// The keys that decide what a pass or the cleaner deletes. Changes of them are applied together or not at all,
+/// changes of other keys at once.
+const GUARDED_KEYS: [&str; 11] = [
     "cleanup.policy",
+    "delete.retention.ms",
     "internal.segment.bytes",
     "max.compaction.lag.ms",
+    "min.compaction.lag.ms",
     "retention.bytes",
     "retention.ms",
     "segment.bytes",
@@ -111,13 +114,18 @@ pub fn might_lower_any(old: &Layers, new: &Layers) -> bool {
     let own = old.partition_config.keys().chain(new.partition_config.keys());
     // Partitions without overrides are all alike.
     let partitions: BTreeSet<i32> = own.copied().chain([i32::MAX]).collect();
-    partitions.into_iter().any(|partition| {
-        let rules = |layers: &Layers| layers.settings(partition).map(|settings| Rules::from(&settings));
-        match (rules(old), rules(new)) {
-            (Ok(old), Ok(new)) => might_lower(&old, &new),
-            _ => true,
-        }
-    })
+    partitions
+        .into_iter()
+        .any(|partition| might_lower_on(old, new, partition))
+}
+
+/// The same on one partition.
+pub fn might_lower_on(old: &Layers, new: &Layers, partition: i32) -> bool {
+    let (Ok(old), Ok(new)) = (old.settings(partition), new.settings(partition)) else {
+        return true;
+    };
+    might_lower(&Rules::from(&old), &Rules::from(&new))
+        || CompactionChange::of(&old, &new).age_limit_ms(false).is_some()
 }
 
 #[cfg(test)]

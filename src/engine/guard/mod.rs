@@ -14,6 +14,7 @@
 //! through the control API are always checked.
 mod accepted_losses;
 pub(crate) mod checker;
+pub(crate) mod compaction;
 pub(crate) mod decide;
 pub(crate) mod declare;
 pub(crate) mod evaluation;

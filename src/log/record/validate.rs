@@ -155,6 +155,7 @@ pub fn validate(
     let cap = rules.decompressed_cap.min(most);
     match walk(sent, codec, cap, |facts| found.add(facts, &header, rules, now_ms)) {
         Err(BatchError::Inflated { .. }) if cap < rules.decompressed_cap => return Err(AppendError::Costly),
+        Err(BatchError::Inflated { .. }) => return Err(too_expanded(cap)),
         walked => walked.map_err(refuse)?,
     }
     found.result()?;
@@ -166,6 +167,14 @@ pub fn validate(
         });
     }
     rebuild(sent, header, codec, found.in_order, rules)
+}
+
+#[cold]
+fn too_expanded(cap: usize) -> AppendError {
+    AppendError::invalid_record(format!(
+        "the batch decompresses to more than {cap} bytes; send smaller batches, or raise the lower of the topic's \
+         max.decompressed.message.bytes and the engine's --max-expanded-batch"
+    ))
 }
 
 /// How much longer it takes to compress than to decompress.

@@ -190,6 +190,7 @@ impl Model {
             behind_ms: vec![None; guard_verdict.at_risk.len()],
             log_ends: vec![self.log_end()],
             guard_verdict,
+            compaction: Default::default(),
             clamped,
             closest_reader: None,
             unreadable: Vec::new(),
