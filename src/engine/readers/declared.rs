@@ -22,7 +22,7 @@ pub(crate) fn readers(topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -
 }
 
 /// The first offset that may be stamped at or after `since_ms`; the high watermark where all records are older.
-fn first_since(log: &PartitionLog, since_ms: i64) -> i64 {
+pub(crate) fn first_since(log: &PartitionLog, since_ms: i64) -> i64 {
     let (segment, bounds) = log.with_profile(|profile, bounds| {
         let segment = profile
             .first_reaching(since_ms)

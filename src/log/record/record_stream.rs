@@ -83,6 +83,10 @@ impl RecordStream<'_> {
         let length = self.varint()?;
         let length = usize::try_from(length).map_err(|_| self.bad("its length is negative"))?;
         let end = self.position().saturating_add(length);
+        if end > self.cap {
+            let (codec, cap) = (self.codec, self.cap);
+            return Err(compression::CompressionError::TooLarge { codec, cap }.into());
+        }
         let (timestamp_delta, offset_delta, key) = self.field(HEAD, |body| {
             body.take(1)?;
             Some((body.varlong()?, body.varint()?, body.varint()?))
