@@ -10,13 +10,37 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidemark_core::retention::{Deletion, Promises};
+use tidemark_core::retention::{Deletion, Plan, Promises, Rules};
+use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::trim::{SegmentTrim, TrimRule};
 
 use crate::error::LogError;
 use crate::local_log::LocalLog;
 use crate::log_writer::LogWriter;
-use crate::retain::RetentionOutcome;
+use crate::retain::{RetentionOutcome, TrimRequest};
+
+/// What decides a pass.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum PassRules<'a> {
+    /// Kafka's three rules, less what readers were promised.
+    Kafka(&'a Promises),
+    Trim(TrimRequest),
+}
+
+/// What a trim at `now_ms` takes of the log as it is: nothing unless `cleanup.policy` is `delete` alone.
+pub(crate) fn plan_trim(log: &LocalLog, now_ms: i64, request: TrimRequest) -> SegmentTrim {
+    let settings = log.settings.load();
+    let rule = TrimRule {
+        ceiling: Rules::from(settings.as_ref()),
+        older_than_ms: request.older_than_ms,
+        headroom_ms: request.headroom_ms,
+    };
+    let state = log.state.lock();
+    let read_to = request.read_to.min(state.bounds().last_stable_offset);
+    let is_allowed = settings.cleanup_policy == CleanupPolicy::DELETE;
+    rule.plan(&state.pass_view(now_ms), is_allowed.then_some(read_to))
+}
 
 /// A pass at one time.
 #[derive(Debug, Clone, Copy)]
@@ -25,13 +49,13 @@ pub(crate) struct RetentionPass<'a> {
     pub writer: &'a Mutex<LogWriter>,
     /// Wall time.
     pub now_ms: i64,
-    pub promises: &'a Promises,
+    pub rules: PassRules<'a>,
 }
 
 impl RetentionPass<'_> {
     /// Runs the pass. If nothing is to be deleted, no file is accessed.
     pub fn run(self, clock: &dyn Clock) -> Result<RetentionOutcome, LogError> {
-        let plan = self.log.plan_keeping(self.now_ms, self.promises);
+        let plan = self.plan();
         if plan.is_empty() {
             let log_start = self.log.state.lock().log_start;
             return Ok(RetentionOutcome {
@@ -66,11 +90,28 @@ impl RetentionPass<'_> {
         Ok(outcome)
     }
 
+    fn plan(self) -> Plan {
+        match self.rules {
+            PassRules::Kafka(promises) => self.log.plan_keeping(self.now_ms, promises),
+            PassRules::Trim(request) => {
+                let trim = plan_trim(self.log, self.now_ms, request);
+                Plan {
+                    new_log_start: trim.new_log_start,
+                    by_start: 0,
+                    by_size: 0,
+                    by_time: trim.segments,
+                    rolls_active: trim.rolls_active,
+                    blocked: None,
+                }
+            }
+        }
+    }
+
     /// Deletes the segments in memory. Their files follow without the writer's lock.
     fn delete_segments(self) -> Result<RetentionOutcome, LogError> {
         let (log, directory) = (self.log, &self.log.directory);
         let mut writer = self.writer.lock();
-        let plan = log.plan_keeping(self.now_ms, self.promises);
+        let plan = self.plan();
         let mut deleted: Vec<Deletion> = {
             let state = log.state.lock();
             state.phase.check_readable(&directory.path)?;

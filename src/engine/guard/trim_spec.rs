@@ -1,10 +1,16 @@
 //! `trim` and `maxAge` of a desired state. They change no setting, so the guard never blocks an edit of them.
-use tidemark_core::contract::{DesiredTopic, TrimPolicy};
-use tidemark_core::max_age::MIN_MAX_AGE_MS;
-use tidemark_core::trim;
+use tidemark_core::contract::{DesiredTopic, PlanQuery, TrimPolicy, Verdict};
+use tidemark_core::max_age::{MIN_MAX_AGE_MS, MaxAgeCheck};
+use tidemark_core::retention::{PositionState, Reader, counted_readers};
+use tidemark_core::trim::{self, TrimObstacle};
 use tidemark_core::units::show_duration_ms;
 
+use crate::guard::Guard;
+use crate::guard::declare::target;
+use crate::observe::ages::age_settings;
+use crate::observe::trim::{TrimSurvey, doubt_about};
 use crate::refusal::Refusal;
+use crate::topics::promises;
 use crate::topics::record::{Layers, TopicRecord};
 
 /// Checks both against the declared settings, which `layers` resolves with the engine's defaults.
@@ -60,4 +66,61 @@ pub(super) fn declare(
     }
     record.max_age_ms = max_age_ms;
     (!changes.is_empty()).then(|| format!("{}: {}", record.name, changes.join(", ")))
+}
+
+impl Guard {
+    /// Adds to the answer to a plan what the first trim would delete, and whether the declared settings keep
+    /// `maxAge`.
+    ///
+    /// # Errors
+    /// The desired state is invalid.
+    pub(super) fn plan_trim_and_max_age(
+        &self,
+        name: &str,
+        desired: &DesiredTopic,
+        query: PlanQuery,
+        verdict: &mut Verdict,
+    ) -> Result<(), Refusal> {
+        if desired.trim.is_none() && desired.max_age_ms.is_none() {
+            return Ok(());
+        }
+        let layers = target(desired)?.layers(&self.config.defaults);
+        let topic = self.topics.catalog.by_name(name);
+        let (checker, policy) = (&self.checker, &desired.readers);
+        let now_ms = checker.clock_guard.now_for_verdict().max(query.at_ms);
+        verdict.trim = desired.trim.map(|trim| {
+            let at_start = policy.declared.iter();
+            let readers = match &topic {
+                Some(topic) => checker.readers.under(topic, policy, now_ms),
+                None => at_start
+                    .map(|reader| Reader::declared(&reader.name, [PositionState::Assigned]))
+                    .collect(),
+            };
+            let paused = desired.paused.then(TrimObstacle::paused);
+            let survey = TrimSurvey {
+                policy: trim,
+                headroom_ms: checker.headroom_ms(policy),
+                readers: &counted_readers(readers, policy),
+                obstacle: paused
+                    .or_else(|| doubt_about(topic.as_deref(), &checker.state_check, &checker.clock_guard)),
+                now_ms,
+            };
+            Box::new(match &topic {
+                Some(topic) => survey.of(topic, |partition, _| promises::rules(&layers, partition)),
+                None => survey.of_new_topic(),
+            })
+        });
+        let partitions = verdict.partition_count.max(desired.partitions.unwrap_or(1));
+        verdict.max_age = desired.max_age_ms.and_then(|max_age_ms| {
+            let check = MaxAgeCheck {
+                topic: name,
+                max_age_ms,
+                settings: &age_settings(&layers, partitions, self.config.check_interval),
+                trim_older_than_ms: desired.trim.map(|trim| trim.older_than_ms),
+                blocked: None,
+            };
+            check.observed(&[], now_ms).map(Box::new)
+        });
+        Ok(())
+    }
 }

@@ -1,4 +1,5 @@
 //! What the engine shows of itself: topics, readers, segments and metrics.
+pub(crate) mod ages;
 pub(crate) mod findings;
 pub(crate) mod observer;
 pub(crate) mod overviews;
@@ -6,3 +7,4 @@ mod positions;
 pub(crate) mod reader_summaries;
 pub(crate) mod scrape;
 pub mod segment_list;
+pub(crate) mod trim;

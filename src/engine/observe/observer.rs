@@ -10,7 +10,6 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CountedReader, Role, Rules, counted_readers};
-use tidemark_core::telemetry::clock::millis;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_log::phase::Phase;
 
@@ -21,7 +20,7 @@ use crate::observe::overviews::ListedTopic;
 use crate::observe::positions::{position_of, with_age};
 use crate::observe::reader_summaries::ReaderReports;
 use crate::observe::{findings, segment_list};
-use crate::readers::{TopicReaders, headroom_of};
+use crate::readers::TopicReaders;
 use crate::refusal::Refusal;
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::{Catalog, Snapshot, TopicState};
@@ -65,7 +64,11 @@ impl Observer {
         let readers = self.readers.counted(topic);
         let headroom = readers.iter().flat_map(|counted| {
             let partitions = topic.logs().map(|(partition, _)| partition);
-            partitions.filter_map(|partition| headroom_of(topic, partition, &counted.reader, now_ms)?.ms)
+            partitions.filter_map(|partition| {
+                self.readers
+                    .headroom_of(topic, partition, &counted.reader, now_ms)?
+                    .ms
+            })
         });
         headroom.min()
     }
@@ -129,6 +132,7 @@ impl Observer {
             .zip(&topic.partitions)
             .map(|(partition, state)| self.observe_partition(&record.name, partition, state, now_ms))
             .collect();
+        let readers = self.readers.counted(topic);
         let engine_health = self.health.now();
         let health = if engine_health.is_healthy() {
             self.state_check
@@ -158,7 +162,7 @@ impl Observer {
                 .pending
                 .get(&record.name)
                 .map(|pending| self.pending_change(pending)),
-            readers: self.reports.summary(topic),
+            readers: self.reports.summary_of(topic, &readers),
             partitions,
             replicas: None,
             health: self.credentials.annotate(&health),
@@ -166,8 +170,8 @@ impl Observer {
             volume: self.health.volume(),
             last_applied_ms: record.last_applied_ms,
             next_pass_ms: self.passes.state.next_ms(),
-            trim: None,
-            max_age: None,
+            trim: self.passes.observe_trim(topic, &readers),
+            max_age: self.passes.observe_max_age(topic),
         }
     }
 
@@ -352,7 +356,7 @@ impl Observer {
             .filter_map(|partition| {
                 Some(with_age(
                     topic,
-                    position_of(topic, partition, counted, now_ms)?,
+                    position_of(&self.readers, topic, partition, counted, now_ms)?,
                     now_ms,
                 ))
             })
@@ -383,17 +387,17 @@ impl Observer {
         let log = topic.online(partition)?;
         let now_ms = self.clock_guard.now_for_verdict();
         let rules = Rules::from(&*log.settings());
-        let mut segments = log.with_pass_view(now_ms, |view| segment_list::list(view, &rules, query));
+        let trim = self.passes.trim_request(&topic, partition);
+        let trimmed_to = trim.map_or(i64::MIN, |request| log.plan_trim(now_ms, request).new_log_start);
+        let mut segments = log.with_pass_view(now_ms, |view| {
+            segment_list::list_with_trim(view, &rules, trimmed_to, query)
+        });
         // Each costs a read of a file.
         let with_first = if query.limit.is_some() { 1 } else { segments.len() };
         for segment in segments.iter_mut().take(with_first) {
             segment.first_timestamp = log.first_timestamp_of(segment.base_offset);
         }
-        let headroom_ms = topic
-            .record
-            .readers
-            .headroom_ms
-            .unwrap_or_else(|| millis(self.config.check_interval));
+        let headroom_ms = self.readers.headroom_ms(&topic.record.readers);
         Ok(SegmentList {
             segments,
             headroom_ms,

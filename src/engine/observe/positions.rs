@@ -4,11 +4,13 @@ use tidemark_core::retention::{CountedPosition, CountedReader};
 use tidemark_core::survey::UnknownCause;
 use tidemark_log::log_state::OffsetBounds;
 
-use crate::readers::headroom_of;
+use crate::observe::trim::kept_bytes;
+use crate::readers::TopicReaders;
 use crate::topics::catalog::TopicState;
 
 /// `None` where the reader does not read the partition. Nothing is read from files.
 pub(crate) fn position_of(
+    readers: &TopicReaders,
     topic: &TopicState,
     partition: i32,
     counted: &CountedReader,
@@ -24,7 +26,7 @@ pub(crate) fn position_of(
         already_lost: 0,
         unknown,
         updated_ms: counted.reader.position(partition).updated_ms,
-        kept_bytes: None,
+        kept_bytes: kept_bytes(readers, topic, partition, counted, now_ms),
     };
     let bounds = match topic.partition(partition)? {
         Ok(log) => log.bounds(),
@@ -40,7 +42,7 @@ pub(crate) fn position_of(
     let Some(next) = position.position(bounds.log_start) else {
         return Some(without_figures(position.why_unknown()));
     };
-    let left = headroom_of(topic, partition, &counted.reader, now_ms);
+    let left = readers.headroom_of(topic, partition, &counted.reader, now_ms);
     if lacks_commit(counted, position, &bounds) {
         // It is counted from the log start, so it has at least this headroom.
         return Some(ReaderPosition {

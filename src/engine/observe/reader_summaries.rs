@@ -14,13 +14,16 @@ use tidemark_broker::partition::OpenedLog;
 use tidemark_core::contract::{ReaderKind, ReadersSummary, SlowestReader};
 use tidemark_core::newtypes::TopicRef;
 use tidemark_core::retention::CountedReader;
+use tidemark_core::survey::UnknownCause;
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::telemetry::text;
 use tidemark_log::partition::PartitionLog;
 use tidemark_net::principal::Principal;
 use uuid::Uuid;
 
 use crate::events::Events;
 use crate::guard::pending::PendingChanges;
+use crate::observe::positions::lacks_commit;
 use crate::readers::TopicReaders;
 use crate::topics::catalog::{Catalog, Snapshot, TopicState};
 
@@ -257,19 +260,18 @@ impl ReaderReports {
 
     /// The readers of a topic in short. The reader with most to lose by a pending change comes before the one
     /// with the largest lag.
-    pub fn summary(&self, topic: &TopicState) -> ReadersSummary {
-        let readers = self.readers.counted(topic);
+    pub fn summary_of(&self, topic: &TopicState, readers: &[CountedReader]) -> ReadersSummary {
         let pending = self.pending.get(&topic.record.name);
         let at_risk = pending.and_then(|pending| pending.verdict.readers_at_risk.into_iter().next());
-        let slowest = match (at_risk, self.summaries.observed(topic, &readers)) {
+        let slowest = match (at_risk, self.summaries.observed(topic, readers)) {
             (Some(at_risk), _) => Some((at_risk.kind, Arc::from(at_risk.name))),
             (None, Some(summary)) => summary.slowest.clone(),
-            (None, None) => furthest_behind(topic, &readers, None)
+            (None, None) => furthest_behind(topic, readers, None)
                 .map(|(_, slowest)| (slowest.reader.kind, Arc::clone(&slowest.reader.name))),
         };
         ReadersSummary {
             least_headroom_ms: None,
-            unknown: first_unknown(topic, &readers),
+            unknown: first_unknown(topic, readers),
             checked: u32::try_from(readers.len()).unwrap_or(u32::MAX),
             slowest: slowest.map(|(kind, name)| SlowestReader {
                 kind,
@@ -285,10 +287,21 @@ impl ReaderReports {
 
 fn first_unknown(topic: &TopicState, readers: &[CountedReader]) -> Option<String> {
     topic.logs().find_map(|(partition, log)| {
-        let log_end = log.log_end();
-        readers
-            .iter()
-            .find_map(|counted| counted.unknown_on(partition, log_end))
+        let bounds = log.bounds();
+        readers.iter().find_map(|counted| {
+            if !lacks_commit(
+                counted,
+                counted.counted_position(partition, bounds.log_end)?,
+                &bounds,
+            ) {
+                return counted.unknown_on(partition, bounds.log_end);
+            }
+            let (kind, name) = (counted.reader.kind.noun(), text::name(&counted.reader.name));
+            Some(format!(
+                "{kind} {name}, partition {partition}: {}",
+                UnknownCause::NoCommit
+            ))
+        })
     })
 }
 
@@ -313,7 +326,8 @@ fn behind(topic: &TopicState, counted: &CountedReader, ends: Option<&[i64]>) -> 
     let lag = |(partition, log): (i32, &Arc<PartitionLog>)| {
         let bounds = log.bounds();
         let counted_position = counted.counted_position(partition, bounds.log_end);
-        let counted_position = counted_position.filter(|position| !position.is_unknown())?;
+        let counted_position = counted_position
+            .filter(|position| !position.is_unknown() && !lacks_commit(counted, *position, &bounds))?;
         let end = match ends {
             Some(ends) => usize::try_from(partition)
                 .ok()

@@ -1,6 +1,7 @@
 //! The segments of a partition as the control API lists them, with neighbours joined where that is asked for.
 use tidemark_core::contract::{ObservedSegment, SegmentQuery};
 use tidemark_core::retention::{DeletionReason, PassView, Rules};
+use tidemark_core::trim::DELETION_REASON;
 
 /// The smallest limit: it leaves space for the segments that are kept apart.
 const LEAST_LIMIT: usize = 100;
@@ -9,12 +10,32 @@ const LEAST_LIMIT: usize = 100;
 ///
 /// Neighbours are joined only if a pass treats them alike, and never with the active segment.
 pub fn list(view: &PassView<'_>, rules: &Rules, query: &SegmentQuery) -> Vec<ObservedSegment> {
+    list_with_trim(view, rules, i64::MIN, query)
+}
+
+/// [`list`] of a log whose start a trim would move to `trimmed_to`.
+pub fn list_with_trim(
+    view: &PassView<'_>,
+    rules: &Rules,
+    trimmed_to: i64,
+    query: &SegmentQuery,
+) -> Vec<ObservedSegment> {
     let (profile, plan) = (view.profile, view.plan(rules));
     let count = profile.len();
+    let trimmed = match profile.position_of(trimmed_to) {
+        Some(index) if trimmed_to > view.log_start => {
+            let takes_active = profile
+                .get(index)
+                .is_some_and(|last| last.base_offset < trimmed_to);
+            index + usize::from(takes_active)
+        }
+        _ => 0,
+    };
     let deleted = [
-        (plan.by_start, DeletionReason::Start),
-        (plan.by_start + plan.by_size, DeletionReason::Size),
-        (plan.deleted(), DeletionReason::Time),
+        (plan.by_start, DeletionReason::Start.as_str()),
+        (plan.by_start + plan.by_size, DeletionReason::Size.as_str()),
+        (plan.deleted(), DeletionReason::Time.as_str()),
+        (trimmed, DELETION_REASON),
     ];
     let mut borders = vec![count.saturating_sub(1), count];
     borders.extend(deleted.map(|(end, _)| end));
@@ -44,7 +65,7 @@ pub fn list(view: &PassView<'_>, rules: &Rules, query: &SegmentQuery) -> Vec<Obs
             },
             active: to == count,
             expires_ms: view.expires_at_ms(rules, from),
-            deletable: reason.map(|(_, reason)| reason.as_str().to_owned()),
+            deletable: reason.map(|(_, reason)| (*reason).to_owned()),
         })
     };
     borders

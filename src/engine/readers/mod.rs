@@ -5,9 +5,13 @@ pub(crate) mod watch;
 
 use std::sync::Arc;
 
-use tidemark_broker::groups::Groups;
-use tidemark_core::contract::ReadersPolicy;
-use tidemark_core::retention::{CountedPosition, CountedReader, Headroom, Reader, Rules, counted_readers};
+use tidemark_broker::groups::{Groups, fetchers};
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::retention::{
+    CountedPosition, CountedReader, Headroom, PositionState, Reader, Role, Rules, counted_readers,
+};
+use tidemark_core::trim::headroom_until_expiry;
+use tidemark_log::partition::PartitionLog;
 
 use crate::topics::catalog::TopicState;
 use crate::upkeep::clock_guard::ClockGuard;
@@ -17,6 +21,10 @@ use crate::upkeep::clock_guard::ClockGuard;
 pub(crate) struct TopicReaders {
     pub groups: Arc<Groups>,
     pub clock_guard: Arc<ClockGuard>,
+    /// The headroom of topics that name none.
+    pub check_interval_ms: i64,
+    /// How long commits last at least.
+    pub offsets_retention_ms: i64,
 }
 
 impl TopicReaders {
@@ -41,11 +49,78 @@ impl TopicReaders {
     pub fn counted(&self, topic: &TopicState) -> Vec<CountedReader> {
         counted_readers(self.all(topic), &topic.record.readers)
     }
+
+    /// `readers.headroom` of a topic, ms.
+    pub fn headroom_ms(&self, policy: &ReadersPolicy) -> i64 {
+        policy.headroom_ms.unwrap_or(self.check_interval_ms)
+    }
+
+    /// How long a reader may stop on a partition before it loses a record: by age, by size at the present rate
+    /// of growth, or by trim once it does not count. `None` where it does not read the partition, or its
+    /// position is unknown.
+    pub fn headroom_of(
+        &self,
+        topic: &TopicState,
+        partition: i32,
+        reader: &Reader,
+        now_ms: i64,
+    ) -> Option<Headroom> {
+        let under_settings = headroom_under_settings(topic, partition, reader, now_ms)?;
+        let enough_ms = under_settings.ms.unwrap_or(i64::MAX);
+        let by_trim = self.headroom_under_trim(topic, partition, reader, now_ms, enough_ms);
+        Some(Headroom {
+            ms: by_trim.or(under_settings.ms),
+            ..under_settings
+        })
+    }
+
+    /// How long a position counts at least after it was last updated, ms; `None` for ever.
+    fn position_lasts_ms(&self, kind: ReaderKind) -> Option<i64> {
+        match kind {
+            ReaderKind::Declared => None,
+            ReaderKind::Fetcher => Some(fetchers::RETENTION_MS),
+            ReaderKind::Group | ReaderKind::Required | ReaderKind::Share => Some(self.offsets_retention_ms),
+        }
+    }
+
+    /// How long a reader may stop before its position can expire and trim then takes a record of it, ms, where
+    /// that is less than `enough_ms`.
+    fn headroom_under_trim(
+        &self,
+        topic: &TopicState,
+        partition: i32,
+        reader: &Reader,
+        now_ms: i64,
+        enough_ms: i64,
+    ) -> Option<i64> {
+        let trim = topic.record.trim?;
+        let position = reader.position(partition);
+        let lasts_ms = self.position_lasts_ms(reader.kind)?;
+        let expiry_ms = (position.updated_ms >= 0).then(|| {
+            position
+                .updated_ms
+                .saturating_add(lasts_ms)
+                .saturating_sub(now_ms)
+        });
+        let expiry_ms = match Role::of(reader, &topic.record.readers) {
+            Role::Required => return None,
+            Role::Counted if expiry_ms >= Some(enough_ms) => return None,
+            Role::Counted => expiry_ms,
+            Role::Ignored(_) => None,
+        };
+        let log = topic.log(partition)?;
+        let floor = Rules {
+            retention_ms: trim.older_than_ms,
+            retention_bytes: -1,
+            ..Rules::from(&*log.settings())
+        };
+        let floor_ms = headroom_in(log, position.state, &floor, now_ms)?.ms;
+        headroom_until_expiry(None, floor_ms, expiry_ms).filter(|ms| *ms < enough_ms)
+    }
 }
 
-/// How long a reader may stop on a partition before it loses a record, by age or by size at the present rate of
-/// growth; `None` where it does not read the partition, or its position is unknown.
-pub(crate) fn headroom_of(
+/// [`TopicReaders::headroom_of`] without trim.
+fn headroom_under_settings(
     topic: &TopicState,
     partition: i32,
     reader: &Reader,
@@ -57,16 +132,17 @@ pub(crate) fn headroom_of(
         Some(before) => Rules::from(&before.settings(partition).ok()?),
         None => Rules::from(&*log.settings()),
     };
-    let headroom = log.with_pass_view(now_ms, |view| {
-        let counted_position = CountedPosition::of(reader.position(partition).state, false, view.log_end)?;
-        if counted_position.is_unknown() {
-            return None;
-        }
-        Some(view.headroom(&rules, counted_position.next_offset(view.log_start)))
-    })?;
+    let headroom = headroom_in(log, reader.position(partition).state, &rules, now_ms)?;
     let bytes_per_second = headroom.bytes.map_or(0, |_| log.bytes_per_second());
     Some(Headroom {
         ms: headroom.time_left(bytes_per_second).map(|(ms, _)| ms),
         ..headroom
+    })
+}
+
+fn headroom_in(log: &PartitionLog, position: PositionState, rules: &Rules, now_ms: i64) -> Option<Headroom> {
+    log.with_pass_view(now_ms, |view| {
+        let position = CountedPosition::of(position, false, view.log_end)?;
+        (!position.is_unknown()).then(|| view.headroom(rules, position.next_offset(view.log_start)))
     })
 }

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
+use crate::observe::ages::first_timestamp;
 use crate::topics::catalog::TopicState;
 
 /// The most that one scrape reads from logs; what is missing comes with the next ones.
@@ -42,13 +43,25 @@ impl Lookup<'_> {
     /// The timestamp of the first record from `offset` on, ms; `None` where there is none, or where it has
     /// not been read yet.
     pub fn at(&mut self, topic: &TopicState, partition: i32, offset: i64) -> Option<i64> {
-        let place = (topic.record.id, partition, offset);
+        self.read((topic.record.id, partition, offset), || {
+            topic.log(partition)?.timestamp_from(offset)
+        })
+    }
+
+    /// The timestamp of the record at `log_start`, ms, which [`Self::at`] knows only to the batch.
+    pub fn first(&mut self, topic: &TopicState, partition: i32, log_start: i64) -> Option<i64> {
+        // Offsets are never negative, so these keys are free.
+        let place = (topic.record.id, partition, -1 - log_start);
+        self.read(place, || first_timestamp(topic.log(partition)?))
+    }
+
+    fn read(&mut self, place: RecordKey, from_log: impl FnOnce() -> Option<i64>) -> Option<i64> {
         let known = self.now.get(&place).or_else(|| self.before.get(&place)).copied();
         let found = match known {
             Some(known) => known,
             None => {
                 self.left = self.left.checked_sub(1)?;
-                topic.log(partition)?.timestamp_from(offset)?
+                from_log()?
             }
         };
         self.now.insert(place, found);

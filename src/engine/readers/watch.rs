@@ -10,14 +10,23 @@ use tidemark_core::retention::{CountedReader, Headroom, Reader, Rules, counted_r
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::metrics::{Metrics, TopicReader};
 use tidemark_core::telemetry::text;
+use tidemark_core::trim::REQUIRE_ADVICE;
 
 use crate::events::Events;
-use crate::readers::{TopicReaders, headroom_of};
+use crate::readers::{TopicReaders, headroom_under_settings};
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::upkeep::clock_guard::ClockGuard;
 
 /// Topic, reader and partition.
 type ReaderOnPartition = (String, Arc<str>, i32);
+
+/// The readers with little headroom that a pass has found.
+#[derive(Debug, Default)]
+pub(crate) struct LowHeadroom {
+    all: BTreeSet<ReaderOnPartition>,
+    /// Those of them that are groups, and are low only because trim goes on when their offsets expire.
+    by_expiry: BTreeSet<ReaderOnPartition>,
+}
 
 /// Log starts of a partition before and after a pass.
 #[derive(Debug, Clone, Copy)]
@@ -70,43 +79,59 @@ impl ReaderWatch {
         }
     }
 
-    /// Finds readers with little headroom; reports each once, until it has caught up.
-    pub fn check_headroom(&self) {
+    /// Adds those of a topic's counted readers to `low` that have little headroom.
+    pub fn find_low(&self, topic: &TopicState, readers: &[CountedReader], low: &mut LowHeadroom) {
+        if readers.is_empty() {
+            return;
+        }
         let now_ms = self.clock_guard.now_for_verdict();
-        let mut low = BTreeSet::new();
-        for topic in self.catalog.snapshot().iter() {
-            let readers = self.readers.counted(topic);
-            if readers.is_empty() {
-                continue;
-            }
-            for (partition, log) in topic.logs() {
-                let rules = Rules::from(&*log.settings());
-                let of_new_record = Headroom {
-                    ms: rules.age_limit_ms(),
-                    bytes: rules.size_limit_bytes(),
+        // Under a short limit every reader is always close to the log start: a quarter of it is close.
+        let alert_ms = |limit_ms: i64| millis(self.alert_below).min(limit_ms / 4);
+        let trim_alert_ms = |reader: &Reader| {
+            let lasts_ms = self.readers.position_lasts_ms(reader.kind)?;
+            Some(alert_ms(topic.record.trim?.older_than_ms.max(lasts_ms)))
+        };
+        for (partition, log) in topic.logs() {
+            let rules = Rules::from(&*log.settings());
+            let of_new_record = Headroom {
+                ms: rules.age_limit_ms(),
+                bytes: rules.size_limit_bytes(),
+            };
+            let limit = of_new_record.time_left(log.bytes_per_second());
+            for CountedReader { reader, .. } in readers {
+                let by_settings = limit.is_some_and(|(limit_ms, _)| {
+                    let left = headroom_under_settings(topic, partition, reader, now_ms);
+                    left.and_then(|left| left.ms)
+                        .is_some_and(|ms| ms < alert_ms(limit_ms))
+                });
+                let by_trim = || {
+                    let alert_ms = trim_alert_ms(reader)?;
+                    self.readers
+                        .headroom_under_trim(topic, partition, reader, now_ms, alert_ms)
                 };
-                let Some((limit_ms, _)) = of_new_record.time_left(log.bytes_per_second()) else {
-                    continue;
-                };
-                // Under a short retention every reader is always close to the log start: a quarter of it is
-                // close.
-                let alert_ms = millis(self.alert_below).min(limit_ms / 4);
-                for CountedReader { reader, .. } in &readers {
-                    let left_ms = headroom_of(topic, partition, reader, now_ms).and_then(|left| left.ms);
-                    if left_ms.is_some_and(|ms| ms < alert_ms) {
-                        low.insert((topic.record.name.clone(), Arc::clone(&reader.name), partition));
+                if by_settings || by_trim().is_some() {
+                    let place = (topic.record.name.clone(), Arc::clone(&reader.name), partition);
+                    if !by_settings && reader.kind.is_group() {
+                        low.by_expiry.insert(place.clone());
                     }
+                    low.all.insert(place);
                 }
             }
         }
+    }
+
+    /// Reports each reader with little headroom once, until it has caught up.
+    pub fn report_low(&self, LowHeadroom { all: low, by_expiry }: LowHeadroom) {
         let before = std::mem::replace(&mut *self.low.lock(), low.clone());
-        for (topic, reader, partition) in low.difference(&before) {
+        for place @ (topic, reader, partition) in low.difference(&before) {
             let Some(state) = self.catalog.by_name(topic) else {
                 continue;
             };
             let reader = text::name(reader);
+            let advice = by_expiry.get(place).map(|_| format!("; {REQUIRE_ADVICE}"));
             let message = format!(
-                "{reader} is about to lose records of topic {topic} partition {partition}: its headroom is below the alert threshold"
+                "{reader} is about to lose records of topic {topic} partition {partition}: its headroom is below the alert threshold{}",
+                advice.unwrap_or_default()
             );
             self.events.emit(
                 EventKind::HeadroomLow,

@@ -1,8 +1,11 @@
-//! Retention passes: idle roll, then retention, each partition for itself.
+//! Retention passes: idle roll, then retention, then trim, each partition for itself.
 //!
 //! A partition that fails is reported and skipped; the others are passed over all the same. What a lowering
 //! promised to readers is compared with each log as it is when its segments are deleted, while no commit
 //! takes effect.
+mod max_age;
+mod trim;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -21,7 +24,7 @@ use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending::PendingChanges;
 use crate::guard::pending_runner::PendingRunner;
-use crate::readers::watch::{MovedStart, ReaderWatch};
+use crate::readers::watch::{LowHeadroom, MovedStart, ReaderWatch};
 use crate::readers::{TopicReaders, declared};
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::{Catalog, TopicState};
@@ -60,6 +63,8 @@ pub(crate) struct PassState {
     blocked_by_clock: AtomicBool,
     /// When the next pass is due, wall time in ms.
     next_ms: AtomicI64,
+    pub trims: trim::TrimmedTopics,
+    ages: max_age::AgedTopics,
 }
 
 impl PassState {
@@ -104,32 +109,47 @@ impl RetentionPasses {
         found.report.held = now_ms.is_none().then(|| "clock_jump".to_owned());
         // After the time of the pass was taken: what is safe from now on is safe then.
         let unchecked = self.runner.recheck_parts_in_force();
-        for topic in self.catalog.snapshot().iter() {
-            if unchecked.contains(&topic.record.name) {
+        let topics = self.catalog.snapshot();
+        self.state.trims.retain(&topics);
+        self.state.ages.retain(&topics);
+        let mut low = LowHeadroom::default();
+        for topic in topics.iter() {
+            let is_checked = !unchecked.contains(&topic.record.name);
+            if !is_checked {
                 self.metrics.retention_errors.inc();
-                continue;
             }
-            if self.state_check.doubt(topic.record.id).is_some() {
-                continue;
+            let may_delete = is_checked && self.state_check.doubt(topic.record.id).is_none();
+            if may_delete {
+                self.retain(topic, now_ms, &mut found);
             }
-            let declared =
-                declared::readers(topic, &topic.record.readers, now_ms.unwrap_or(found.report.at_ms));
-            match now_ms {
-                Some(now_ms) => self.pass_over(topic, now_ms, &mut found),
-                None => self.report_skipped(topic, &mut found.report),
+            // Collecting the readers is the larger part of a pass that deletes nothing, so it is done once.
+            let readers = self.readers.counted(topic);
+            if topic.record.trim.is_some() {
+                self.trim(topic, &readers, now_ms.filter(|_| may_delete), &mut found);
             }
-            let moved = std::mem::take(&mut found.moved);
-            if !moved.is_empty() {
-                self.watch.count_lost(topic, declared, &moved);
-                self.pending.wake(&topic.record.name);
-            }
+            self.watch.find_low(topic, &readers, &mut low);
+            self.report_max_age(topic);
         }
         self.report_blocked(found.blocked);
+        self.watch.report_low(low);
         drop(running);
-        self.watch.check_headroom();
         let took = self.config.clock.monotonic().saturating_sub(started);
         self.metrics.retention_pass_seconds.observe(took.as_secs_f64());
         found.report
+    }
+
+    /// Kafka's three rules on one topic.
+    fn retain(&self, topic: &TopicState, now_ms: Option<i64>, found: &mut Found) {
+        let declared = declared::readers(topic, &topic.record.readers, now_ms.unwrap_or(found.report.at_ms));
+        match now_ms {
+            Some(now_ms) => self.pass_over(topic, now_ms, found),
+            None => self.report_skipped(topic, &mut found.report),
+        }
+        let moved = std::mem::take(&mut found.moved);
+        if !moved.is_empty() {
+            self.watch.count_lost(topic, declared, &moved);
+            self.pending.wake(&topic.record.name);
+        }
     }
 
     /// The time that the pass uses; `None` while the clock guard lets nothing be deleted.

@@ -2,11 +2,12 @@
 use std::time::Duration;
 
 use tidemark_core::retention::{PassView, Plan, Promises, Rules};
+use tidemark_core::trim::SegmentTrim;
 
 use super::PartitionLog;
 use crate::error::LogError;
-use crate::retain::RetentionOutcome;
-use crate::retention_pass::RetentionPass;
+use crate::retain::{RetentionOutcome, TrimRequest};
+use crate::retention_pass::{PassRules, RetentionPass, plan_trim};
 
 impl PartitionLog {
     /// Gives the log as a pass at `now_ms` would find it to `read`. Keep it short: appends wait.
@@ -40,11 +41,29 @@ impl PartitionLog {
     /// # Errors
     /// As [`PartitionLog::retain`].
     pub fn retain_keeping(&self, now_ms: i64, promises: &Promises) -> Result<RetentionOutcome, LogError> {
+        self.run_pass(now_ms, PassRules::Kafka(promises))
+    }
+
+    /// What [`PartitionLog::trim`] would take. Nothing is changed and no file is accessed.
+    pub fn plan_trim(&self, now_ms: i64, request: TrimRequest) -> SegmentTrim {
+        plan_trim(&self.log, now_ms, request)
+    }
+
+    /// Deletes whole segments from the front that are older than `olderThan` and read, never past the last
+    /// stable offset. The outcome lists them as deleted by time: `olderThan` is their age limit.
+    ///
+    /// # Errors
+    /// As [`PartitionLog::retain`].
+    pub fn trim(&self, now_ms: i64, request: TrimRequest) -> Result<RetentionOutcome, LogError> {
+        self.run_pass(now_ms, PassRules::Trim(request))
+    }
+
+    fn run_pass(&self, now_ms: i64, rules: PassRules<'_>) -> Result<RetentionOutcome, LogError> {
         let pass = RetentionPass {
             log: &self.log,
             writer: &self.writer,
             now_ms,
-            promises,
+            rules,
         };
         let outcome = pass.run(&*self.clock)?;
         if outcome.records() > 0 {

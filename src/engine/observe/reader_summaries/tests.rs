@@ -49,7 +49,7 @@ async fn a_reader_that_stops_is_the_slowest_ten_seconds_later() {
         let slowest = engine
             .housekeeping
             .reports
-            .summary(&topic)
+            .summary_of(&topic, &engine.housekeeping.reports.readers.counted(&topic))
             .slowest
             .map(|slowest| slowest.name);
         match second {

@@ -9,6 +9,7 @@
 mod partitions;
 mod reader_series;
 mod readers;
+mod topics;
 
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -175,6 +176,9 @@ impl Collector for ScrapeCollector {
         all.extend(groups(&scrape));
         all.extend(pending(&scrape));
         all.extend(whole(&scrape));
+        let (of_topics, trimmed) = topics::series(&scrape);
+        all.extend(of_topics);
+        trimmed.write_counters(&mut encoder)?;
         let mut left_out = Series::new(
             "tidemark_series_left_out",
             "Series omitted by the cardinality limit, by metric; of tidemark_reader: partitions that a reader has no series for",

@@ -53,7 +53,7 @@ fn contents(online: &[OnlinePartition<'_>], times: &mut Lookup<'_>) -> [Series<G
         size.push(labels(), GaugeValue::Whole(bytes));
         segments.push(labels(), GaugeValue::Whole(count));
         if bounds.log_start < bounds.log_end
-            && let Some(ms) = times.at(topic, partition, bounds.log_start)
+            && let Some(ms) = times.first(topic, partition, bounds.log_start)
         {
             oldest.push(labels(), GaugeValue::Millis(ms));
         }

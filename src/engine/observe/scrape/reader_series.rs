@@ -10,7 +10,8 @@ use tidemark_log::partition::PartitionLog;
 
 use crate::guard::checker::Checker;
 use crate::observe::positions::lacks_commit;
-use crate::readers::headroom_of;
+use crate::observe::trim::kept_bytes;
+use crate::readers::TopicReaders;
 use crate::topics::catalog::{Catalog, TopicState};
 
 /// One reader on one partition.
@@ -33,6 +34,8 @@ pub(crate) struct ReaderSeries {
     pub headroom_bytes: Option<i64>,
     /// Unread records that the next pass takes.
     pub at_risk: Option<i64>,
+    /// With `trim`: what is older than `olderThan` and kept for it.
+    pub kept_bytes: Option<i64>,
 }
 
 /// What a scrape reports about the readers that count.
@@ -53,6 +56,7 @@ pub(crate) struct ReadersScraped {
 
 impl ReaderSeries {
     fn of(
+        readers: &TopicReaders,
         topic: &TopicState,
         name: &Arc<str>,
         (partition, log): (i32, &Arc<PartitionLog>),
@@ -67,7 +71,7 @@ impl ReaderSeries {
             PositionState::At(committed) if reader.kind.is_group() => Some(committed),
             _ => None,
         };
-        let headroom = headroom_of(topic, partition, reader, now_ms);
+        let headroom = readers.headroom_of(topic, partition, reader, now_ms);
         let at_risk = headroom.map(|_| {
             let rules = (&*log.settings()).into();
             log.plan(now_ms, &rules).new_log_start.saturating_sub(next).max(0)
@@ -89,6 +93,7 @@ impl ReaderSeries {
             headroom_ms: ms,
             headroom_bytes: bytes,
             at_risk,
+            kept_bytes: kept_bytes(readers, topic, partition, counted, now_ms),
         })
     }
 
@@ -113,7 +118,7 @@ impl ReadersScraped {
             let later_ms = now_ms.saturating_add(checker.headroom_ms(&topic.record.readers).max(0));
             for counted in checker.readers.counted(topic) {
                 let on = |(partition, log): (i32, &Arc<PartitionLog>)| {
-                    ReaderSeries::of(topic, &name, (partition, log), &counted, now_ms)
+                    ReaderSeries::of(&checker.readers, topic, &name, (partition, log), &counted, now_ms)
                 };
                 let of_reader: Vec<ReaderSeries> = topic.logs().filter_map(on).collect();
                 let safe_ms = of_reader.iter().filter_map(|one| {
@@ -188,6 +193,7 @@ mod tests {
             headroom_ms: Some(headroom_ms),
             headroom_bytes: None,
             at_risk: Some(0),
+            kept_bytes: None,
         }
     }
 

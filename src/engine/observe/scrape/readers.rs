@@ -30,7 +30,7 @@ pub(super) fn gauges(
     readers: &ReadersScraped,
     times: &mut Lookup<'_>,
     now_ms: i64,
-) -> [Series<GaugeValue>; 8] {
+) -> [Series<GaugeValue>; 9] {
     let mut committed = Series::new(
         "tidemark_reader_committed_offset",
         "The next offset a group will read",
@@ -56,6 +56,10 @@ pub(super) fn gauges(
         "tidemark_reader_at_risk_records",
         "Unread records that the next pass deletes",
     );
+    let mut kept = Series::new(
+        "tidemark_reader_kept_bytes",
+        "Bytes older than trim.olderThan that are kept for a reader; absent without trim",
+    );
     for one in readers.closest.iter().chain(&readers.others) {
         let labels = on_partition(one);
         committed.put(&labels, one.committed.map(GaugeValue::Whole));
@@ -68,6 +72,7 @@ pub(super) fn gauges(
         seconds.put(&labels, one.headroom_ms.map(GaugeValue::Millis));
         bytes.put(&labels, one.headroom_bytes.map(GaugeValue::Whole));
         at_risk.put(&labels, one.at_risk.map(GaugeValue::Whole));
+        kept.put(&labels, one.kept_bytes.map(GaugeValue::Whole));
     }
     let mut safe = Series::new(
         "tidemark_lowest_safe_retention_seconds",
@@ -76,7 +81,9 @@ pub(super) fn gauges(
     for (topic, ms) in &readers.safe_retention_ms {
         safe.push(vec![("topic", topic.to_string())], GaugeValue::Millis(*ms));
     }
-    [committed, lag, unknown, behind, seconds, bytes, at_risk, safe]
+    [
+        committed, lag, unknown, behind, seconds, bytes, at_risk, kept, safe,
+    ]
 }
 
 fn behind_ms(scrape: &Scrape, one: &ReaderSeries, times: &mut Lookup<'_>, now_ms: i64) -> Option<i64> {

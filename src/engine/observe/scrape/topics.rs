@@ -1,0 +1,49 @@
+//! Series of whole topics: trim, and how long records can stay.
+use tidemark_core::max_age::LongestStay;
+use tidemark_core::telemetry::series::{GaugeValue, Series};
+
+use crate::observe::ages::settings_in_force;
+use crate::observe::scrape::Scrape;
+
+/// The gauges, and the counter of trimmed records.
+pub(super) fn series(scrape: &Scrape) -> ([Series<GaugeValue>; 4], Series<u64>) {
+    let mut floor = Series::new(
+        "tidemark_trim_older_than_seconds",
+        "The trim.olderThan of a topic; absent without trim",
+    );
+    let mut last_success = Series::new(
+        "tidemark_trim_last_success_timestamp_seconds",
+        "When trim last ran without an obstacle or error, else when it began, in seconds since 1970",
+    );
+    let mut trimmed = Series::new("tidemark_trimmed_records", "Records deleted by trim");
+    let mut max_age = Series::new(
+        "tidemark_max_age_seconds",
+        "The maxAge of a topic; absent without one",
+    );
+    let mut worst_case = Series::new(
+        "tidemark_retention_worst_case_seconds",
+        "How long a record can stay under the settings in force; absent where there is no bound",
+    );
+    let passes = &scrape.passes;
+    for topic in scrape.topics.catalog.snapshot().iter() {
+        let record = &topic.record;
+        let labels = || vec![("topic", record.name.clone())];
+        if let Some(trim) = record.trim {
+            let counters = passes.state.trims.counters(topic);
+            floor.push(labels(), GaugeValue::Millis(trim.older_than_ms));
+            trimmed.push(labels(), counters.map_or(0, |counters| counters.records));
+            if let Some(counters) = counters {
+                let at_ms = counters.last_success_ms.unwrap_or(counters.since_ms);
+                last_success.push(labels(), GaugeValue::Millis(at_ms));
+            }
+        }
+        if let Some(ms) = record.max_age_ms {
+            max_age.push(labels(), GaugeValue::Millis(ms));
+        }
+        let settings = settings_in_force(record, passes.config.check_interval);
+        if let Some(ms) = LongestStay::of(&settings).and_then(LongestStay::ms) {
+            worst_case.push(labels(), GaugeValue::Millis(ms));
+        }
+    }
+    ([floor, last_success, max_age, worst_case], trimmed)
+}

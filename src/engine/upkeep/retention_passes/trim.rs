@@ -1,0 +1,389 @@
+//! The fourth rule of a pass: trim, after Kafka's three.
+//!
+//! Each pass observes the least position on every partition of a topic with `trim`. Only where that lets a
+//! segment go does it keep commits out, read topic and positions again, and delete. Nothing of this is stored:
+//! after a start the windows are empty, and nothing is trimmed for one headroom.
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidemark_core::contract::{EventKind, ObservedTrim, TrimPolicy};
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::{CountedReader, Rules};
+use tidemark_core::telemetry::clock::millis;
+use tidemark_core::trim::{DELETION_REASON, PositionWindow, TrimObstacle};
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::phase::Phase;
+use tidemark_log::retain::{RetentionOutcome, TrimRequest};
+use uuid::Uuid;
+
+use super::{Found, PARTITIONS_AT_ONCE, RetentionPasses, nothing_done};
+use crate::observe::trim::{TrimSurvey, least_position, obstacle_of};
+use crate::topics::catalog::{Snapshot, TopicState};
+
+/// What is remembered of the topics with `trim`, by their ids.
+#[derive(Debug, Default)]
+pub(crate) struct TrimmedTopics(Mutex<HashMap<Uuid, Arc<Mutex<TrimProgress>>>>);
+
+/// Trim on one topic since the engine started.
+#[derive(Debug, Default)]
+struct TrimProgress {
+    /// The edit of `trim` that the windows belong to.
+    edit: (Option<TrimPolicy>, Option<i64>),
+    /// By partition number.
+    windows: Vec<PositionWindow>,
+    counters: TrimCounters,
+    /// Reason and message of `TrimActive` at the last pass.
+    reported: Option<(Reason, String)>,
+    /// Whether a status has shown something else since, which the operator would otherwise keep.
+    is_status_stale: bool,
+}
+
+/// The figures of trim on one topic since the engine started.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct TrimCounters {
+    pub records: u64,
+    /// When the topic was first observed with `trim`, wall time in ms.
+    pub since_ms: i64,
+    pub last_success_ms: Option<i64>,
+}
+
+/// What the observation of all partitions of a topic found.
+#[derive(Debug, Default)]
+struct TrimObservation {
+    /// Partitions on which a segment may go.
+    due: Vec<i32>,
+    has_reader: bool,
+    /// Whether a partition has a segment older than `olderThan`, or a reader's position is unknown.
+    needs_survey: bool,
+}
+
+impl TrimProgress {
+    fn is_of(&self, topic: &TopicState) -> bool {
+        self.edit == (topic.record.trim, topic.record.trim_edited_ms)
+    }
+
+    /// Has the windows belong to this edit of `trim`, with one for each partition.
+    fn follow(&mut self, topic: &TopicState) {
+        if !self.is_of(topic) {
+            self.edit = (topic.record.trim, topic.record.trim_edited_ms);
+            self.windows.clear();
+            self.is_status_stale = true;
+        }
+        if self.windows.len() < topic.partitions.len() {
+            self.windows
+                .resize_with(topic.partitions.len(), PositionWindow::default);
+        }
+    }
+
+    fn window(&mut self, partition: i32) -> Option<&mut PositionWindow> {
+        self.windows.get_mut(usize::try_from(partition).ok()?)
+    }
+}
+
+impl TrimmedTopics {
+    fn get(&self, topic: &TopicState) -> Option<Arc<Mutex<TrimProgress>>> {
+        self.0.lock().get(&topic.record.id).cloned()
+    }
+
+    /// Forgets topics that are gone or have no `trim` any more.
+    pub(super) fn retain(&self, topics: &Snapshot) {
+        let has_trim = |id: &Uuid| topics.by_id(*id).is_some_and(|topic| topic.record.trim.is_some());
+        self.0.lock().retain(|id, _| has_trim(id));
+    }
+
+    /// `None` before the topic was observed with `trim`.
+    pub fn counters(&self, topic: &TopicState) -> Option<TrimCounters> {
+        Some(self.get(topic)?.lock().counters)
+    }
+}
+
+impl RetentionPasses {
+    /// Observes the topics whose `trim` is new, so that their wait does not begin only with the next pass.
+    pub fn begin_trims(&self) {
+        let topics = self.catalog.snapshot();
+        for topic in topics.iter().filter(|topic| topic.record.trim.is_some()) {
+            let progress = self.state.trims.get(topic);
+            if progress.is_none_or(|progress| !progress.lock().is_of(topic)) {
+                let readers = self.readers.counted(topic);
+                self.observe_positions(topic, &readers, &mut self.progress(topic).lock(), None);
+            }
+        }
+    }
+
+    /// The state of trim on a topic that has these counted readers; `None` without `trim`.
+    pub fn observe_trim(&self, topic: &TopicState, readers: &[CountedReader]) -> Option<ObservedTrim> {
+        let mut trim = self.survey(topic, readers)?;
+        let (now_ms, headroom_ms) = (
+            self.monotonic_ms(),
+            self.readers.headroom_ms(&topic.record.readers),
+        );
+        let mut wait_ms = headroom_ms;
+        if let Some(progress) = self.state.trims.get(topic) {
+            let mut progress = progress.lock();
+            let is_reported =
+                |(reason, message): &(Reason, String)| (*reason, message) == (trim.reason, &trim.message);
+            progress.is_status_stale |= !progress.reported.as_ref().is_some_and(is_reported);
+            trim.last_success_ms = progress.counters.last_success_ms;
+            if progress.is_of(topic) {
+                let waits = progress
+                    .windows
+                    .iter()
+                    .map(|window| window.wait_ms(now_ms, headroom_ms));
+                wait_ms = waits.min().unwrap_or(headroom_ms);
+            }
+        }
+        trim.waiting_until_ms = (wait_ms > 0).then(|| self.config.clock.wall_ms().saturating_add(wait_ms));
+        Some(trim)
+    }
+
+    /// What a pass would ask of a partition now; `None` where it would trim nothing.
+    pub fn trim_request(&self, topic: &TopicState, partition: i32) -> Option<TrimRequest> {
+        let older_than_ms = topic.record.trim?.older_than_ms;
+        let headroom_ms = self.readers.headroom_ms(&topic.record.readers);
+        let least = least_position(
+            &self.readers.counted(topic),
+            partition,
+            &topic.log(partition)?.bounds(),
+        );
+        let progress = self
+            .state
+            .trims
+            .get(topic)
+            .filter(|_| self.obstacle(topic).is_none())?;
+        let mut progress = progress.lock();
+        let is_current = progress.is_of(topic);
+        let mut window = progress.window(partition).filter(|_| is_current)?.clone();
+        let now_ms = self.monotonic_ms();
+        window.observe(now_ms, least.offset, headroom_ms);
+        Some(TrimRequest {
+            older_than_ms,
+            headroom_ms,
+            read_to: window.least(now_ms, headroom_ms)?,
+        })
+    }
+
+    /// A topic's part of a pass. `now_ms` is `None` where nothing of the topic may be deleted.
+    pub(super) fn trim(
+        &self,
+        topic: &TopicState,
+        readers: &[CountedReader],
+        now_ms: Option<i64>,
+        found: &mut Found,
+    ) {
+        let progress = self.progress(topic);
+        let is_clear = self.obstacle(topic).is_none();
+        let now_ms = now_ms.filter(|_| is_clear);
+        let observation = self.observe_positions(topic, readers, &mut progress.lock(), now_ms);
+        let mut is_success = now_ms.is_some() && topic.partitions.iter().all(Result::is_ok);
+        if let Some(now_ms) = now_ms.filter(|_| !observation.due.is_empty()) {
+            is_success &= self.trim_partitions(topic, &observation.due, now_ms, found);
+            self.pending.wake(&topic.record.name);
+        }
+        // Most passes find nothing old, and so nothing that is kept for a reader.
+        let is_quiet = is_success && observation.has_reader && !observation.needs_survey;
+        let mut progress = progress.lock();
+        let was_quiet = matches!(progress.reported, Some((Reason::Trimming, _))) && !progress.is_status_stale;
+        if !(is_quiet && was_quiet)
+            && let Some(trim) = self.survey(topic, readers)
+        {
+            is_success &= trim.is_active();
+            self.report_trim(topic, &mut progress, trim);
+        }
+        if is_success {
+            progress.counters.last_success_ms = now_ms;
+        }
+    }
+
+    fn report_trim(&self, topic: &TopicState, progress: &mut TrimProgress, trim: ObservedTrim) {
+        let (name, owner) = (&topic.record.name, topic.record.owner.as_ref());
+        let was_stale = std::mem::take(&mut progress.is_status_stale);
+        let before = progress.reported.replace((trim.reason, trim.message.clone()));
+        // That all is well after a start is no news.
+        let (reason, message) = before.unwrap_or((Reason::Trimming, String::new()));
+        if reason != trim.reason {
+            let message = format!("{name}: {}", trim.message);
+            self.events.emit(EventKind::TrimChanged, name, owner, message);
+        } else if was_stale || message != trim.message {
+            self.events.wake(name, owner);
+        }
+    }
+
+    fn progress(&self, topic: &TopicState) -> Arc<Mutex<TrimProgress>> {
+        let mut topics = self.state.trims.0.lock();
+        let progress = topics.entry(topic.record.id).or_insert_with(|| {
+            let mut progress = TrimProgress::default();
+            progress.counters.since_ms = self.config.clock.wall_ms();
+            Arc::new(Mutex::new(progress))
+        });
+        Arc::clone(progress)
+    }
+
+    fn monotonic_ms(&self) -> i64 {
+        millis(self.config.clock.monotonic())
+    }
+
+    fn obstacle(&self, topic: &TopicState) -> Option<TrimObstacle> {
+        obstacle_of(topic, &self.state_check, &self.clock_guard)
+    }
+
+    fn survey(&self, topic: &TopicState, readers: &[CountedReader]) -> Option<ObservedTrim> {
+        let survey = TrimSurvey {
+            policy: topic.record.trim?,
+            headroom_ms: self.readers.headroom_ms(&topic.record.readers),
+            readers,
+            obstacle: self.obstacle(topic),
+            now_ms: self.clock_guard.now_for_verdict(),
+        };
+        Some(survey.of(topic, |_, log| Rules::from(&*log.settings())))
+    }
+
+    /// Notes the least position on each partition. With `now_ms`, it also finds where a segment may go.
+    fn observe_positions(
+        &self,
+        topic: &TopicState,
+        readers: &[CountedReader],
+        progress: &mut TrimProgress,
+        now_ms: Option<i64>,
+    ) -> TrimObservation {
+        progress.follow(topic);
+        let (at_ms, headroom_ms) = (
+            self.monotonic_ms(),
+            self.readers.headroom_ms(&topic.record.readers),
+        );
+        let is_complete = now_ms.is_some() || self.state_check.doubt(topic.record.id).is_none();
+        let older_than_ms = topic.record.trim.map_or(i64::MAX, |trim| trim.older_than_ms);
+        let old_before_ms = now_ms.map_or(i64::MIN, |now_ms| now_ms.saturating_sub(older_than_ms));
+        let mut observation = TrimObservation::default();
+        for ((partition, log), window) in (0..).zip(&topic.partitions).zip(&mut progress.windows) {
+            let Ok(log) = log else { continue };
+            // Trim takes segments from the front, so the first one tells whether any may be old.
+            let (bounds, may_be_old) = log.with_profile(|profile, bounds| {
+                let first = profile
+                    .get(0)
+                    .filter(|first| first.size_bytes > 0 || profile.len() > 1);
+                let may_be_old = first
+                    .is_some_and(|first| first.time_ms() < old_before_ms || first.without_future.is_some());
+                (*bounds, may_be_old)
+            });
+            let least = least_position(readers, partition, &bounds);
+            window.observe(at_ms, least.offset.filter(|_| is_complete), headroom_ms);
+            observation.has_reader |= least.offset.is_some();
+            observation.needs_survey |= may_be_old || least.has_unknown;
+            if let Some(now_ms) = now_ms.filter(|_| may_be_old)
+                && let Some(read_to) = window.least(at_ms, headroom_ms)
+            {
+                let request = TrimRequest {
+                    older_than_ms,
+                    headroom_ms,
+                    read_to,
+                };
+                if log.plan_trim(now_ms, request).segments > 0 {
+                    observation.due.push(partition);
+                }
+            }
+        }
+        observation
+    }
+
+    /// Trims these partitions as far as topic and readers allow it now. Answers whether none failed.
+    fn trim_partitions(&self, topic: &TopicState, due: &[i32], now_ms: i64, found: &mut Found) -> bool {
+        let mut outcomes = Vec::new();
+        for partitions in due.chunks(PARTITIONS_AT_ONCE) {
+            // No group moves back and no edit takes effect meanwhile.
+            let _commit_lock = self.commit_lock.exclusive();
+            let Some(current) = self.catalog.by_id(topic.record.id) else {
+                break;
+            };
+            for (partition, log, request) in self.trim_requests(&current, partitions) {
+                match log.trim(now_ms, request) {
+                    Err(_) if matches!(log.phase(), Phase::Closed | Phase::Deleted) => {}
+                    outcome => outcomes.push((partition, log.log_start(), outcome)),
+                }
+            }
+        }
+        let name = &topic.record.name;
+        let passes = found.report.partitions.iter().enumerate().rev();
+        let listed: HashMap<i32, usize> = passes
+            .take_while(|(_, pass)| pass.topic == *name)
+            .map(|(index, pass)| (pass.partition, index))
+            .collect();
+        let mut is_success = true;
+        for (partition, log_start, outcome) in outcomes {
+            if outcome.as_ref().is_ok_and(|outcome| outcome.deleted.is_empty()) {
+                continue;
+            }
+            let report = &mut found.report;
+            let index = listed.get(&partition).copied().unwrap_or_else(|| {
+                let before = outcome
+                    .as_ref()
+                    .map_or(log_start, |outcome| outcome.old_log_start);
+                report.partitions.push(nothing_done(name, partition, before));
+                report.partitions.len() - 1
+            });
+            let Some(pass) = report.partitions.get_mut(index) else {
+                continue;
+            };
+            match outcome {
+                Ok(outcome) => {
+                    pass.deleted_by_trim = i32::try_from(outcome.deleted.len()).unwrap_or(i32::MAX);
+                    pass.bytes_freed = pass.bytes_freed.saturating_add(outcome.bytes());
+                    pass.rolled |= outcome.rolled;
+                    pass.log_start = outcome.new_log_start;
+                    report.segments_deleted += pass.deleted_by_trim.unsigned_abs();
+                    report.records_deleted += outcome.records();
+                    self.count_trimmed(topic, &outcome);
+                }
+                Err(error) => {
+                    is_success = false;
+                    self.metrics.retention_errors.inc();
+                    tracing::warn!(topic = name, partition, %error, "trim skips this partition");
+                    (pass.left, pass.message) = (Some("error".to_owned()), Some(error.to_string()));
+                }
+            }
+        }
+        is_success
+    }
+
+    /// What may go of these partitions, each with its log. The caller holds the commit lock exclusively.
+    fn trim_requests<'a>(
+        &self,
+        topic: &'a TopicState,
+        partitions: &[i32],
+    ) -> Vec<(i32, &'a Arc<PartitionLog>, TrimRequest)> {
+        let Some(policy) = topic.record.trim.filter(|_| self.obstacle(topic).is_none()) else {
+            return Vec::new();
+        };
+        let readers = self.readers.counted(topic);
+        let progress = self.progress(topic);
+        let mut progress = progress.lock();
+        progress.follow(topic);
+        let (at_ms, headroom_ms) = (
+            self.monotonic_ms(),
+            self.readers.headroom_ms(&topic.record.readers),
+        );
+        let request = |partition: &i32| {
+            let log = topic.log(*partition)?;
+            let window = progress.window(*partition)?;
+            let least = least_position(&readers, *partition, &log.bounds());
+            window.observe(at_ms, least.offset, headroom_ms);
+            let request = TrimRequest {
+                older_than_ms: policy.older_than_ms,
+                headroom_ms,
+                read_to: window.least(at_ms, headroom_ms)?,
+            };
+            Some((*partition, log, request))
+        };
+        partitions.iter().filter_map(request).collect()
+    }
+
+    fn count_trimmed(&self, topic: &TopicState, outcome: &RetentionOutcome) {
+        let (records, bytes) = (outcome.records().unsigned_abs(), outcome.bytes().unsigned_abs());
+        let segments = u64::try_from(outcome.deleted.len()).unwrap_or(u64::MAX);
+        self.metrics
+            .retention_deleted(DELETION_REASON, segments, records, bytes);
+        let progress = self.progress(topic);
+        let counters = &mut progress.lock().counters;
+        counters.records = counters.records.saturating_add(records);
+    }
+}
