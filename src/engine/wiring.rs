@@ -240,6 +240,8 @@ impl<'a> Wiring<'a> {
 
     fn readers(&self) -> TopicReaders {
         TopicReaders {
+            check_interval_ms: millis(self.config.check_interval),
+            offsets_retention_ms: millis(self.config.offsets_retention),
             groups: Arc::clone(&self.groups),
             clock_guard: Arc::clone(&self.clock_guard),
         }
@@ -385,6 +387,7 @@ fn begin_counting(metrics: &Metrics) {
     for reason in DeletionReason::ALL {
         metrics.retention_deleted(reason.as_str(), 0, 0, 0);
     }
+    metrics.retention_deleted(tidemark_core::trim::DELETION_REASON, 0, 0, 0);
     for outcome in Outcome::ALL {
         metrics.verdicts(outcome.as_str(), 0);
     }

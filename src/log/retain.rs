@@ -28,3 +28,13 @@ impl RetentionOutcome {
         sizes.fold(0, i64::saturating_add)
     }
 }
+
+/// What a trim of one partition may take.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TrimRequest {
+    pub older_than_ms: i64,
+    /// `readers.headroom`, ms.
+    pub headroom_ms: i64,
+    /// Every counted reader has read the records below this offset. The log lowers it to its last stable offset.
+    pub read_to: i64,
+}

@@ -178,6 +178,7 @@ impl Guard {
             Err(rejection) => return planned::rejected(rejection),
         };
         let mut verdict = self.declare(name, &desired, Some(query))?;
+        self.plan_trim_and_max_age(name, &desired, query, &mut verdict)?;
         if let Some(topic) = topics.by_name(name) {
             let layers = declare::target(&desired)?.layers(&self.config.defaults);
             verdict.changes = topic.record.layers.changes_to(&layers);

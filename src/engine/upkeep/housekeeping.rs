@@ -117,6 +117,7 @@ impl Housekeeping {
             due.pass = self.next_pass(now);
             self.passes.run();
         }
+        self.passes.begin_trims();
         self.runner.wake_due();
         self.reports.refresh();
         self.report_damage();
