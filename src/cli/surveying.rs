@@ -47,6 +47,7 @@ pub(crate) struct SurveySource<'a> {
     name: String,
     depth: SurveyDepth,
     policy: ReadersPolicy,
+    trim_floor_ms: Option<i64>,
 }
 
 #[derive(Debug)]
@@ -56,8 +57,14 @@ enum SurveyConnection<'a> {
 }
 
 impl<'a> SurveySource<'a> {
-    /// Connects with the first survey. `policy` says which readers of each topic count.
-    pub fn new(backend: Backend<'a>, depth: SurveyDepth, policy: ReadersPolicy) -> anyhow::Result<Self> {
+    /// Connects with the first survey. `policy` says which readers of each topic count, and
+    /// `trim_floor_ms` with which `olderThan` the saving of trim is estimated.
+    pub fn new(
+        backend: Backend<'a>,
+        depth: SurveyDepth,
+        policy: ReadersPolicy,
+        trim_floor_ms: Option<i64>,
+    ) -> anyhow::Result<Self> {
         let connection = match backend {
             Backend::Engine(address) => {
                 if !policy.commit_last_read.is_empty() {
@@ -68,7 +75,7 @@ impl<'a> SurveySource<'a> {
                 SurveyConnection::Engine(address, Box::new(address.client()?))
             }
             Backend::Kafka(address) => {
-                let surveyor = Mutex::new(Surveyor::new(depth, usize::MAX));
+                let surveyor = Mutex::new(Surveyor::new(depth, usize::MAX).with_trim_floor(trim_floor_ms));
                 SurveyConnection::Kafka(Box::new(address.client()?), Box::new(surveyor))
             }
         };
@@ -77,6 +84,7 @@ impl<'a> SurveySource<'a> {
             name: backend.to_string(),
             depth,
             policy,
+            trim_floor_ms,
         })
     }
 
@@ -90,8 +98,8 @@ impl<'a> SurveySource<'a> {
                 let survey = match self.depth {
                     SurveyDepth::Readers => engine_survey::survey_readers(client, topics, &self.policy).await,
                     _ => {
-                        engine_survey::survey(client, topics, &self.policy, SystemClock::new().wall_ms())
-                            .await
+                        let now_ms = SystemClock::new().wall_ms();
+                        engine_survey::survey(client, topics, &self.policy, now_ms, self.trim_floor_ms).await
                     }
                 };
                 survey.map_err(|error| address.helped(error.into()))

@@ -2,17 +2,18 @@
 //! the guard's check, as one verdict. The command line, the operator and the console all ask here.
 use std::sync::Arc;
 
-use tidemark_core::contract::{DesiredTopic, NotApplied, Outcome, ReadersPolicy, Verdict};
+use tidemark_core::contract::{
+    DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, ValueSource, Verdict,
+};
 use tidemark_core::reason::Reason;
-use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, CurrentTopic, DeclaredPolicies, Review, SpecFacts, StorageKind};
-use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
+use tidemark_protocol::admin::{ConfigEdit, ConfigResource, ConfigSource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::apply::change::overrides;
 use crate::apply::managed::ManagedTopic;
 use crate::apply::steps::edits;
-use crate::client::{ClusterClient, ClusterError, TopicMetadata};
+use crate::client::{ClusterClient, ClusterError, Setting, TopicMetadata};
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp, check};
 
 /// What is known of a topic beside what its cluster stores.
@@ -140,7 +141,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         if !exists {
             return Ok(review.planned(self.creation(topic, desired).await));
         }
-        let before = self.overrides(topic).await?;
+        let settings = self.settings(topic).await?;
+        let before = overrides(&settings);
         let after = if known.removes_others {
             desired.config.clone()
         } else if known.managed.owner.is_some() {
@@ -149,9 +151,10 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             // Adopting a topic removes no setting.
             before.clone().into_iter().chain(desired.config.clone()).collect()
         };
-        let verdict = self
+        let mut verdict = self
             .change(topic, &edits(&before, &after), &desired.readers)
             .await?;
+        verdict.in_force.config = limits_in_force(&settings);
         Ok(review.planned(verdict))
     }
 
@@ -176,8 +179,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         check(self.client, self.state, (topic, change), policy, self.now_ms).await
     }
 
-    /// The settings that a topic has of its own, from the first broker that answers.
-    async fn overrides(&self, topic: &str) -> Result<Overrides, PlanError> {
+    /// The settings of a topic, from the first broker that answers.
+    async fn settings(&self, topic: &str) -> Result<Vec<Setting>, PlanError> {
         let failed = |error| PlanError::Topic(topic.to_owned(), error);
         let resource = [ConfigResource::Topic(topic.to_owned())];
         let mut last_error = ClusterError::from(ErrorCode::LeaderNotAvailable);
@@ -185,7 +188,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             match self.client.settings(broker.id, &resource, &[]).await {
                 Ok(mut answers) => {
                     let settings = answers.pop().unwrap_or(Err(last_error));
-                    return Ok(overrides(&settings.map_err(failed)?));
+                    return settings.map_err(failed);
                 }
                 Err(error) => last_error = error,
             }
@@ -255,6 +258,29 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         Ok(verdict)
     }
+}
+
+/// The settings that bound what a topic holds.
+fn limits_in_force(settings: &[Setting]) -> EffectiveConfig {
+    let keys = [
+        "cleanup.policy",
+        "retention.bytes",
+        "retention.ms",
+        "segment.bytes",
+    ];
+    let limits = settings
+        .iter()
+        .filter(|setting| keys.contains(&setting.name.as_str()));
+    let values = limits.filter_map(|setting| {
+        let source = match setting.source {
+            Some(ConfigSource::DynamicTopic) => ValueSource::Topic,
+            Some(ConfigSource::Default) | None => ValueSource::Default,
+            Some(_) => ValueSource::EngineDefault,
+        };
+        let value = setting.value.clone()?;
+        Some((setting.name.clone(), EffectiveValue { value, source }))
+    });
+    values.collect()
 }
 
 /// Whether the brokers have judged a request and will never take it.

@@ -5,7 +5,7 @@ use tidemark_core::telemetry::text::truncated;
 
 use super::plan::ReconcilePlan;
 use crate::backend::storage::StorageError;
-use crate::resource::conditions::{CAPACITY_OK, READY, RETENTION_APPLIED};
+use crate::resource::conditions::{CAPACITY_OK, MAX_AGE_OK, READY, RETENTION_APPLIED, TRIM_ACTIVE};
 use crate::resource::status::{Condition, TopicStatus};
 
 /// An event about a Topic.
@@ -91,7 +91,25 @@ pub fn events(
         let reason = Reason::WorstCaseExceedsVolume.as_str();
         all.push(TopicEvent::warning(reason, "Reconcile", &new.message));
     }
+    for (kind, action) in [(TRIM_ACTIVE, "Trim"), (MAX_AGE_OK, "Watch")] {
+        all.extend(changed(kind).and_then(|(old, new)| new_reason(old, new, action)));
+    }
     all
+}
+
+/// The reason of `TrimActive` or `MaxAgeOk` changed. Why one is unknown is reported with `Ready`.
+fn new_reason(old: Option<&Condition>, new: &Condition, action: &'static str) -> Option<TopicEvent> {
+    let reason = new.known_reason();
+    let is_chosen = matches!(reason, Reason::Paused | Reason::ObserveOnly);
+    let note = format!("{} is {}: {}", new.kind, new.status, new.message);
+    (new.status != "Unknown" && old.is_none_or(|old| old.reason != new.reason)).then(|| {
+        TopicEvent::new(
+            new.status == "False" && !is_chosen,
+            reason.as_str(),
+            action,
+            &note,
+        )
+    })
 }
 
 /// A change of settings was blocked, clamped, applied, or applied after it had been pending.

@@ -31,6 +31,10 @@ pub fn compare(before: Option<&TopicStatus>, status: &TopicStatus) -> StatusDiff
 fn without_figures(status: &TopicStatus) -> TopicStatus {
     let mut status = status.clone();
     status.readers = None;
+    if let Some(trim) = &mut status.trim {
+        (trim.kept_bytes, trim.kept_for_omitted) = (0, 0);
+        trim.kept_for.clear();
+    }
     if let Some(plan) = &mut status.plan {
         plan.partitions.clear();
         plan.partitions_omitted = 0;
@@ -51,8 +55,11 @@ fn without_figures(status: &TopicStatus) -> TopicStatus {
         }
     }
     for condition in status.conditions.iter_mut().flatten() {
-        // The progress of recovery.
-        if condition.reason == Reason::Recovering {
+        // The progress of recovery, and which of several readers is the slowest.
+        if matches!(
+            condition.known_reason(),
+            Reason::Recovering | Reason::KeptForReader
+        ) {
             condition.message.clear();
         }
     }

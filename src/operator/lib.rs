@@ -19,4 +19,5 @@ pub mod reconcile;
 pub mod resource;
 pub mod source;
 pub mod status;
+mod status_of_trim;
 pub mod strimzi;

@@ -4,8 +4,8 @@
 //! unreachable engine, an owner that cannot be read or an empty list. Data is deleted only for a deletion
 //! mark on the resource that owns the topic.
 use tidemark_core::contract::{
-    DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, NotApplied, ObservedTopic, Owner,
-    PartitionConfig, Problem, ProblemCode, SettingChange, ValueSource,
+    DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, NotApplied, ObservedTopic, ObservedTrim,
+    Owner, PartitionConfig, Problem, ProblemCode, SettingChange, ValueSource,
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
@@ -96,7 +96,14 @@ pub fn decide(
     }
     let mut desired = match desired::checked(topic, us.clone()) {
         Ok(desired) => desired,
-        Err(violations) => return ReconcilePlan::blocked(Reason::Invalid, sentence(&violations)),
+        Err(violations) => {
+            let mut plan = ReconcilePlan::blocked(Reason::Invalid, sentence(&violations));
+            // A pause stops trim, whatever else the same edit has.
+            if topic.is_paused() && observation.topic().is_some_and(|found| found.trim.is_some()) {
+                plan.freeze(us, observation, ownership, request);
+            }
+            return plan;
+        }
     };
     let mut plan = ReconcilePlan {
         desired: Some(desired.clone()),
@@ -177,7 +184,7 @@ impl ReconcilePlan {
         }
     }
 
-    /// Pauses a pending change in the engine, which would otherwise apply it, or delete the topic, by itself.
+    /// Pauses trim and a pending change in the engine, which would otherwise go on with them by itself.
     fn freeze(
         &mut self,
         us: &Owner,
@@ -186,7 +193,8 @@ impl ReconcilePlan {
         request: impl Fn() -> String,
     ) {
         let ours = observation.topic().filter(|_| *ownership == Ownership::Ours);
-        if let Some(found) = ours.filter(|found| found.pending.is_some() && !found.paused) {
+        let acts = |found: &ObservedTopic| found.pending.is_some() || found.trim.is_some();
+        if let Some(found) = ours.filter(|found| acts(found) && !found.paused) {
             self.apply(frozen(us, found), request);
         }
     }
@@ -453,6 +461,8 @@ fn needs_apply(
             .partitions
             .is_some_and(|count| count != found.partition_count())
         || desired.readers != found.readers_policy
+        || desired.trim != found.trim.as_ref().map(ObservedTrim::policy)
+        || desired.max_age_ms != found.max_age.as_ref().map(|age| age.max_age_ms)
         || desired.access != found.access
         || desired.deletion_policy != found.deletion_policy
         || (!settings.is_empty() && !pending)

@@ -1,7 +1,7 @@
 //! What a change of a Topic would come to, before it is applied: the one question behind `tidemark plan` and
 //! the admission webhook.
 use tidemark_core::contract::{
-    DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, ObservedTopic, Outcome, Owner,
+    DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, ObservedTopic, ObservedTrim, Outcome, Owner,
     PartitionConfig, ValueSource, Verdict,
 };
 use tidemark_core::reason::Reason;
@@ -99,6 +99,8 @@ pub fn in_force(found: &ObservedTopic) -> DesiredTopic {
         config: overrides(&found.in_force.config, ValueSource::Topic),
         partition_config: partitions.collect(),
         readers: found.readers_policy.clone(),
+        trim: found.trim.as_ref().map(ObservedTrim::policy),
+        max_age_ms: found.max_age.as_ref().map(|age| age.max_age_ms),
         access: found.access.clone(),
         deletion_policy: found.deletion_policy,
         ..DesiredTopic::default()
@@ -112,10 +114,16 @@ pub fn paused(verdict: Verdict, is_in_force: bool) -> Verdict {
         _ if is_in_force => (Outcome::Unchanged, Reason::Applied),
         _ => (Outcome::Refused, Reason::Paused),
     };
-    Verdict {
+    let broken = spec_rules::broken_max_age(&verdict).map(|found| found.message.clone());
+    let mut paused = Verdict {
         changes: verdict.changes,
+        max_age: verdict.max_age,
         ..Verdict::of(outcome, reason, PAUSED_MESSAGE.to_owned())
+    };
+    if let Some(warning) = broken {
+        spec_rules::warn(&mut paused, warning);
     }
+    paused
 }
 
 /// [`paused`] for a Topic that may be, where only the verdict shows what is in force.

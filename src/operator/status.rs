@@ -14,10 +14,10 @@ use tidemark_core::spec_rules;
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 
-use super::notes;
 use super::plan::{
     DRIFT_REQUEST, Observation, PAUSED_MESSAGE, ReconcilePlan, blocked_by_error, differences, is_in_force,
 };
+use super::{notes, status_of_trim};
 use crate::backend::storage::StorageError;
 use crate::resource::conditions::{
     self, CAPACITY_OK, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RECONCILING, RETENTION_APPLIED,
@@ -161,6 +161,8 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
         unknown: found.readers.unknown.clone(),
     });
     status.capacity = capacity(found);
+    status.trim = found.trim.as_ref().map(status_of_trim::trim);
+    status.max_age = found.max_age.as_ref().map(status_of_trim::max_age);
     status.last_applied_time = Some(found.last_applied_ms).filter(|ms| *ms >= 0).map(time);
 }
 
@@ -310,6 +312,12 @@ fn findings(facts: &Facts<'_>) -> Vec<Finding> {
             ..ready.clone()
         }));
     }
+    let not_ready = (ready.state != ConditionStatus::True).then_some(ready.reason);
+    all.extend(status_of_trim::findings(
+        facts.topic,
+        facts.own_topic(),
+        not_ready,
+    ));
     all.extend([with_page(ready), retention, storage]);
     if let Some(StatusCapacity {
         worst_case_bytes: Some(worst),

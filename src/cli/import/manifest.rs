@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use anyhow::ensure;
 use tidemark_core::contract::{DeletionPolicy, OnLoss, ReadersPolicy, WhenNone};
 use tidemark_core::keys::{self, ConfigType};
+use tidemark_core::max_age::show_max_age;
 use tidemark_core::settings::Overrides;
 use tidemark_core::units;
 use tidemark_kafka::apply::clamp_mark::is_clamp;
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::resource::topic::{
     ClusterRef, ConfigValue, IgnoredGroup, PartitionOverrides, ReaderDeclaration, Readers, Topic, TopicSpec,
+    Trim,
 };
 
 use super::source::ExistingTopic;
@@ -48,6 +50,10 @@ pub fn topic(
         replicas: state.replicas.map(i32::from),
         config: config(&state.config),
         partition_config,
+        trim: state.trim.map(|trim| Trim {
+            older_than: duration(trim.older_than_ms),
+        }),
+        max_age: state.max_age_ms.map(|ms| ConfigValue::Text(show_max_age(ms))),
         readers: readers(&state.readers),
         access: non_empty(state.access.clone()),
         deletion_policy: Some(DeletionPolicy::Retain),
@@ -189,12 +195,15 @@ fn ratio(value: f64) -> ConfigValue {
     ConfigValue::Float(value)
 }
 
-/// The fields of a policy that are not the defaults.
-fn readers(policy: &ReadersPolicy) -> Option<Readers> {
-    let duration = |ms: i64| match ms {
+fn duration(ms: i64) -> ConfigValue {
+    match ms {
         1.. => ConfigValue::Text(units::show_duration_ms(ms)),
         _ => ConfigValue::Int(ms),
-    };
+    }
+}
+
+/// The fields of a policy that are not the defaults.
+fn readers(policy: &ReadersPolicy) -> Option<Readers> {
     let ignored = policy.ignored.iter().map(|ignored| IgnoredGroup {
         group: ignored.group.clone(),
         reason: Some(ignored.reason.clone()).filter(|reason| !reason.is_empty()),

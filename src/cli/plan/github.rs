@@ -1,9 +1,9 @@
 //! A plan as workflow commands of GitHub Actions: an annotation at file and line of each changed setting.
 use std::fmt::Write;
 
-use tidemark_core::contract::Outcome;
 use tidemark_core::reason::Reason;
 
+use super::annotations::{self, LineFinding};
 use super::job_log;
 use super::manifests::ManifestError;
 use super::planned::Planned;
@@ -20,14 +20,17 @@ pub fn commands(planned: &[Planned], errors: &[ManifestError], notes: &[String])
         );
     }
     for one in planned {
-        let level = match one.verdict.verdict {
-            Outcome::Refused => "error",
-            Outcome::Clamped => "warning",
-            Outcome::Applied | Outcome::Unchanged => continue,
+        let Some(LineFinding {
+            level,
+            reason,
+            line,
+            message,
+        }) = annotations::of(one)
+        else {
+            continue;
         };
-        let (file, line) = (property(&one.file), one.line_of_change());
-        let title = property(&format!("{}: {}", one.resource, one.verdict.reason));
-        let message = data(&one.verdict.message);
+        let (file, message) = (property(&one.file), data(&message));
+        let title = property(&format!("{}: {reason}", one.resource));
         let _ = writeln!(text, "::{level} file={file},line={line},title={title}::{message}");
     }
     for note in notes {

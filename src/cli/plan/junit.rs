@@ -1,9 +1,10 @@
 //! A plan as a test report, which GitLab and Jenkins show beside a merge request.
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use tidemark_core::spec_rules::trim_summary;
 
 use super::planned::Planned;
 
-/// A test case a Topic; a refusal is a failure, an invalid manifest an error, and a note a skipped case.
+/// A test case a Topic; a refusal or a broken `maxAge` is a failure, an invalid manifest an error, and a note a skipped case.
 ///
 /// # Errors
 /// The report cannot be written as XML.
@@ -11,14 +12,22 @@ pub fn report(planned: &[Planned], errors: &[String], notes: &[String]) -> anyho
     let mut suite = TestSuite::new("retention plan");
     for one in planned {
         let mut status = TestCaseStatus::success();
-        if one.is_refused() {
+        if one.fails() {
             status = TestCaseStatus::non_success(NonSuccessKind::Failure);
             status
-                .set_type(one.verdict.reason.as_str())
+                .set_type(one.reason().as_str())
                 .set_message(one.verdict.message.as_str());
         }
         let mut case = TestCase::new(one.title(), status);
         case.set_classname(one.topic.as_str());
+        if let Some(trim) = &one.verdict.trim {
+            let sentences = if one.verdict.warnings.is_empty() {
+                &trim_summary(trim)
+            } else {
+                &one.verdict.warnings
+            };
+            case.set_system_out(sentences.join("\n"));
+        }
         suite.add_test_case(case);
     }
     for error in errors {

@@ -39,13 +39,14 @@ pub fn document(report: &PlanOutput) -> String {
     }
     for one in &listed {
         let mark = match one {
-            _ if one.is_refused() => "❌",
+            _ if one.fails() => "❌",
+            _ if one.notable_trim().is_some() => "⚠️",
             _ if !one.verdict.readers_at_risk.is_empty() || render::has_unchecked_setting(&one.verdict) => {
                 "⚠️"
             }
             _ => "✅",
         };
-        let cells = [one.resource.as_str(), &one.changes(), one.verdict.reason.as_str()].map(cell);
+        let cells = [one.resource.as_str(), &one.changes(), one.reason().as_str()].map(cell);
         let [resource, changes, reason] = cells;
         let _ = writeln!(text, "| {mark} | {resource} | {changes} | {reason} |");
     }
@@ -77,7 +78,11 @@ pub fn document(report: &PlanOutput) -> String {
 }
 
 fn section(one: &Planned) -> String {
-    let open = if one.is_refused() { " open" } else { "" };
+    let open = if one.fails() || one.notable_trim().is_some() {
+        " open"
+    } else {
+        ""
+    };
     let title = escaped(&one.title());
     let body = render::verdict(&one.resource, &one.verdict, None);
     let body = anstream::adapter::strip_str(&body).to_string();

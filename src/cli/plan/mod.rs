@@ -15,6 +15,7 @@ use crate::flags::kafka::with_progress;
 use crate::flags::readers::ReaderFlags;
 use crate::flags::shared::runtime;
 
+mod annotations;
 mod engine;
 mod github;
 mod job_log;
@@ -32,6 +33,7 @@ mod sarif;
 mod selector;
 mod settings;
 mod subject;
+mod trim;
 
 pub(crate) use engine::RunningEngine;
 use kafka::ClusterPlanner;
@@ -58,7 +60,7 @@ On an Apache Kafka cluster:
   tidemark plan --kafka localhost:9092 -f topics/    Topics, and KafkaTopics of Strimzi
   tidemark plan --kafka localhost:9092 -f topics/ --ignore-group 'console-consumer-*'
 
-Exit code: 0 everything applies safely, 2 something would be blocked or applied in part only, 1 error.";
+Exit code: 0 everything applies safely, 2 something would be blocked, applied in part only, or keep records past its maxAge, 1 error.";
 
 /// How verdicts are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

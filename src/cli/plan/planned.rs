@@ -2,8 +2,9 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use tidemark_core::contract::{Outcome, SettingChange, Verdict};
-use tidemark_core::units;
+use tidemark_core::contract::{ObservedMaxAge, ObservedTrim, Outcome, SettingChange, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::{spec_rules, units};
 
 /// Unchanged Topics that are named.
 const MAX_NAMED: usize = 5;
@@ -64,6 +65,37 @@ impl Planned {
         matches!(self.verdict.verdict, Outcome::Refused | Outcome::Clamped)
     }
 
+    /// The finding, if its settings let a record outlive its `maxAge`.
+    pub fn broken_max_age(&self) -> Option<&ObservedMaxAge> {
+        spec_rules::broken_max_age(&self.verdict)
+    }
+
+    /// Whether it makes the plan fail, with exit code 2.
+    pub fn fails(&self) -> bool {
+        self.is_refused() || self.broken_max_age().is_some()
+    }
+
+    /// The reason that it fails for, else that of its verdict.
+    pub fn reason(&self) -> Reason {
+        match self.broken_max_age() {
+            Some(_) if !self.is_refused() => Reason::WorstCaseExceedsMaxAge,
+            _ => self.verdict.reason,
+        }
+    }
+
+    /// The trim that it applies, if there is something to warn of.
+    pub fn notable_trim(&self) -> Option<&ObservedTrim> {
+        self.verdict
+            .trim
+            .as_deref()
+            .filter(|_| !self.verdict.warnings.is_empty())
+    }
+
+    /// The line of a field, else that of the document.
+    pub fn line_of(&self, key: &str) -> usize {
+        self.setting_lines.get(key).copied().unwrap_or(self.line).max(1)
+    }
+
     /// Whether there is no more to say of it than that it is unchanged.
     pub fn is_plainly_unchanged(&self) -> bool {
         let verdict = &self.verdict;
@@ -103,6 +135,10 @@ pub fn sum(planned: &[Planned]) -> String {
         (count(&[Outcome::Clamped]), "applied in part"),
         (count(&[Outcome::Applied]), "apply"),
         (count(&[Outcome::Unchanged]), "unchanged"),
+        (
+            planned.iter().filter_map(Planned::broken_max_age).count(),
+            "past maxAge",
+        ),
     ];
     let parts = parts.iter().filter(|(count, _)| *count > 0);
     let parts: Vec<String> = parts.map(|(count, what)| format!("{count} {what}")).collect();
@@ -115,7 +151,6 @@ pub fn sum(planned: &[Planned]) -> String {
 #[cfg(test)]
 pub(super) mod examples {
     use tidemark_core::contract::{PartitionVerdict, ReaderAtRisk, ReaderKind};
-    use tidemark_core::reason::Reason;
 
     use super::*;
 

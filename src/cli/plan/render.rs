@@ -4,10 +4,11 @@ use std::fmt::Write;
 use tidemark_core::contract::{Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict};
 use tidemark_core::keys::effects::effect;
 use tidemark_core::reason::Reason;
-use tidemark_core::spec_rules::is_policy_field;
+use tidemark_core::spec_rules::{broken_max_age, has_gaps, is_policy_field};
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 
+use super::trim;
 use crate::output;
 use crate::output::table::table;
 use crate::output::{BAD, GOOD, PARTLY, painted};
@@ -32,6 +33,10 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
                 verdict.reason
             )
         }
+        Outcome::Applied | Outcome::Unchanged if broken_max_age(verdict).is_some() => {
+            let words = painted(BAD, "records can outlive maxAge");
+            writeln!(text, "{topic}: {words} ({})", Reason::WorstCaseExceedsMaxAge)
+        }
         Outcome::Applied if has_unchecked_setting(verdict) => {
             writeln!(
                 text,
@@ -47,10 +52,16 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
         }
         outcome => writeln!(text, "{topic}: {} ({})", headline(outcome), verdict.reason),
     };
-    if !verdict.message.is_empty() {
-        let _ = writeln!(text, "{}", fitted(&verdict.message));
+    let without_warnings = trim::message(verdict);
+    let message = without_warnings.unwrap_or(&verdict.message);
+    if !message.is_empty() {
+        let _ = writeln!(text, "{}", fitted(message));
     }
-    let moved: Vec<[String; 5]> = verdict.partitions.iter().map(partition).collect();
+    let moved = verdict
+        .partitions
+        .iter()
+        .map(|one| partition(one, has_gaps(verdict)));
+    let moved: Vec<[String; 5]> = moved.collect();
     if !moved.is_empty() {
         let headers = [
             "PARTITION",
@@ -91,6 +102,9 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
         let sentence = format!("Not applied: {} ({})", part.message, part.reason);
         let _ = writeln!(text, "\n{}", fitted(&sentence));
     }
+    if without_warnings.is_some() {
+        text.push_str(&trim::section(verdict, fitted));
+    }
     text
 }
 
@@ -110,15 +124,18 @@ fn headline(outcome: Outcome) -> String {
     painted(style, words)
 }
 
-fn partition(partition: &PartitionVerdict) -> [String; 5] {
+fn partition(partition: &PartitionVerdict, has_gaps: bool) -> [String; 5] {
     let gone = |start: i64| start.saturating_sub(partition.log_start).max(0);
     // The same bounds, counted from the present log start.
-    let records = PartitionVerdict {
+    let mut records = PartitionVerdict {
         log_start: 0,
         would_be_start: gone(partition.would_be_start),
         would_be_start_at_least: partition.would_be_start_at_least.map(gone),
         ..partition.clone()
     };
+    if has_gaps && records.would_be_start > 0 {
+        (records.exact, records.would_be_start_at_least) = (false, None);
+    }
     [
         partition.partition.to_string(),
         partition.log_start.to_string(),
@@ -177,7 +194,7 @@ fn reader(reader: &ReaderAtRisk) -> [String; 6] {
     ]
 }
 
-fn indented(table: &str) -> String {
+pub(super) fn indented(table: &str) -> String {
     table.lines().map(|line| format!("  {line}\n")).collect()
 }
 

@@ -103,7 +103,7 @@ impl PlanOutput {
                 job_log::inert(&self.error_lines().join("\n  "))
             );
         }
-        if self.planned.iter().any(Planned::is_refused) {
+        if self.planned.iter().any(Planned::fails) {
             return Ok(ExitStatus::WouldBeRefused);
         }
         Ok(ExitStatus::Done)

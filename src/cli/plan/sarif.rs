@@ -3,21 +3,21 @@ use std::collections::BTreeSet;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
-use tidemark_core::contract::Outcome;
 use tidemark_core::reason::Reason;
 
+use super::annotations::{self, LineFinding};
 use super::manifests::ManifestError;
 use super::planned::Planned;
 
 /// The log file of one run.
 pub fn log(planned: &[Planned], errors: &[ManifestError], notes: &[String]) -> Value {
-    let found: Vec<&Planned> = planned
+    let found: Vec<(&Planned, LineFinding)> = planned
         .iter()
-        .filter(|one| matches!(one.verdict.verdict, Outcome::Refused | Outcome::Clamped))
+        .filter_map(|one| Some((one, annotations::of(one)?)))
         .collect();
     let reasons: BTreeSet<Reason> = found
         .iter()
-        .map(|one| one.verdict.reason)
+        .map(|(_, finding)| finding.reason)
         .chain(errors.first().map(|_| Reason::Invalid))
         .collect();
     let rules: Vec<Value> = reasons.into_iter().map(rule).collect();
@@ -67,16 +67,12 @@ fn rule(reason: Reason) -> Value {
     })
 }
 
-fn result(one: &Planned) -> Value {
-    let level = match one.verdict.verdict {
-        Outcome::Refused => "error",
-        _ => "warning",
-    };
+fn result((one, finding): (&Planned, LineFinding)) -> Value {
     json!({
-        "ruleId": one.verdict.reason.as_str(),
-        "level": level,
-        "message": message(&format!("{}: {}", one.title(), one.verdict.message)),
-        "locations": locations(&one.file, one.line_of_change()),
+        "ruleId": finding.reason.as_str(),
+        "level": finding.level,
+        "message": message(&format!("{}: {}", one.title(), finding.message)),
+        "locations": locations(&one.file, finding.line),
         "partialFingerprints": {"topic/v1": one.topic},
     })
 }

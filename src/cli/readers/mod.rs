@@ -37,7 +37,8 @@ Examples:
 
 A terminal gets a row for each reader and topic; a pipe and JSON get one for each partition. BEHIND is the age of the next record.
 HEADROOM is how long a reader may stop, or how many bytes may arrive meanwhile, before it loses a record. The time takes both limits,
-retention.bytes at the present rate of arrivals. On an Apache Kafka cluster bytes are an estimate.
+retention.bytes at the present rate of arrivals. On an Apache Kafka cluster bytes are an estimate. KEPT, for topics with spec.trim, is
+what is older than olderThan and kept for the reader; --kafka knows no Topics and does not show it.
 
 Exit code: 0 done, 2 a reader is below the headroom that --below names, 1 error, or --below cannot be checked for every reader.";
 
@@ -103,7 +104,7 @@ impl ReadersCommand {
         }
         runtime()?.block_on(async {
             let policy = self.last_read.over(ReadersPolicy::default());
-            let source = SurveySource::new(backend, SurveyDepth::Readers, policy)?;
+            let source = SurveySource::new(backend, SurveyDepth::Readers, policy, None)?;
             let poll = async || {
                 let survey = source.survey(&view.topics).await?;
                 let mut polled = PolledRows::of(&survey);

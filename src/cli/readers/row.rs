@@ -44,6 +44,12 @@ pub struct ReaderRow {
     /// Offsets that were deleted before it had read them: from its position to the log start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lost: Option<i64>,
+    /// With `spec.trim`: bytes of one replica that are older than `olderThan` and kept for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_bytes: Option<i64>,
+    /// Whether the topic is compacted: `lag` and `lost` count offsets, and are upper bounds of records.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub compacted: bool,
     /// Why figures are absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unknown: Option<String>,
@@ -73,6 +79,7 @@ impl PolledRows {
                 let state = state(reader);
                 rows.extend(reader.positions.iter().map(|position| ReaderRow {
                     state: state.clone(),
+                    compacted: topic.compacted,
                     ..row(&topic.name, reader, position)
                 }));
             }
@@ -96,6 +103,7 @@ fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderR
         headroom_ms: position.headroom_ms,
         headroom_bytes: position.headroom_bytes,
         at_risk: reader.at_risk || position.headroom_ms == Some(0),
+        kept_bytes: position.kept_bytes,
         live: reader.live,
         ignored: reader.ignored.is_some(),
         lost: (position.lost > 0).then_some(position.lost),

@@ -35,6 +35,7 @@ pub fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
             .as_deref()
             .map(text::escaped)
             .into_iter()
+            .chain(is_bound(row).then(|| "compacted: lag is an upper bound".to_owned()))
             .chain(cause)
             .collect();
         vec![
@@ -95,7 +96,8 @@ pub fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
             (false, None) => text::escaped(sum.state.as_deref().unwrap_or("-")),
         };
         let lag = match sum.lag {
-            None if known > 0 => format!("at least {known}"),
+            None if known > 0 && !sum.compacted => format!("at least {known}"),
+            Some(lag) if is_bound(sum) => format!("at most {lag}"),
             lag => number(lag),
         };
         let (reader, topic) = (text::name(&sum.reader), text::name(&sum.topic));
@@ -133,34 +135,56 @@ pub fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
 fn summed(rows: &[&ReaderRow]) -> Option<ReaderRow> {
     let (first, others) = rows.split_first()?;
     let least = |one: Option<i64>, other: Option<i64>| one.into_iter().chain(other).min();
-    Some(others.iter().fold((*first).clone(), |sum, row| ReaderRow {
-        lag: sum.lag.zip(row.lag).map(|(sum, lag)| sum.saturating_add(lag)),
-        lost: sum.lost.into_iter().chain(row.lost).reduce(i64::saturating_add),
-        behind_ms: sum.behind_ms.max(row.behind_ms),
-        headroom_ms: least(sum.headroom_ms, row.headroom_ms),
-        headroom_bytes: least(sum.headroom_bytes, row.headroom_bytes),
-        at_risk: sum.at_risk || row.at_risk,
-        headroom_unknown: sum.headroom_unknown || row.headroom_unknown,
-        below: sum.below || row.below,
-        ..sum
+    Some(others.iter().fold((*first).clone(), |sum, row| {
+        ReaderRow {
+            lag: sum.lag.zip(row.lag).map(|(sum, lag)| sum.saturating_add(lag)),
+            lost: sum.lost.into_iter().chain(row.lost).reduce(i64::saturating_add),
+            kept_bytes: sum
+                .kept_bytes
+                .into_iter()
+                .chain(row.kept_bytes)
+                .reduce(i64::saturating_add),
+            behind_ms: sum.behind_ms.max(row.behind_ms),
+            headroom_ms: least(sum.headroom_ms, row.headroom_ms),
+            headroom_bytes: least(sum.headroom_bytes, row.headroom_bytes),
+            at_risk: sum.at_risk || row.at_risk,
+            headroom_unknown: sum.headroom_unknown || row.headroom_unknown,
+            below: sum.below || row.below,
+            ..sum
+        }
     }))
 }
 
-/// The table, with a column of clusters only where a row has one.
+/// The table. It has the columns CLUSTER and KEPT only where a row has something for them.
 fn laid_out(headers: &[&str], rows: Vec<(&ReaderRow, Vec<String>)>) -> String {
     let has_clusters = rows.iter().any(|(row, _)| row.cluster.is_some());
-    let headers = has_clusters
-        .then_some("CLUSTER")
-        .into_iter()
-        .chain(headers.iter().copied());
-    let mut lines = vec![headers.map(str::to_owned).collect::<Vec<_>>()];
-    for (row, mut cells) in rows {
-        if has_clusters {
-            cells.insert(0, text::name(row.cluster.as_deref().unwrap_or("-")));
+    let has_trim = rows.iter().any(|(row, _)| row.kept_bytes.is_some());
+    let after_headroom = headers.iter().take_while(|header| **header != "HEADROOM").count() + 1;
+    let line = |mut cells: Vec<String>, cluster: String, kept: String| {
+        if has_trim {
+            cells.insert(after_headroom, kept);
         }
-        lines.push(cells);
+        if has_clusters {
+            cells.insert(0, cluster);
+        }
+        cells
+    };
+    let headers = headers.iter().map(|header| (*header).to_owned()).collect();
+    let mut lines = vec![line(headers, "CLUSTER".to_owned(), "KEPT".to_owned())];
+    for (row, cells) in rows {
+        let cluster = text::name(row.cluster.as_deref().unwrap_or("-"));
+        lines.push(line(
+            cells,
+            cluster,
+            row.kept_bytes.map_or_else(|| "-".to_owned(), about_bytes),
+        ));
     }
     continued(&[], &lines)
+}
+
+/// Whether gaps of a compacted log may be among the offsets of its lag.
+fn is_bound(row: &ReaderRow) -> bool {
+    row.compacted && row.lag.is_some_and(|lag| lag > 0)
 }
 
 fn number(value: Option<i64>) -> String {
@@ -189,7 +213,10 @@ fn headroom(row: &ReaderRow, below_ms: Option<i64>) -> String {
         (false, false) => limits.join(" or "),
     }];
     parts.extend(row.at_risk.then(|| "at risk".to_owned()));
-    parts.extend(row.lost.map(|records| format!("lost {records}")));
+    parts.extend(
+        row.lost
+            .map(|records| format!("lost {}{records}", if row.compacted { "at most " } else { "" })),
+    );
     parts.extend(
         below_ms
             .filter(|_| row.below)

@@ -9,7 +9,9 @@ use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_engine::state::data_directory;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::resource::conditions::{ConditionStatus, READY, STORAGE_HEALTHY};
+use tidemark_operator::resource::conditions::{
+    ConditionStatus, MAX_AGE_OK, READY, STORAGE_HEALTHY, TRIM_ACTIVE,
+};
 use tidemark_operator::resource::manifest::ValidationError;
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::status_files::{CONTROL, StatusFiles, VALIDATION_ERRORS};
@@ -198,7 +200,10 @@ fn unanswered(topic: &mut Topic, why: &str) {
         .as_mut()
         .and_then(|status| status.conditions.as_mut());
     for condition in conditions.into_iter().flatten() {
-        if matches!(condition.kind.as_str(), READY | STORAGE_HEALTHY) {
+        if matches!(
+            condition.kind.as_str(),
+            READY | STORAGE_HEALTHY | TRIM_ACTIVE | MAX_AGE_OK
+        ) {
             condition.status = ConditionStatus::Unknown.text().to_owned();
             condition.reason = Reason::EngineUnreachable.to_string();
             condition.message = format!("{why}; the other fields are the last known ones");

@@ -3,8 +3,11 @@ use std::collections::BTreeMap;
 
 use anyhow::Context;
 use serde_json::json;
+use tidemark_core::units::about_bytes;
 use tidemark_operator::resource::columns;
 use tidemark_operator::resource::columns::Column;
+use tidemark_operator::resource::conditions::{MAX_AGE_OK, TRIM_ACTIVE};
+use tidemark_operator::resource::status::{Condition, TopicStatus};
 use tidemark_operator::resource::topic::Topic;
 
 use super::StatusFormat;
@@ -14,6 +17,9 @@ use crate::output::{BAD, GOOD, PARTLY, painted};
 
 /// The columns that a narrow terminal does without, the least important first.
 const OPTIONAL: [&str; 4] = ["Partitions", "Size", "Slowest reader", "Retention"];
+
+/// The columns that are left out while no Topic has something for them.
+const ONLY_IF_USED: [&str; 2] = ["Trim after", "Max age"];
 
 /// Topics by namespace and name.
 pub type Shown = BTreeMap<(String, String), Topic>;
@@ -77,8 +83,8 @@ impl Screen {
     /// A Topic cannot be written, which no known one is.
     pub fn first(&mut self, topics: &Shown) -> anyhow::Result<String> {
         Ok(match self {
-            Self::Table(table) => table.fitted_rows(topics)? + &reasons(topics),
-            Self::Wide(table) => table.rows(topics)?,
+            Self::Table(table) => table.fitted_rows(topics)? + &reasons(topics) + &trim_and_max_age(topics),
+            Self::Wide(table) => table.used_rows(topics)?,
             Self::Yaml => topics
                 .values()
                 .map(serde_yaml::to_string)
@@ -136,6 +142,19 @@ impl StatusTable {
         self.rows(topics)
     }
 
+    /// [`Self::rows`] without the columns that no Topic uses the first time.
+    fn used_rows(&mut self, topics: &Shown) -> anyhow::Result<String> {
+        if self.first.is_empty() {
+            let topics: Result<Vec<_>, _> = topics.values().map(serde_json::to_value).collect();
+            let topics = topics.context("read a Topic")?;
+            self.columns.retain(|column| {
+                !ONLY_IF_USED.contains(&column.name.as_str())
+                    || topics.iter().any(|topic| !column.cell(topic).is_empty())
+            });
+        }
+        self.rows(topics)
+    }
+
     /// Headers the first time, and rows in columns as wide as then.
     fn rows(&mut self, topics: &Shown) -> anyhow::Result<String> {
         let rows = topics
@@ -177,6 +196,65 @@ fn reasons(topics: &Shown) -> String {
         text.push_str(&paragraph(&format!("{name}: "), &ready.message));
     }
     text
+}
+
+/// Floor, ceiling and kept bytes of each trimmed Topic, and what is amiss with a `maxAge`.
+fn trim_and_max_age(topics: &Shown) -> String {
+    let mut text = String::new();
+    for ((_, name), topic) in topics {
+        let Some(status) = &topic.status else { continue };
+        let failed = [TRIM_ACTIVE, MAX_AGE_OK]
+            .into_iter()
+            .filter_map(|kind| status.condition(kind));
+        let failed = failed
+            .filter(|condition| condition.status != "True")
+            .map(|condition| {
+                let Condition {
+                    kind,
+                    status,
+                    reason,
+                    message,
+                    ..
+                } = condition;
+                format!("{kind} is {status} ({reason}): {message}")
+            });
+        for sentence in trimmed(status).into_iter().chain(failed) {
+            text.push_str(&paragraph(&format!("{name}: "), &sentence));
+        }
+    }
+    if text.is_empty() {
+        text
+    } else {
+        format!("\n{text}")
+    }
+}
+
+/// `trim after 3d, retention 30d or 250Gi; 1.7 TiB kept for group billing`.
+fn trimmed(status: &TopicStatus) -> Option<String> {
+    let trim = status.trim.as_ref()?;
+    let limits = [&status.retention, &status.retention_size].into_iter().flatten();
+    let limits: Vec<&str> = limits
+        .map(String::as_str)
+        .filter(|limit| *limit != "unlimited")
+        .collect();
+    let ceiling = if limits.is_empty() {
+        "unlimited".to_owned()
+    } else {
+        limits.join(" or ")
+    };
+    let about = if trim.estimated { "about " } else { "" };
+    let kept = trim.kept_for.iter().map(|reader| {
+        format!(
+            "{about}{} kept for {} {}",
+            about_bytes(reader.bytes),
+            reader.kind.noun(),
+            reader.name
+        )
+    });
+    let more = (trim.kept_for_omitted > 0).then(|| format!("less for {} more", trim.kept_for_omitted));
+    let limits = format!("trim after {}, retention {ceiling}", trim.older_than);
+    let parts: Vec<String> = std::iter::once(limits).chain(kept).chain(more).collect();
+    Some(parts.join("; "))
 }
 
 /// A sentence below the table, as wide as the terminal.

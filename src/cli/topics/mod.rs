@@ -1,9 +1,11 @@
 //! `tidemark topics`: size, retention and readers of each topic, and how far its retention can be lowered.
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, ValueEnum};
 use tidemark_core::survey::{Survey, TopicSurvey};
+use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
 use tidemark_kafka::survey::SurveyDepth;
 
@@ -11,6 +13,7 @@ use self::report::TopicsReport;
 use crate::ExitStatus;
 use crate::complete::topic_names;
 use crate::flags::backend::BackendFlags;
+use crate::flags::engine_flags::duration;
 use crate::flags::given::PlanWords;
 use crate::flags::readers::IgnoredGroups;
 use crate::flags::shared::runtime;
@@ -24,11 +27,13 @@ const EXAMPLES: &str = "\
 Examples:
   tidemark topics --kafka localhost:9092                 every topic, the closest to a loss first
   tidemark topics --kafka localhost:9092 --sort saving   where a lower retention frees most
+  tidemark topics --sort trim --trim-older-than 2d       where spec.trim frees most
   tidemark topics orders payments --ignore-group 'console-consumer-*'
   tidemark topics -o json | jq '.findings[]'
 
 SIZE is that of all replicas. HEADROOM is how long the closest reader may stop before it loses a record. LOWEST SAFE is the lowest
 retention.ms that the guard accepts now, rounded up; it leaves no time for an outage of a reader. SAVING is what that value would free.
+TRIM SAVES is what spec.trim would free now, with an olderThan of about a tenth of retention.ms; unread records keep all of retention.ms.
 ~ marks an estimate. Readers that commit no offsets are invisible on a Kafka cluster.
 
 It changes nothing. Exit code: 0 done, 1 error, or readers may be missing; nothing is recommended then.";
@@ -42,6 +47,8 @@ enum TopicsSort {
     Size,
     /// The largest saving first
     Saving,
+    /// The largest saving by trim first
+    Trim,
     /// By name
     Name,
 }
@@ -67,6 +74,9 @@ pub struct TopicsCommand {
     /// The order of the rows
     #[arg(long, value_enum, default_value = "headroom", value_name = "ORDER")]
     sort: TopicsSort,
+    /// Show what spec.trim would free with this olderThan, on the topics whose retention.ms is longer
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    trim_older_than: Option<Duration>,
     /// Output format
     #[arg(short, long, value_enum, default_value = "table", value_name = "FORMAT")]
     output: TopicsFormat,
@@ -88,7 +98,12 @@ impl TopicsCommand {
         backend.announce();
         let survey = runtime()?.block_on(async {
             let policy = self.last_read.over(self.ignored.policy());
-            let source = SurveySource::new(backend, SurveyDepth::Full, policy)?;
+            let source = SurveySource::new(
+                backend,
+                SurveyDepth::Full,
+                policy,
+                self.trim_older_than.map(millis),
+            )?;
             let survey = source.survey(&self.topics).await?;
             if survey.topics.is_empty() {
                 note(&source.without_topics());
@@ -121,6 +136,9 @@ impl TopicsSort {
             Self::Headroom => topics.sort_by_cached_key(|topic| topic.urgency()),
             Self::Size => topics.sort_by_cached_key(|topic| Reverse(topic.size_bytes())),
             Self::Saving => topics.sort_by_key(|topic| Reverse(topic.saving_bytes)),
+            Self::Trim => {
+                topics.sort_by_key(|topic| Reverse(topic.trim_advice.and_then(|advice| advice.saving_bytes)))
+            }
             Self::Name => {}
         }
         topics

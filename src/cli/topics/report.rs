@@ -34,6 +34,11 @@ struct TopicEntry<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     no_safe_value: Option<String>,
     estimated_saving_bytes: Option<i64>,
+    /// `spec.trim.olderThan`, where the source knows of one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trim_older_than_ms: Option<i64>,
+    /// `null` where it has trim, or trim would delete nothing for want of a reader or a valid `olderThan`.
+    proposed_trim: Option<TrimEntry>,
     #[serde(skip_serializing_if = "Option::is_none")]
     unknown: Option<String>,
 }
@@ -46,6 +51,15 @@ struct SlowestEntry<'a> {
     live: Option<bool>,
     lag: Option<i64>,
     behind_ms: Option<i64>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct TrimEntry {
+    older_than_ms: i64,
+    estimated_saving_bytes: Option<i64>,
+    /// The YAML to add to its Topic.
+    manifest: String,
 }
 
 impl<'a> TopicsReport<'a> {
@@ -93,6 +107,12 @@ impl<'a> TopicEntry<'a> {
             lowest_safe_retention_ms: topic.lowest_safe_ms.as_ref().ok().copied(),
             no_safe_value: topic.lowest_safe_ms.as_ref().err().map(ToString::to_string),
             estimated_saving_bytes: topic.saving_bytes,
+            trim_older_than_ms: topic.trim_older_than_ms,
+            proposed_trim: topic.trim_advice.map(|advice| TrimEntry {
+                older_than_ms: advice.older_than_ms,
+                estimated_saving_bytes: advice.saving_bytes,
+                manifest: advice.manifest_lines().join("\n") + "\n",
+            }),
             unknown: topic.first_unknown(),
         }
     }

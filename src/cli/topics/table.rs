@@ -1,4 +1,6 @@
 //! Topics as a table, with findings below it.
+use std::cmp::Reverse;
+
 use tidemark_core::survey::{NoSafeValue, ReaderSurvey, TopicFinding, TopicSurvey};
 use tidemark_core::telemetry::text;
 use tidemark_core::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms};
@@ -6,7 +8,7 @@ use tidemark_core::units::{about_bytes, about_duration_ms, show_bytes, show_dura
 use crate::output::table::table;
 use crate::output::{BAD, PARTLY, list, painted};
 
-const HEADERS: [&str; 7] = [
+const HEADERS: [&str; 8] = [
     "TOPIC",
     "SIZE",
     "RETENTION",
@@ -14,6 +16,7 @@ const HEADERS: [&str; 7] = [
     "HEADROOM",
     "LOWEST SAFE",
     "SAVING",
+    "TRIM SAVES",
 ];
 /// The longest name of a reader in a cell, characters.
 const MAX_NAME: usize = 40;
@@ -21,11 +24,11 @@ const ALL_IN_JSON: &str = "-o json lists all";
 
 /// The table of `topics` in their order, why figures are unknown, and the first findings.
 pub fn text(topics: &[&TopicSurvey], findings: &[TopicFinding]) -> String {
-    let rows: Vec<[String; 7]> = topics.iter().map(|topic| row(topic)).collect();
+    let rows: Vec<[String; 8]> = topics.iter().map(|topic| row(topic)).collect();
     let mut page = table(HEADERS, &rows);
     if rows
         .iter()
-        .any(|[.., headroom, _, saving]| headroom.contains('~') || saving.contains('~'))
+        .any(|[.., headroom, _, saving, trim]| [headroom, saving, trim].iter().any(|cell| cell.contains('~')))
     {
         page.push_str("\n~ is an estimate.\n");
     }
@@ -43,9 +46,45 @@ pub fn text(topics: &[&TopicSurvey], findings: &[TopicFinding]) -> String {
     });
     page + &list("Unknown", unknown.collect(), ALL_IN_JSON)
         + &list("Findings", findings.collect(), ALL_IN_JSON)
+        + &list("Trim", trims(topics), ALL_IN_JSON)
 }
 
-fn row(topic: &TopicSurvey) -> [String; 7] {
+/// What to add to the Topics on which trim would free something, the most first.
+fn trims(topics: &[&TopicSurvey]) -> Vec<String> {
+    let saving = topics.iter().filter_map(|topic| {
+        let advice = topic.trim_advice?;
+        Some((advice.saving_bytes.filter(|bytes| *bytes > 0)?, advice, topic))
+    });
+    let mut saving: Vec<_> = saving.collect();
+    saving.sort_by_key(|(bytes, ..)| Reverse(*bytes));
+    let entries = saving.into_iter().map(|(bytes, advice, topic)| {
+        let lines = advice.manifest_lines().map(|line| format!("\n  {line}")).concat();
+        format!(
+            "{}: frees about {} that every known reader has read, and keeps what is unread; add to its Topic:{lines}",
+            text::name(&topic.name),
+            about_bytes(bytes)
+        )
+    });
+    entries.collect()
+}
+
+fn trim(topic: &TopicSurvey) -> String {
+    let Some(advice) = topic.trim_advice else {
+        let declared = topic.trim_older_than_ms.map(show_duration_ms);
+        return declared.map_or_else(none, |floor| format!("on, after {floor}"));
+    };
+    match advice.saving_bytes {
+        None => unknown(),
+        Some(0) => none(),
+        Some(bytes) => format!(
+            "~{} after {}",
+            about_bytes(bytes),
+            show_duration_ms(advice.older_than_ms)
+        ),
+    }
+}
+
+fn row(topic: &TopicSurvey) -> [String; 8] {
     let (lowest, saving) = match (&topic.lowest_safe_ms, topic.saving_bytes) {
         (Ok(lowest_ms), None) => (show_duration_ms(*lowest_ms), unknown()),
         (Ok(lowest_ms), Some(0)) => (show_duration_ms(*lowest_ms), none()),
@@ -61,6 +100,7 @@ fn row(topic: &TopicSurvey) -> [String; 7] {
         headroom(topic),
         lowest,
         saving,
+        trim(topic),
     ]
 }
 

@@ -6,6 +6,7 @@ use std::fmt;
 use super::CurrentTopic;
 use crate::access::AccessRule;
 use crate::contract::{DeletionPolicy, DesiredTopic, ReadersPolicy, SettingChange, TrimPolicy};
+use crate::max_age::show_max_age;
 use crate::telemetry::text;
 use crate::units;
 
@@ -21,7 +22,7 @@ pub struct DeclaredPolicies<'a> {
 
 /// Whether the key of a change is the path of such a part, and no setting of the topic.
 pub fn is_policy_field(key: &str) -> bool {
-    key.starts_with("readers.") || matches!(key, "deletionPolicy" | "access")
+    key.starts_with("readers.") || matches!(key, "deletionPolicy" | "access" | "trim.olderThan" | "maxAge")
 }
 
 /// The changes by their path below `spec`. `current` is `None` for a new topic.
@@ -47,11 +48,21 @@ pub(super) fn of(current: Option<&CurrentTopic<'_>>, desired: &DesiredTopic) -> 
     changes.0
 }
 
-/// The changes of `deletionPolicy` and `readers`.
+/// The changes of `deletionPolicy`, `readers`, `trim` and `maxAge`.
 pub fn policy_changes(from: DeclaredPolicies<'_>, to: &DesiredTopic) -> Vec<SettingChange> {
     let mut changes = SpecChanges::default();
     changes.choice("deletionPolicy", &from.deletion_policy, &to.deletion_policy);
     changes.readers(from.readers, &to.readers);
+    let [before, after] = [from.trim, to.trim].map(|trim| {
+        trim.map_or_else(
+            || "off".to_owned(),
+            |trim| units::show_duration_ms(trim.older_than_ms),
+        )
+    });
+    changes.value("trim.olderThan", &before, &after);
+    let [before, after] =
+        [from.max_age_ms, to.max_age_ms].map(|ms| ms.map_or_else(|| "none".to_owned(), show_max_age));
+    changes.value("maxAge", &before, &after);
     changes.0
 }
 

@@ -4,8 +4,12 @@
 //! Every planner and every apply, on the engine and on a Kafka cluster, collects [`SpecFacts`] and asks here, so
 //! that a plan cannot approve what an apply rejects.
 mod changes;
+mod trim;
+mod warnings;
 
 pub use changes::{DeclaredPolicies, is_policy_field, policy_changes};
+pub use trim::{MAX_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE, trim_conflict};
+pub use warnings::{DeclaredCeiling, broken_max_age, has_gaps, trim_summary};
 
 use crate::contract::{DesiredTopic, NotApplied, Outcome, Owner, SettingChange, Verdict};
 use crate::reason::Reason;
@@ -76,6 +80,9 @@ pub enum SpecRejection {
         "spec.replicas is {replicas}, but the number of brokers that are up is {brokers}; set it to at most {brokers}"
     )]
     TooFewBrokers { replicas: i16, brokers: usize },
+    /// `field` is that of the desired state; the message names that of a manifest.
+    #[error("{message}")]
+    OutOfBounds { field: &'static str, message: String },
 }
 
 impl SpecRejection {
@@ -86,7 +93,7 @@ impl SpecRejection {
             Self::Renamed { .. } => Reason::Immutable,
             Self::Owned { .. } | Self::Retained { .. } => Reason::Conflict,
             Self::Collides { .. } => Reason::NameCollision,
-            Self::NoSuchPartition { .. } => Reason::Invalid,
+            Self::NoSuchPartition { .. } | Self::OutOfBounds { .. } => Reason::Invalid,
         }
     }
 
@@ -105,6 +112,7 @@ impl From<SpecRejection> for NotApplied {
 /// What becomes of a desired state, apart from its settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Review {
+    pub topic: String,
     /// The number of partitions after the apply. For a new topic that declares none it is 1, which a Kafka
     /// cluster replaces with its default.
     pub partitions: i32,
@@ -113,6 +121,8 @@ pub struct Review {
     /// Parts that stay as they are while the rest is applied.
     pub not_applied: Vec<NotApplied>,
     pub warnings: Vec<String>,
+    /// Present with `trim`.
+    pub ceiling: Option<DeclaredCeiling>,
 }
 
 impl SpecFacts<'_> {
@@ -140,6 +150,7 @@ impl SpecFacts<'_> {
         let now = self.current.map(|current| current.partitions);
         let partitions = desired.partitions.max(now).unwrap_or(1);
         check_partition_config(desired, partitions)?;
+        trim::check(desired)?;
         let not_applied = self.current.into_iter().flat_map(|current| {
             let decrease = partition_decrease(desired.partitions, current.partitions);
             decrease
@@ -147,8 +158,15 @@ impl SpecFacts<'_> {
                 .chain(replica_change(desired.replicas, current.replicas))
         });
         let warnings = single_copy(desired).filter(|_| self.storage == StorageKind::Engine);
+        let ceiling = desired.trim.map(|trim| {
+            let is_known = desired.partitions.or(now).is_some() || self.storage == StorageKind::Engine;
+            let before = self.current.and_then(|current| current.policies?.trim);
+            DeclaredCeiling::new(desired, is_known.then_some(partitions), before == Some(trim))
+        });
         Ok(Review {
+            topic: name(),
             partitions,
+            ceiling,
             changes: changes::of(self.current.as_ref(), desired),
             not_applied: not_applied.collect(),
             warnings: warnings.into_iter().collect(),
@@ -228,6 +246,11 @@ impl Review {
         for warning in self.warnings {
             warn(&mut verdict, warning);
         }
+        if let Some(ceiling) = &self.ceiling {
+            ceiling.describe(&mut verdict);
+        }
+        warnings::describe_max_age(&self.topic, &mut verdict);
+        warnings::bound_losses(&mut verdict);
         verdict.with_changes(self.changes)
     }
 }

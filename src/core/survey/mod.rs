@@ -6,6 +6,7 @@ mod findings;
 mod losses;
 mod readers;
 mod safe_value;
+mod trim_advice;
 
 use std::cmp::Reverse;
 
@@ -14,6 +15,7 @@ pub use losses::{LossTracker, ReaderLoss};
 pub use readers::{PositionSurvey, ReaderSurvey, UnknownCause, Urgency};
 pub use safe_value::NoSafeValue;
 use serde::{Deserialize, Serialize};
+pub use trim_advice::TrimAdvice;
 
 use crate::telemetry::text;
 
@@ -113,6 +115,12 @@ pub struct TopicSurvey {
     pub lowest_safe_ms: Result<i64, NoSafeValue>,
     /// An estimate of the bytes that this value frees on all replicas.
     pub saving_bytes: Option<i64>,
+    /// `spec.trim.olderThan`, ms, where the source knows the Topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trim_older_than_ms: Option<i64>,
+    /// A trim that it could have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trim_advice: Option<TrimAdvice>,
 }
 
 impl TopicSurvey {
@@ -128,6 +136,8 @@ impl TopicSurvey {
             readers: Vec::new(),
             lowest_safe_ms: Err(NoSafeValue::Unknown("it was not computed".to_owned())),
             saving_bytes: None,
+            trim_older_than_ms: None,
+            trim_advice: None,
         }
     }
 

@@ -77,6 +77,9 @@ pub struct PositionSurvey {
     pub headroom_bytes: Option<i64>,
     /// Offsets between its position and the log start.
     pub lost: i64,
+    /// With `spec.trim`: bytes of one replica that are older than `olderThan` and kept for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_bytes: Option<i64>,
     /// Why figures are absent.
     pub unknown: Vec<UnknownCause>,
 }
@@ -243,7 +246,7 @@ impl ReaderSurvey {
             already_lost: one.lost,
             unknown: one.unknown.first().map(ToString::to_string),
             updated_ms: -1,
-            kept_bytes: None,
+            kept_bytes: one.kept_bytes,
         };
         ObservedReader {
             kind: self.kind,

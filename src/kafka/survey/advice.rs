@@ -1,10 +1,10 @@
-//! The lowest safe `retention.ms` of each topic, and what it would free.
+//! The lowest safe `retention.ms` of each topic, and what it or trim would free.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::StreamExt as _;
 use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReadersPolicy};
-use tidemark_core::survey::{NoSafeValue, PartitionSurvey, Survey, TopicSurvey};
+use tidemark_core::survey::{NoSafeValue, PartitionSurvey, Survey, TopicSurvey, TrimAdvice};
 
 use super::limits::{EffectiveRetention, TopicLimits};
 use crate::client::{Answers, ClusterClient, ListedOffset, OffsetAt, TopicPartition};
@@ -117,33 +117,79 @@ pub async fn add_savings(client: &impl ClusterClient, survey: &mut Survey, limit
             topic.saving_bytes = Some(0);
             continue;
         };
-        if settings.tiered {
-            // The old records are in remote storage, whose size no broker reports.
+        topic.saving_bytes = saving(topic, settings, cut_off_ms, &first_kept, |_| Some(i64::MAX));
+    }
+}
+
+/// Adds what trim would free on each topic that can have it: one request a broker, after [`add_savings`].
+pub async fn add_trim_savings(
+    client: &impl ClusterClient,
+    survey: &mut Survey,
+    limits: &TopicLimits,
+    chosen_ms: Option<i64>,
+) {
+    if !survey.incomplete.is_empty() {
+        return;
+    }
+    let now_ms = survey.at_ms;
+    let floor_ms = |topic: &TopicSurvey| {
+        let deletes = limits.get(&topic.name).is_ok_and(|settings| settings.deletes);
+        topic.proposed_floor_ms(chosen_ms).filter(|_| deletes)
+    };
+    let cut_off_ms = |floor_ms: i64| now_ms.saturating_sub(floor_ms).max(0);
+    let at = |topic: &TopicSurvey| floor_ms(topic).map(cut_off_ms).map(OffsetAt::Time);
+    let first_kept = listed(client, survey, at).await;
+    for topic in &mut survey.topics {
+        let (Some(older_than_ms), Ok(settings)) = (floor_ms(topic), limits.get(&topic.name)) else {
             continue;
-        }
-        let name: Arc<str> = Arc::from(topic.name.as_str());
-        let mut filled = topic.partitions.iter().filter(|partition| !partition.is_empty());
-        topic.saving_bytes = filled.try_fold(0_i64, |sum, partition| {
-            let key = TopicPartition {
-                topic: Arc::clone(&name),
-                partition: partition.partition,
-            };
-            let first_kept = match first_kept.get(&key)?.as_ref().ok()? {
-                Some(listed) => listed.offset,
-                // Kafka finds none as well where a client has deleted the young records of a segment.
-                None if partition
-                    .newest_ms
-                    .is_some_and(|newest_ms| newest_ms >= cut_off_ms) =>
-                {
-                    return Some(sum);
-                }
-                None => i64::MAX,
-            };
-            let saving =
-                partition.estimated_saving(first_kept, settings.segment_bytes, settings.segment_ms)?;
-            Some(sum.saturating_add(saving))
+        };
+        let read_to = |partition: &PartitionSurvey| topic.read_to(partition);
+        let saving_bytes = saving(topic, settings, cut_off_ms(older_than_ms), &first_kept, read_to);
+        topic.trim_advice = Some(TrimAdvice {
+            older_than_ms,
+            saving_bytes,
         });
     }
+}
+
+/// An estimate of the bytes on all replicas that are older than `cut_off_ms` and below `bound` of their partition.
+/// `first_kept` has the offsets of that time.
+fn saving(
+    topic: &TopicSurvey,
+    settings: &EffectiveRetention,
+    cut_off_ms: i64,
+    first_kept: &Answers<TopicPartition, Option<ListedOffset>>,
+    bound: impl Fn(&PartitionSurvey) -> Option<i64>,
+) -> Option<i64> {
+    if settings.tiered {
+        // The old records are in remote storage, whose size no broker reports.
+        return None;
+    }
+    let name: Arc<str> = Arc::from(topic.name.as_str());
+    let mut filled = topic.partitions.iter().filter(|partition| !partition.is_empty());
+    filled.try_fold(0_i64, |sum, partition| {
+        let key = TopicPartition {
+            topic: Arc::clone(&name),
+            partition: partition.partition,
+        };
+        let first_kept = match first_kept.get(&key)?.as_ref().ok()? {
+            Some(listed) => listed.offset,
+            // Kafka finds none as well where a client has deleted the young records of a segment.
+            None if partition
+                .newest_ms
+                .is_some_and(|newest_ms| newest_ms >= cut_off_ms) =>
+            {
+                return Some(sum);
+            }
+            None => i64::MAX,
+        };
+        let Some(bound) = bound(partition) else {
+            return Some(sum);
+        };
+        let saving =
+            partition.estimated_saving(first_kept.min(bound), settings.segment_bytes, settings.segment_ms)?;
+        Some(sum.saturating_add(saving))
+    })
 }
 
 /// One offset of each partition that holds records.

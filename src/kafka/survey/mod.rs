@@ -64,6 +64,7 @@ impl SurveyProgress {
 pub struct Surveyor {
     depth: SurveyDepth,
     max_fetches: usize,
+    trim_floor_ms: Option<i64>,
     progress: SurveyProgress,
     topic_ids: BTreeMap<Arc<str>, Uuid>,
     limits: TopicLimits,
@@ -82,6 +83,7 @@ impl Surveyor {
         Self {
             depth,
             max_fetches,
+            trim_floor_ms: None,
             progress: SurveyProgress::default(),
             topic_ids: BTreeMap::new(),
             limits: TopicLimits::default(),
@@ -91,6 +93,13 @@ impl Surveyor {
             lowered: Vec::new(),
             assumptions: None,
         }
+    }
+
+    /// Estimates what trim would free with this `olderThan`, instead of one that suits each topic.
+    #[must_use]
+    pub fn with_trim_floor(mut self, older_than_ms: Option<i64>) -> Self {
+        self.trim_floor_ms = older_than_ms;
+        self
     }
 
     /// Follows its surveys.
@@ -200,6 +209,7 @@ impl Surveyor {
         if self.depth == SurveyDepth::Full {
             self.progress.set("reading the ages of logs");
             advice::add_savings(client, &mut survey, &self.limits).await;
+            advice::add_trim_savings(client, &mut survey, &self.limits, self.trim_floor_ms).await;
         }
         Ok(survey)
     }

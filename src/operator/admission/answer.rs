@@ -81,7 +81,7 @@ impl Answer {
         if self.check == Check::Safe && !notes.is_empty() {
             self.check = Check::Notable;
         }
-        self.warnings.extend(notes.iter().map(|note| fit(note, LONGEST)));
+        self.warnings.extend(notes.iter().flat_map(|note| clauses(note)));
         self
     }
 
@@ -150,6 +150,15 @@ fn first(lead: &str, message: &str, reason: Reason) -> Vec<String> {
         lines.push(fit(message, LONGEST));
     }
     lines
+}
+
+/// A note in one warning, or in two where it is too long: its advice comes last, and must not be cut off.
+fn clauses(note: &str) -> Vec<String> {
+    let is_long = text::escaped(note).chars().count() > LONGEST;
+    match note.split_once("; ").filter(|_| is_long) {
+        Some((finding, rest)) => vec![fit(finding, LONGEST), fit(rest, LONGEST)],
+        None => vec![fit(note, LONGEST)],
+    }
 }
 
 /// One reader on one partition, with what it has not read.

@@ -182,7 +182,7 @@ async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>) -> Answer {
         Ok(Ok(verdict))
             if waits && verdict.verdict == Outcome::Applied && verdict.readers_at_risk.is_empty() =>
         {
-            Answer::paused()
+            Answer::paused().with_notes(&verdict.warnings)
         }
         Ok(verdict) => Answer::from(verdict),
         Err(_) => Answer::unchecked(&format!(

@@ -2,22 +2,24 @@
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tidemark_core::contract::{
     ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, ReaderList, ReadersPolicy,
-    SegmentList, TopicList,
+    SegmentList, TopicList, TrimPolicy,
 };
 use tidemark_core::retention::Role;
+use tidemark_core::spec_rules::trim_conflict;
 use tidemark_core::survey::{
     NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits, Survey,
-    TopicSurvey, UnknownCause,
+    TopicSurvey, TrimAdvice, UnknownCause,
 };
 
 use super::engine::{ControlClient, segment};
 use super::storage::StorageError;
+use crate::preview;
 
 /// Topics that are requested at a time.
 const MAX_CONCURRENT_TOPICS: usize = 8;
 
 /// Surveys these topics, or all. The groups that `extra` ignores are left out beside those that each topic's
-/// resource ignores.
+/// resource ignores. `floor_ms` is the `olderThan` whose saving is wanted, instead of a proposed one.
 ///
 /// # Errors
 /// When the engine does not respond, or has no such topic.
@@ -26,8 +28,9 @@ pub async fn survey(
     topics: &[String],
     extra: &ReadersPolicy,
     now_ms: i64,
+    floor_ms: Option<i64>,
 ) -> Result<Survey, StorageError> {
-    read(client, topics, extra, Some(now_ms)).await
+    read(client, topics, extra, Some(now_ms), floor_ms).await
 }
 
 /// The same with limits and readers only: no segments are listed, and no value is recommended.
@@ -39,7 +42,7 @@ pub async fn survey_readers(
     topics: &[String],
     extra: &ReadersPolicy,
 ) -> Result<Survey, StorageError> {
-    read(client, topics, extra, None).await
+    read(client, topics, extra, None, None).await
 }
 
 async fn read(
@@ -47,6 +50,7 @@ async fn read(
     names: &[String],
     extra: &ReadersPolicy,
     advise_at_ms: Option<i64>,
+    floor_ms: Option<i64>,
 ) -> Result<Survey, StorageError> {
     let surveys = stream::iter(observed(client, names).await?).map(|observed: ObservedTopic| async move {
         let list: ReaderList = client
@@ -57,7 +61,7 @@ async fn read(
             Some(_) if !list.incomplete.is_empty() => {
                 topic.lowest_safe_ms = Err(NoSafeValue::IncompleteReaders)
             }
-            Some(now_ms) => advise(client, &observed, &mut topic, now_ms).await?,
+            Some(now_ms) => advise(client, &observed, &mut topic, now_ms, floor_ms).await?,
             None => {}
         }
         Ok::<_, StorageError>((topic, list.incomplete))
@@ -104,6 +108,7 @@ fn surveyed(observed: &ObservedTopic, readers: Vec<ObservedReader>, extra: &Read
         partitions: observed.partitions.iter().map(partition).collect(),
         limits: limits.map(|(age_ms, bytes)| RetentionLimits::of(policy, age_ms, bytes)),
         compacted: policy.contains("compact"),
+        trim_older_than_ms: observed.trim.as_ref().map(|trim| trim.older_than_ms),
         ..TopicSurvey::new(&observed.name)
     };
     let policy = ReadersPolicy {
@@ -160,6 +165,7 @@ fn reader(observed: ObservedReader, topic: &TopicSurvey, extra: &ReadersPolicy) 
             headroom_ms: one.headroom_ms,
             headroom_bytes: one.headroom_bytes,
             lost: one.already_lost,
+            kept_bytes: one.kept_bytes,
             unknown: unknown.into_iter().collect(),
         }
     });
@@ -199,12 +205,13 @@ fn reader(observed: ObservedReader, topic: &TopicSurvey, extra: &ReadersPolicy) 
     }
 }
 
-/// Adds the ages of the logs, the lowest safe value and its saving, by the segments of each partition.
+/// Adds the ages of the logs, the lowest safe value, and what it and trim would free, by the segments of each partition.
 async fn advise(
     client: &ControlClient,
     observed: &ObservedTopic,
     topic: &mut TopicSurvey,
     now_ms: i64,
+    floor_ms: Option<i64>,
 ) -> Result<(), StorageError> {
     let (mut headroom_ms, mut logs) = (None, Vec::new());
     for partition in topic
@@ -229,10 +236,7 @@ async fn advise(
             .map(|first| first.first_timestamp)
             .filter(|ms| *ms >= 0);
         headroom_ms = Some(list.headroom_ms);
-        let mut overrides = observed.in_force.partition_config.iter();
-        if !overrides.any(|own| own.partition == number && own.config.contains_key("retention.ms")) {
-            logs.push(list.segments);
-        }
+        logs.push((number, list.segments));
     }
     let deletes = observed
         .in_force
@@ -244,22 +248,47 @@ async fn advise(
     } else {
         Err(NoSafeValue::OnlyCompacted)
     };
+    let overrides = &observed.in_force.partition_config;
+    let has_own_limit = |number: i32| {
+        let mut overrides = overrides.iter();
+        overrides.any(|own| own.partition == number && own.config.contains_key("retention.ms"))
+    };
     let freed = |lowest_ms: i64| {
-        logs.iter()
-            .map(|log| expired_bytes(log, now_ms.saturating_sub(lowest_ms)))
+        let logs = logs.iter().filter(|(number, _)| !has_own_limit(*number));
+        logs.map(|(_, log)| expired_bytes(log, now_ms.saturating_sub(lowest_ms), i64::MAX))
             .sum()
     };
     topic.saving_bytes = topic
         .lowest_safe_ms
         .is_ok()
         .then(|| topic.lowering_ms().map_or(0, freed));
+    let declared = preview::in_force(observed);
+    let is_valid = |older_than_ms: &i64| {
+        let trim = TrimPolicy {
+            older_than_ms: *older_than_ms,
+        };
+        trim_conflict(trim, &declared.config, &declared.partition_config).is_none()
+    };
+    let floor_ms = topic
+        .proposed_floor_ms(floor_ms)
+        .filter(|ms| deletes && is_valid(ms));
+    topic.trim_advice = floor_ms.map(|older_than_ms| {
+        let freed = logs.iter().filter_map(|(number, log)| {
+            let read_to = topic.read_to(topic.partition(*number)?)?;
+            Some(expired_bytes(log, now_ms.saturating_sub(older_than_ms), read_to))
+        });
+        TrimAdvice {
+            older_than_ms,
+            saving_bytes: Some(freed.sum()),
+        }
+    });
     Ok(())
 }
 
-/// Bytes of the segments at the front whose records are all older than `cut_off_ms`.
-fn expired_bytes(segments: &[ObservedSegment], cut_off_ms: i64) -> i64 {
-    let expired = segments
-        .iter()
-        .take_while(|segment| (0..cut_off_ms).contains(&segment.largest_timestamp));
+/// Bytes of the segments at the front whose records are all older than `cut_off_ms` and below `read_to`.
+fn expired_bytes(segments: &[ObservedSegment], cut_off_ms: i64, read_to: i64) -> i64 {
+    let expired = segments.iter().take_while(|segment| {
+        (0..cut_off_ms).contains(&segment.largest_timestamp) && segment.next_offset <= read_to
+    });
     expired.map(|segment| segment.size_bytes).sum()
 }

@@ -1,9 +1,11 @@
 //! A topic of a storage in the form of the Topic that owns it, for those who reach the storage and no
 //! resources.
 use tidemark_core::contract::{ObservedTopic, ValueSource};
+use tidemark_core::max_age::show_max_age;
+use tidemark_core::units::show_duration_ms;
 
 use crate::plan::{Observation, ReconcilePlan};
-use crate::resource::topic::{ConfigValue, Topic, TopicSpec};
+use crate::resource::topic::{ConfigValue, Topic, TopicSpec, Trim};
 use crate::status;
 use crate::status::Facts;
 
@@ -16,6 +18,13 @@ pub fn topic(found: ObservedTopic) -> Topic {
         topic_name: Some(found.name.clone()),
         partitions: Some(found.partition_count()),
         config: Some(config.collect()),
+        trim: found.trim.as_ref().map(|trim| Trim {
+            older_than: ConfigValue::Text(show_duration_ms(trim.older_than_ms)),
+        }),
+        max_age: found
+            .max_age
+            .as_ref()
+            .map(|age| ConfigValue::Text(show_max_age(age.max_age_ms))),
         access: Some(found.access.clone()).filter(|rules| !rules.is_empty()),
         deletion_policy: Some(found.deletion_policy),
         ..TopicSpec::default()

@@ -88,6 +88,8 @@ mod tests {
             ("Topic", true, "Orders.v1"),
             ("Rolls after", true, "1h"),
             ("Access", true, ""),
+            ("Trim after", true, ""),
+            ("Max age", true, ""),
             ("Message", true, "billing would lose 7 records"),
         ];
         let wanted = wanted.map(|(name, wide, cell)| (name.to_owned(), wide, cell.to_owned()));

@@ -19,6 +19,10 @@ pub const RETENTION_APPLIED: &str = "RetentionApplied";
 pub const STORAGE_HEALTHY: &str = "StorageHealthy";
 /// The worst case fits on the volume.
 pub const CAPACITY_OK: &str = "CapacityOk";
+/// Only with `spec.trim`: whether records that every reader has read are deleted.
+pub const TRIM_ACTIVE: &str = "TrimActive";
+/// Only with `spec.maxAge`: whether settings and records keep it.
+pub const MAX_AGE_OK: &str = "MaxAgeOk";
 /// The pause annotation is set.
 pub const PAUSED: &str = "Paused";
 /// Informational: other machines can reach the topic without authentication.
@@ -32,6 +36,8 @@ const ORDER: &[&str] = &[
     RETENTION_APPLIED,
     STORAGE_HEALTHY,
     CAPACITY_OK,
+    TRIM_ACTIVE,
+    MAX_AGE_OK,
     PAUSED,
     EXPOSED,
 ];

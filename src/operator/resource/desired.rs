@@ -6,15 +6,17 @@
 use std::fmt;
 
 use tidemark_core::contract::{
-    DeclaredReader, DesiredTopic, IgnoredReader, Owner, PartitionConfig, ReadersPolicy, WhenNone,
+    DeclaredReader, DesiredTopic, IgnoredReader, Owner, PartitionConfig, ReadersPolicy, TrimPolicy, WhenNone,
 };
 use tidemark_core::keys::Unit;
 use tidemark_core::settings::Overrides;
-use tidemark_core::{keys, names, settings};
+use tidemark_core::spec_rules::{self, MAX_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE};
+use tidemark_core::trim::InvalidTrim;
+use tidemark_core::{keys, names, settings, units};
 
 use super::schema;
 use super::target::Target;
-use super::topic::{ConfigValue, Readers, Topic};
+use super::topic::{ConfigValue, Readers, Topic, TopicSpec};
 
 /// One step of the way to a field.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -170,6 +172,7 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
     );
     let partition_config = partition_overrides(topic, &spec.key("partitionConfig"), &mut errors);
     let mut readers = readers(topic.spec.readers.as_ref(), &spec.key("readers"), &mut errors);
+    let (trim, max_age_ms) = trim_and_max_age(&topic.spec, &config, &partition_config, &mut errors);
     let access = topic.spec.access.clone().unwrap_or_default();
     for (index, rule) in access.iter().enumerate() {
         if let Err(invalid) = rule.check() {
@@ -196,6 +199,8 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
         config,
         partition_config,
         readers,
+        trim,
+        max_age_ms,
         access,
         deletion_policy: topic.deletion_policy(),
         ..DesiredTopic::default()
@@ -271,33 +276,73 @@ fn partition_overrides(topic: &Topic, path: &Path, errors: &mut Violations) -> V
     all
 }
 
+/// `spec.trim` and `spec.maxAge`, checked against the settings beside them.
+pub(super) fn trim_and_max_age(
+    spec: &TopicSpec,
+    config: &Overrides,
+    partitions: &[PartitionConfig],
+    errors: &mut Violations,
+) -> (Option<TrimPolicy>, Option<i64>) {
+    let (of_trim, of_max_age) = (Path::of(&["spec", "trim"]), Path::of(&["spec", "maxAge"]));
+    let max_age = spec.max_age.as_ref();
+    let max_age_ms = max_age.and_then(|value| duration_ms(value, MAX_AGE_MS, of_max_age, errors));
+    let trim = spec.trim.as_ref().and_then(|trim| {
+        let path = of_trim.key("olderThan");
+        let older_than_ms = duration_ms(&trim.older_than, OLDER_THAN_MS, path.clone(), errors)?;
+        let policy = TrimPolicy { older_than_ms };
+        if let Some((partition, invalid)) = spec_rules::trim_conflict(policy, config, partitions) {
+            let of = partition.map_or_else(String::new, |partition| format!(" of partition {partition}"));
+            errors.add(|| match invalid {
+                InvalidTrim::NotBelowRetention { retention_ms, .. } => Violation {
+                    path,
+                    value: trim.older_than.to_string(),
+                    message: format!(
+                        "must be below retention.ms{of}, which is {}; lower it, or raise retention.ms",
+                        units::show_duration_ms(retention_ms)
+                    ),
+                },
+                InvalidTrim::CleanupPolicy if partition.is_some() => Violation::of(
+                    of_trim,
+                    format!("in the settings{of} too, it {TRIM_NEEDS_DELETE}"),
+                ),
+                InvalidTrim::CleanupPolicy => Violation::of(of_trim, TRIM_NEEDS_DELETE),
+                InvalidTrim::Negative(_) => Violation::of(path, "must be at least 0"),
+            });
+        }
+        Some(policy)
+    });
+    (trim, max_age_ms)
+}
+
+fn duration_ms(value: &ConfigValue, range: (i64, i64), path: Path, errors: &mut Violations) -> Option<i64> {
+    let read = value.scalar();
+    let read = read.and_then(|text| match schema::parse_number(&text, Unit::Ms, range) {
+        Ok(0) if range == schema::BEHIND_AT_MOST => Err(schema::NEVER_BEHIND.to_owned()),
+        read => read,
+    });
+    read.map_err(|message| {
+        errors.add(|| Violation {
+            path,
+            value: value.to_string(),
+            message,
+        });
+    })
+    .ok()
+}
+
 pub(super) fn readers(readers: Option<&Readers>, path: &Path, errors: &mut Violations) -> ReadersPolicy {
     let Some(readers) = readers else {
         return ReadersPolicy::default();
     };
-    let mut duration_ms = |value: &ConfigValue, range, path: Path| {
-        let read = value.scalar();
-        let read = read.and_then(|text| match schema::parse_number(&text, Unit::Ms, range) {
-            Ok(0) if range == schema::BEHIND_AT_MOST => Err(schema::NEVER_BEHIND.to_owned()),
-            read => read,
-        });
-        read.map_err(|message| {
-            errors.add(|| Violation {
-                path,
-                value: value.to_string(),
-                message,
-            });
-        })
-        .ok()
-    };
     let headroom = readers.headroom.as_ref();
-    let headroom_ms = headroom.and_then(|value| duration_ms(value, (0, i64::MAX), path.key("headroom")));
+    let headroom_ms =
+        headroom.and_then(|value| duration_ms(value, (0, i64::MAX), path.key("headroom"), errors));
     let declared = readers.declared.iter().flatten().enumerate();
     let declared = declared.filter_map(|(index, reader)| {
         let path = path.key("declared").index(index).key("behindAtMost");
         Some(DeclaredReader {
             name: reader.name.clone(),
-            behind_at_most_ms: duration_ms(&reader.behind_at_most, schema::BEHIND_AT_MOST, path)?,
+            behind_at_most_ms: duration_ms(&reader.behind_at_most, schema::BEHIND_AT_MOST, path, errors)?,
         })
     });
     let declared = declared.collect();

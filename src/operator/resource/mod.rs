@@ -21,5 +21,6 @@ pub mod strimzi;
 pub mod strimzi_spec;
 pub mod target;
 pub mod topic;
+mod trim_rules;
 pub mod value;
 pub mod waiver;

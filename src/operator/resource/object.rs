@@ -158,7 +158,8 @@ pub fn line(node: &Node, path: &Path) -> usize {
     line
 }
 
-/// The line of each setting: in `spec.config`, else of the first partition that has it.
+/// The line of each setting: in `spec.config`, else of the first partition that has it. Also those of
+/// `trim.olderThan` and `maxAge`.
 pub fn setting_lines(node: &Node) -> BTreeMap<String, usize> {
     let partitions = node
         .at(&["spec", "partitionConfig"])
@@ -171,6 +172,10 @@ pub fn setting_lines(node: &Node) -> BTreeMap<String, usize> {
     let mut lines = BTreeMap::new();
     for setting in configs.flat_map(Node::fields) {
         lines.entry(setting.name.clone()).or_insert(setting.line);
+    }
+    for (field, key) in [("trim", "trim.olderThan"), ("maxAge", "maxAge")] {
+        let declared = node.at(&["spec"]).and_then(|spec| spec.field(field));
+        lines.extend(declared.map(|declared| (key.to_owned(), declared.line)));
     }
     lines
 }

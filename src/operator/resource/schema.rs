@@ -13,6 +13,7 @@ use serde_json::{Map, Value, json};
 use tidemark_core::keys::{ConfigType, TOPIC_KEYS, TopicKey, Unit};
 pub use tidemark_core::keys::{allowed, parse_number, spec_range};
 use tidemark_core::names;
+use tidemark_core::spec_rules::{MAX_AGE_MS, OLDER_THAN_MS};
 use tidemark_core::units::{DURATION_UNITS, SIZE_UNITS};
 
 use super::{engine_rules, key_rules};
@@ -115,6 +116,16 @@ pub fn headroom(_: &mut SchemaGenerator) -> Schema {
     let mut schema = whole_number(Unit::Ms, (0, i64::MAX));
     schema.remove("description");
     Schema::from(schema)
+}
+
+/// `spec.trim.olderThan`.
+pub fn older_than(_: &mut SchemaGenerator) -> Schema {
+    Schema::from(whole_number(Unit::Ms, OLDER_THAN_MS))
+}
+
+/// `spec.maxAge`.
+pub fn max_age(_: &mut SchemaGenerator) -> Schema {
+    Schema::from(whole_number(Unit::Ms, MAX_AGE_MS))
 }
 
 /// `spec.poll` of a KafkaCluster.

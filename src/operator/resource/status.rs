@@ -74,12 +74,18 @@ pub struct TopicStatus {
     /// The most bytes that the topic can take, and the size of the volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity: Option<StatusCapacity>,
+    /// With spec.trim: the floor, and for whom older records are kept. The ceiling is retention and retentionSize.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trim: Option<StatusTrim>,
+    /// With spec.maxAge: the promise, and how long the settings in force let a record stay.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_age: Option<StatusMaxAge>,
     /// When settings last came into force.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::date_time")]
     pub last_applied_time: Option<String>,
-    /// Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling,
-    /// Stalled, Paused and Exposed.
+    /// Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk; TrimActive with spec.trim and MaxAgeOk
+    /// with spec.maxAge, which do not affect Ready; and, only while True, Reconciling, Stalled, Paused and Exposed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Option<Vec<Condition>>,
@@ -206,6 +212,52 @@ pub struct StatusCapacity {
     pub worst_case_bytes: Option<i64>,
     /// Size of the file system, as it says itself.
     pub volume_bytes: i64,
+}
+
+/// With spec.trim: the floor, and for whom older records are kept. The ceiling is retention and retentionSize.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusTrim {
+    /// spec.trim.olderThan in force, for people: 3d.
+    pub older_than: String,
+    /// Bytes of one replica that are older and kept. Updated together with the rest of the status; for live figures
+    /// see the metrics.
+    #[serde(default)]
+    pub kept_bytes: i64,
+    /// Whether bytes are estimates, as on a Kafka cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub estimated: bool,
+    /// The readers that they are kept for, the slowest first. Readers overlap, so their bytes do not add up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 10))]
+    pub kept_for: Vec<StatusKeptBytes>,
+    /// For how many more readers records are kept.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub kept_for_omitted: i32,
+}
+
+/// A reader for which records older than spec.trim.olderThan are kept.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusKeptBytes {
+    /// Group, Required, Fetcher, Share or Declared.
+    #[schemars(with = "String")]
+    pub kind: ReaderKind,
+    /// Name of the group, or of the client that reads without one.
+    pub name: String,
+    /// Bytes of one replica that are kept for it.
+    pub bytes: i64,
+}
+
+/// With spec.maxAge: the promise, and how long the settings in force let a record stay.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusMaxAge {
+    /// spec.maxAge, for people: 24h.
+    pub declared: String,
+    /// The longest that a record can stay, for people: 8d 1h 6m. Absent where no bound is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worst_case: Option<String>,
 }
 
 /// One condition.

@@ -16,6 +16,7 @@ use super::key_rules;
 use super::schema;
 use super::status::Condition;
 pub use super::status::TopicStatus;
+use super::trim_rules;
 pub use super::value::ConfigValue;
 
 /// API group of the resource.
@@ -56,6 +57,8 @@ pub const FINALIZER: &str = "tidemark.dev/topic-data";
     printcolumn(name = "Topic", type_ = "string", json_path = ".status.topicName", description = "Name that Kafka clients use", priority = 1),
     printcolumn(name = "Rolls after", type_ = "string", json_path = ".status.segment", description = "Age at which a segment is closed and the next begun, in force", priority = 1),
     printcolumn(name = "Access", type_ = "string", json_path = ".status.access", description = "Who may do what", priority = 1),
+    printcolumn(name = "Trim after", type_ = "string", json_path = ".status.trim.olderThan", description = "Age from which records are deleted once every reader has read them", priority = 1),
+    printcolumn(name = "Max age", type_ = "string", json_path = ".status.maxAge.declared", description = "The longest that a record may stay", priority = 1),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].message", priority = 1),
     validation = Rule::new("(has(self.spec.topicName) ? self.spec.topicName : self.metadata.name) == (has(oldSelf.spec.topicName) ? oldSelf.spec.topicName : oldSelf.metadata.name)")
         .message("spec.topicName is immutable (absent, it is metadata.name): a topic is not renamed, create another one"),
@@ -74,7 +77,10 @@ pub const FINALIZER: &str = "tidemark.dev/topic-data";
         .message("spec.access is not possible on a Kafka cluster: its own ACLs say who may do what"),
     validation = Rule::new("!has(self.replicas) || has(self.clusterRef)")
         .message("spec.replicas is for topics of a Kafka cluster (spec.clusterRef): the engine keeps one copy"),
-    validation = key_rules::of_engine()
+    validation = key_rules::of_engine(),
+    validation = trim_rules::below_retention(),
+    validation = trim_rules::not_compacted(),
+    validation = trim_rules::no_partition_compacted()
 )]
 pub struct TopicSpec {
     /// Name that Kafka clients use. Absent, it is metadata.name. Up to 249 ASCII letters, digits, '.', '_'
@@ -114,6 +120,18 @@ pub struct TopicSpec {
     #[schemars(schema_with = "schema::partition_config")]
     pub partition_config: Option<Vec<PartitionOverrides>>,
 
+    /// Deletes records before retention.ms once every counted reader has read them. retention.ms and
+    /// retention.bytes stay the limits for unread records. Without a counted reader nothing is trimmed. It needs
+    /// cleanup.policy delete. The condition TrimActive reports it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trim: Option<Trim>,
+
+    /// The longest that a record may stay after it was written; in milliseconds or with a unit: 24h. It deletes
+    /// nothing: the condition MaxAgeOk reports whether settings and records keep it, and which settings would.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::max_age")]
+    pub max_age: Option<ConfigValue>,
+
     /// The guard: which readers count, and what happens to a change that would delete records they have not
     /// read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -150,6 +168,18 @@ pub struct ClusterRef {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,
+}
+
+/// Deletes records before retention.ms once every counted reader has read them. retention.ms and
+/// retention.bytes stay the limits for unread records. Without a counted reader nothing is trimmed. It needs
+/// cleanup.policy delete. The condition TrimActive reports it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Trim {
+    /// No younger record is trimmed, so a consumer that starts later finds this much; in milliseconds or with a
+    /// unit: 3d. It must be below retention.ms.
+    #[schemars(schema_with = "schema::older_than")]
+    pub older_than: ConfigValue,
 }
 
 /// Settings of one partition.

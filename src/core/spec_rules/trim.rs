@@ -1,0 +1,52 @@
+//! `spec.trim` and `spec.maxAge` against the rest of a spec.
+use super::SpecRejection;
+use crate::contract::{DesiredTopic, PartitionConfig, TrimPolicy};
+use crate::max_age::MIN_MAX_AGE_MS;
+use crate::settings::Overrides;
+use crate::trim::{InvalidTrim, validate};
+
+/// The range of `spec.trim.olderThan`, ms.
+pub const OLDER_THAN_MS: (i64, i64) = (0, i64::MAX);
+/// The range of `spec.maxAge`, ms.
+pub const MAX_AGE_MS: (i64, i64) = (MIN_MAX_AGE_MS, i64::MAX);
+/// The bound that `spec.trim` sets on `cleanup.policy`; it follows the field.
+pub const TRIM_NEEDS_DELETE: &str =
+    "needs cleanup.policy delete without compact; set cleanup.policy to delete, or remove spec.trim";
+
+/// The first bound that `trim` breaks in these settings, with the partition if it is one of its own. What a topic
+/// inherits is checked by its storage.
+pub fn trim_conflict(
+    trim: TrimPolicy,
+    config: &Overrides,
+    partitions: &[PartitionConfig],
+) -> Option<(Option<i32>, InvalidTrim)> {
+    let of_partitions = partitions.iter().map(|own| (Some(own.partition), &own.config));
+    let mut layers = std::iter::once((None, config)).chain(of_partitions);
+    layers.find_map(|(partition, config)| {
+        let retention_ms = config.get("retention.ms").and_then(|ms| ms.trim().parse().ok());
+        let policy = config.get("cleanup.policy");
+        let policy = policy.and_then(|policy| policy.replace(' ', "").parse().ok());
+        Some((partition, validate(trim, retention_ms, policy).err()?))
+    })
+}
+
+pub(super) fn check(desired: &DesiredTopic) -> Result<(), SpecRejection> {
+    if let Some(ms) = desired.max_age_ms.filter(|ms| *ms < MIN_MAX_AGE_MS) {
+        return Err(SpecRejection::OutOfBounds {
+            field: "maxAgeMs",
+            message: format!("spec.maxAge is {ms} ms: it must be at least {MIN_MAX_AGE_MS}"),
+        });
+    }
+    let conflict = desired
+        .trim
+        .and_then(|trim| trim_conflict(trim, &desired.config, &desired.partition_config));
+    let message = match conflict {
+        None => return Ok(()),
+        Some((None, invalid)) => invalid.to_string(),
+        Some((Some(partition), invalid)) => format!("partition {partition}: {invalid}"),
+    };
+    Err(SpecRejection::OutOfBounds {
+        field: "trim",
+        message,
+    })
+}

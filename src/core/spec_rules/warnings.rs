@@ -1,0 +1,190 @@
+//! What a plan says about trim and `maxAge`, in the same words for `tidemark plan` and admission.
+use super::warn;
+use crate::contract::{
+    DesiredTopic, KeptBytes, ObservedMaxAge, ObservedTrim, Outcome, PartitionConfig, Verdict,
+};
+use crate::reason::Reason;
+use crate::settings::Overrides;
+use crate::telemetry::text;
+use crate::units::{about_bytes, show_duration_ms};
+
+/// Readers that a sentence names.
+const MAX_NAMED: usize = 3;
+/// The longest name of a reader in a sentence, characters.
+const MAX_NAME: usize = 32;
+
+/// What a spec with `trim` declares about its ceiling.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeclaredCeiling {
+    config: Overrides,
+    partition_config: Vec<PartitionConfig>,
+    /// `None` where a Kafka cluster chooses the number.
+    partitions: Option<i32>,
+    /// Whether `trim` is known to be declared like this already.
+    is_trimmed_already: bool,
+}
+
+impl DeclaredCeiling {
+    pub(super) fn new(desired: &DesiredTopic, partitions: Option<i32>, is_trimmed_already: bool) -> Self {
+        Self {
+            config: desired.config.clone(),
+            partition_config: desired.partition_config.clone(),
+            partitions,
+            is_trimmed_already,
+        }
+    }
+
+    /// Adds ceiling and worst case to the trim of a verdict, and warns where the change starts or alters it.
+    pub(super) fn describe(&self, verdict: &mut Verdict) {
+        let Some(mut trim) = verdict.trim.take() else {
+            return;
+        };
+        let each = |key: &str| -> Option<Vec<i64>> {
+            let partitions = 0..self.partitions.unwrap_or(1);
+            partitions
+                .map(|number| self.value(verdict, key, number))
+                .collect()
+        };
+        let (ages, sizes) = (each("retention.ms"), each("retention.bytes"));
+        let is_unlimited = sizes.iter().flatten().any(|bytes| *bytes < 0);
+        if let Some(ages) = ages {
+            trim.retention_ms = ages.into_iter().filter(|ms| *ms >= 0).min();
+        }
+        trim.worst_case_bytes = sizes
+            .zip(each("segment.bytes"))
+            .filter(|_| !is_unlimited && self.partitions.is_some())
+            .map(|(sizes, segments)| sizes.into_iter().chain(segments).fold(0, i64::saturating_add));
+        let changes_ceiling = verdict
+            .changes
+            .iter()
+            .any(|change| change.key.starts_with("retention."));
+        if !self.is_trimmed_already {
+            trim_summary(&trim)
+                .into_iter()
+                .for_each(|sentence| warn(verdict, sentence));
+            let floor = show_duration_ms(trim.older_than_ms);
+            warn(
+                verdict,
+                format!("a consumer that starts later may find only the last {floor}"),
+            );
+        }
+        if is_unlimited && (changes_ceiling || !self.is_trimmed_already) {
+            let warning = "retention.bytes is unlimited, so a reader that stops lets the topic grow until \
+                           retention.ms; set retention.bytes to bound the disk";
+            warn(verdict, warning.to_owned());
+        }
+        verdict.trim = Some(trim);
+    }
+
+    /// A number that a partition has after the apply: the one in force, if the change is blocked.
+    fn value(&self, verdict: &Verdict, key: &str, partition: i32) -> Option<i64> {
+        let is_blocked = matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped);
+        let in_force = &verdict.in_force;
+        let mut changes = verdict.changes.iter();
+        let change = changes.find(|change| change.key == key && change.partition.is_none());
+        let value = if is_blocked {
+            let own = in_force
+                .partition_config
+                .iter()
+                .find(|own| own.partition == partition);
+            let own = own.and_then(|own| Some(&own.config.get(key)?.value));
+            own.or(change.map(|change| &change.from))
+        } else {
+            let own = self
+                .partition_config
+                .iter()
+                .find(|own| own.partition == partition);
+            let declared = own.and_then(|own| own.config.get(key)).or(self.config.get(key));
+            declared.or(change.map(|change| &change.to))
+        };
+        let value = value.or(in_force.config.get(key).map(|inherited| &inherited.value));
+        value.or(self.config.get(key))?.parse().ok()
+    }
+}
+
+/// What the next trim of a plan deletes, and for whom and how long the rest is kept.
+pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
+    let about = if trim.exact { "" } else { "about " };
+    let sum = |figures: &mut dyn Iterator<Item = i64>| figures.fold(0, i64::saturating_add);
+    let records = sum(&mut trim
+        .partitions
+        .iter()
+        .map(|one| one.start_after.saturating_sub(one.log_start)));
+    let bytes = sum(&mut trim.partitions.iter().map(|one| one.bytes));
+    let floor = show_duration_ms(trim.older_than_ms);
+    let size = match bytes {
+        0 => String::new(),
+        bytes => format!(" ({about}{})", about_bytes(bytes)),
+    };
+    let mut first = match records {
+        ..=0 => format!("trim after {floor} deletes nothing now"),
+        1 => format!("trim after {floor} deletes 1 record{size} that every counted reader has read"),
+        _ => format!("trim after {floor} deletes {records} records{size} that every counted reader has read"),
+    };
+    if let Some(slowest) = trim.slowest() {
+        let kept = about_bytes(slowest.bytes);
+        first.push_str(&format!(", and keeps {about}{kept} for {}", named(slowest)));
+    }
+    let readers = (!trim.readers.is_empty()).then(|| {
+        let names: Vec<String> = trim.readers.iter().take(MAX_NAMED).map(named).collect();
+        match trim.readers.len() - names.len() {
+            0 => format!("counted readers: {}", names.join(", ")),
+            more => format!("counted readers: {} and {more} more", names.join(", ")),
+        }
+    });
+    let age = trim
+        .retention_ms
+        .map(|ms| format!("unread records stay for up to {}", show_duration_ms(ms)));
+    let worst_case = trim.worst_case_bytes.map(|bytes| {
+        let copies = if trim.exact { "" } else { " for each replica" };
+        format!("worst-case size {}{copies}", about_bytes(bytes))
+    });
+    let second: Vec<String> = [readers, age, worst_case].into_iter().flatten().collect();
+    let obstacle = (!trim.is_active()).then(|| format!("{} ({})", trim.message, trim.reason));
+    let sentences = [first, second.join("; ")].into_iter().chain(obstacle);
+    sentences.filter(|sentence| !sentence.is_empty()).collect()
+}
+
+fn named(reader: &KeptBytes) -> String {
+    let name = text::name(&text::truncated(&reader.name, MAX_NAME));
+    format!("{} {name}", reader.kind.noun())
+}
+
+/// The finding of a plan whose settings let a record outlive its `maxAge`.
+pub fn broken_max_age(verdict: &Verdict) -> Option<&ObservedMaxAge> {
+    verdict.max_age.as_deref().filter(|found| {
+        matches!(found.reason, Reason::WorstCaseExceedsMaxAge | Reason::Overdue)
+            && found.worst_case_ms.is_none_or(|ms| ms > found.max_age_ms)
+    })
+}
+
+/// Warns of a `maxAge` that is not kept, and says so where it was not checked.
+pub(super) fn describe_max_age(topic: &str, verdict: &mut Verdict) {
+    let Some(found) = verdict.max_age.as_deref().filter(|found| !found.is_ok()) else {
+        return;
+    };
+    let message = found.message.strip_prefix(&format!("{topic}: "));
+    let message = message.unwrap_or(&found.message).to_owned();
+    if matches!(found.reason, Reason::WorstCaseExceedsMaxAge | Reason::Overdue) {
+        warn(verdict, message);
+    } else {
+        verdict.add_not_checked(format!("maxAge ({message})"));
+    }
+}
+
+/// Whether the topic of a plan is compacted before the change, so that a range of offsets has gaps and is an
+/// upper bound of its records.
+pub fn has_gaps(verdict: &Verdict) -> bool {
+    let policy = verdict.in_force.config.get("cleanup.policy");
+    policy.is_some_and(|policy| policy.value.contains("compact"))
+}
+
+/// Of the offsets that a reader loses on a compacted log, only one is known to be a record.
+pub(super) fn bound_losses(verdict: &mut Verdict) {
+    if !has_gaps(verdict) {
+        return;
+    }
+    for reader in verdict.readers_at_risk.iter_mut().filter(|reader| reader.certain) {
+        reader.records_at_least = Some(reader.records_at_least.unwrap_or(reader.records_at_risk).min(1));
+    }
+}

@@ -1,0 +1,96 @@
+//! What the status of a Topic says about `spec.trim` and `spec.maxAge`. Neither affects `Ready`.
+use tidemark_core::contract::{ObservedMaxAge, ObservedTopic, ObservedTrim};
+use tidemark_core::max_age::{exact_duration, show_max_age};
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text;
+use tidemark_core::units::show_duration_ms;
+
+use crate::resource::conditions::{ConditionStatus, Finding, MAX_AGE_OK, TRIM_ACTIVE};
+use crate::resource::status::{MOST_LISTED, StatusKeptBytes, StatusMaxAge, StatusTrim};
+use crate::resource::topic::Topic;
+
+pub(crate) fn trim(found: &ObservedTrim) -> StatusTrim {
+    let behind = || found.readers.iter().filter(|reader| reader.bytes > 0);
+    let kept_for = behind().take(MOST_LISTED).map(|reader| StatusKeptBytes {
+        kind: reader.kind,
+        name: text::name(&reader.name),
+        bytes: reader.bytes,
+    });
+    StatusTrim {
+        older_than: show_duration_ms(found.older_than_ms),
+        kept_bytes: found.kept_bytes,
+        estimated: !found.exact,
+        kept_for: kept_for.collect(),
+        kept_for_omitted: i32::try_from(behind().skip(MOST_LISTED).count()).unwrap_or(i32::MAX),
+    }
+}
+
+pub(crate) fn max_age(found: &ObservedMaxAge) -> StatusMaxAge {
+    StatusMaxAge {
+        declared: show_max_age(found.max_age_ms),
+        worst_case: found.worst_case_ms.map(exact_duration),
+    }
+}
+
+/// `TrimActive` and `MaxAgeOk`. They follow storage, which goes on with what was applied last while an edit is
+/// not; `not_ready` is the reason of a `Ready` that is not true.
+pub(crate) fn findings(
+    topic: &Topic,
+    found: Option<&ObservedTopic>,
+    not_ready: Option<Reason>,
+) -> Vec<Finding> {
+    let cause = not_ready.unwrap_or(Reason::Progressing);
+    let is_silent = found.is_none() && (cause.is_unreachable() || cause == Reason::Recovering);
+    let not_applied = |kind, state| {
+        let (state, message) = if is_silent {
+            (
+                ConditionStatus::Unknown,
+                "storage does not answer; see the condition Ready",
+            )
+        } else {
+            (state, "it is declared and not applied; see the condition Ready")
+        };
+        Finding::new(kind, state, cause, message)
+    };
+    let status = topic.status.as_ref();
+    // Storage that does not answer may still have what the spec has dropped.
+    let was_trimmed = is_silent && status.is_some_and(|status| status.trim.is_some());
+    let trim = match found.and_then(|found| found.trim.as_ref()) {
+        Some(trim) => {
+            let state = match trim.reason {
+                _ if trim.is_active() => ConditionStatus::True,
+                Reason::Progressing | Reason::ClusterUnreachable => ConditionStatus::Unknown,
+                _ => ConditionStatus::False,
+            };
+            Some(Finding::new(
+                TRIM_ACTIVE,
+                state,
+                trim.reason,
+                topic.without_name(&trim.message),
+            ))
+        }
+        None => (topic.spec.trim.is_some() || was_trimmed)
+            .then(|| not_applied(TRIM_ACTIVE, ConditionStatus::False)),
+    };
+    let max_age = match found.and_then(|found| found.max_age.as_ref()) {
+        Some(age) => {
+            let state = match age.reason {
+                Reason::WithinMaxAge => ConditionStatus::True,
+                Reason::Overdue | Reason::WorstCaseExceedsMaxAge => ConditionStatus::False,
+                _ => ConditionStatus::Unknown,
+            };
+            Some(Finding::new(
+                MAX_AGE_OK,
+                state,
+                age.reason,
+                topic.without_name(&age.message),
+            ))
+        }
+        None => topic
+            .spec
+            .max_age
+            .is_some()
+            .then(|| not_applied(MAX_AGE_OK, ConditionStatus::Unknown)),
+    };
+    trim.into_iter().chain(max_age).collect()
+}
