@@ -57,7 +57,7 @@ pub(crate) fn owned_instead<'a>(
 /// The request is invalid; every other rejection is a verdict.
 pub(crate) fn rejected(rejection: SpecRejection) -> Result<Verdict, Refusal> {
     match rejection {
-        SpecRejection::NoSuchPartition { .. } => Err(rejection.into()),
+        SpecRejection::NoSuchPartition { .. } | SpecRejection::OutOfBounds { .. } => Err(rejection.into()),
         _ => Ok(rejection.verdict()),
     }
 }
@@ -72,6 +72,10 @@ impl From<SpecRejection> for Refusal {
             SpecRejection::NoSuchPartition { partition, count } => Self::InvalidConfig {
                 field: format!("partitionConfig[{partition}]"),
                 message: format!("the topic has {count} partitions"),
+            },
+            SpecRejection::OutOfBounds { field, message } => Self::InvalidConfig {
+                field: field.to_owned(),
+                message,
             },
             SpecRejection::Renamed { .. }
             | SpecRejection::EngineOnly { .. }

@@ -195,6 +195,7 @@ impl ReaderLag {
             lost: self
                 .position
                 .map_or(0, |next| self.log_start.saturating_sub(next).max(0)),
+            kept_bytes: None,
             unknown: unknown.into_iter().collect(),
         }
     }
