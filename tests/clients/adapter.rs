@@ -9,9 +9,13 @@
 //! |---|---|---|
 //! | `create` | `topic`, `partitions`, `config` | |
 //! | `partitions` | `topic` | `count` |
-//! | `produce` | `topic`, `partition`, `values`, `codec`, `acks` (`0`, `1`, `all`), `idempotent`, `timestamp` (ms of the first; one more each) | `first`: offset, -1 when unknown |
-//! | `open` | `id`, `topic`, `partition`, `from` (`beginning`, `end`, an offset, `{"timestamp": ms}`), `reset` (`earliest`, `latest`, `none`) | |
-//! | `take` | `id`, `count` | `records`: `[[offset, value]…]`; waits for them |
+//! | `produce` | `topic`, `partition`, `values`, `codec`, `acks` (`0`, `1`, `all`), `idempotent`, `timestamp` (ms of the first; one more each), `keys` (optional; an empty value is then a tombstone) | `first`: offset, -1 when unknown |
+//! | `begin` | `id` (the transactional id), `group` and `topic` of the offsets that it may send | |
+//! | `send` | `id`, `topic`, `partition`, `values` | waits for the acknowledgements |
+//! | `send-offset` | `id`, `group`, `topic`, `offset` (of partition 0) | |
+//! | `end` | `id`, `commit` (false aborts) | |
+//! | `open` | `id`, `topic`, `partition`, `from` (`beginning`, `end`, an offset, `{"timestamp": ms}`), `reset` (`earliest`, `latest`, `none`), `isolation` (optional: `read_committed`) | |
+//! | `take` | `id`, `count` | `records`: `[[offset, value]…]`; waits for them; a tombstone has the empty value |
 //! | `poll` | `id` | `records`: what comes within half a second |
 //! | `close` | `id` | |
 //! | `join` | `id`, `group`, `topic`, `instance` (or null), `protocol` (`classic`, `consumer`) | |

@@ -12,13 +12,19 @@ pub enum Broker {
 impl Broker {
     #[track_caller]
     pub fn start() -> Self {
+        Self::start_with(&[])
+    }
+
+    /// With flags for the engine, which Kafka does without.
+    #[track_caller]
+    pub fn start_with(flags: &[&str]) -> Self {
         match std::env::var("TIDEMARK_CLIENTS_AGAINST").as_deref() {
-            Ok("kafka") => Self::Kafka(Kafka::start(&[])),
+            Ok("kafka") => Self::Kafka(Kafka::start(&[("log.cleaner.backoff.ms", "200")])),
             Ok(other) => panic!("TIDEMARK_CLIENTS_AGAINST={other}: only 'kafka' is known"),
             Err(_) => {
                 let home = TempDir::new("clients");
                 Self::Tidemark {
-                    engine: Tidemark::engine(home.path(), &[]),
+                    engine: Tidemark::engine(home.path(), &[&["--cleaner-backoff", "200ms"], flags].concat()),
                     _home: home,
                 }
             }

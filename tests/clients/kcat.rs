@@ -195,3 +195,24 @@ fn a_group_shares_and_resumes() {
     found.sort_unstable();
     assert_eq!(found, ["0:25:g-0", "1:25:g-0", "2:25:g-0", "3:25:g-0"]);
 }
+
+/// `-K` gives records a key, and `-Z` makes an empty value a tombstone.
+#[test]
+fn a_compacted_topic_keeps_the_last_value_of_each_key() {
+    let broker = Broker::start();
+    let bootstrap = broker.bootstrap();
+    let create = "--create --topic table --config cleanup.policy=compact --config segment.ms=1 \
+                  --config min.cleanable.dirty.ratio=0";
+    tool_on(bootstrap, TOPICS).args(create.split(' ')).run();
+    let writer = kcat(bootstrap, ["-P", "-t", "table", "-K:", "-Z"]);
+    let refused = writer.output_with(b"no key");
+    let message = String::from_utf8_lossy(&refused.stderr);
+    assert!(message.contains("failed to validate record"), "{message}");
+
+    writer.run_with(b"a:1\nb:1\nc:1\na:2\nb:\n");
+    let left = ["2:1", "3:2", "4:"].map(str::to_owned);
+    until("the cleaner", TIMEOUT, || {
+        writer.run_with(b"closes a segment:1");
+        consume(bootstrap, "table", 0, "beginning").starts_with(&left)
+    });
+}

@@ -2,8 +2,8 @@
 //!
 //! `cells/` says once what is tested; `adapter` talks to the program of each client; `matrix` runs all cells
 //! with all clients and holds the list of what a client cannot do. kcat and Kafka's own tools have their
-//! cells in `kcat` and `tools`. With `TIDEMARK_CLIENTS_AGAINST=kafka` the same cells run against Apache
-//! Kafka: that is how one knows that a cell is right.
+//! cells in `kcat` and `tools`. `applications/` runs whole applications. With
+//! `TIDEMARK_CLIENTS_AGAINST=kafka` the same run against Apache Kafka: that is how one knows that a cell is right.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -13,6 +13,7 @@
 )]
 
 mod adapter;
+mod applications;
 mod authentication;
 mod broker;
 mod cells;

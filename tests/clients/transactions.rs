@@ -1,101 +1,61 @@
-//! Transactions are not served, and a client that asks for them gets an error at once: it does not try for
-//! ever.
-use std::process::Output;
-
+//! Transactions of kcat and of Kafka's tools. Those of the libraries are cells of the matrix.
 use crate::broker::Broker;
-use crate::support::kafka::{PRODUCER_PERFORMANCE, TOPICS, tool_on};
-use crate::support::kcat::kcat;
-use crate::support::peers::folder;
-use crate::support::process::Start;
+use crate::support::kafka::{CONSOLE_CONSUMER, PRODUCER_PERFORMANCE, TOPICS, tool_on};
+use crate::support::kcat::{consume, kcat};
+use crate::support::wait::{TIMEOUT, until};
 
-fn with_topic() -> Broker {
+const TRANSACTION_TIMEOUT: &str = "transaction.timeout.ms=600000";
+
+#[test]
+fn kcat_and_the_tools_commit_and_read_committed() {
     let broker = Broker::start();
-    let create = ["--create", "--topic", "t"];
-    tool_on(broker.bootstrap(), TOPICS).args(create).run();
-    broker
-}
-
-fn said(output: &Output) -> String {
-    let (out, err) = (&output.stdout, &output.stderr);
-    format!("{}{}", String::from_utf8_lossy(out), String::from_utf8_lossy(err))
-}
-
-fn nothing_was_written(broker: &Broker) {
-    use crate::support::kafka::GET_OFFSETS;
-    let ends = tool_on(broker.bootstrap(), GET_OFFSETS)
-        .args(["--topic", "t"])
+    let bootstrap = broker.bootstrap();
+    tool_on(bootstrap, TOPICS)
+        .args(["--create", "--topic", "t"])
         .run();
-    assert_eq!(ends, "t:0:0\n");
-}
+    kcat(
+        bootstrap,
+        [
+            "-P",
+            "-t",
+            "t",
+            "-X",
+            "transactional.id=mine",
+            "-X",
+            TRANSACTION_TIMEOUT,
+        ],
+    )
+    .run_with(b"one\ntwo");
+    // It takes the id over.
+    let writing = "--topic t --num-records 3 --record-size 10 --throughput -1 --transactional-id mine";
+    tool_on(bootstrap, PRODUCER_PERFORMANCE)
+        .args(writing.split(' '))
+        .args([
+            "--transaction-duration-ms",
+            "600000",
+            "--command-property",
+            TRANSACTION_TIMEOUT,
+        ])
+        .run();
 
-/// `init_transactions` without a deadline of its own: it ends because the client takes the refusal as final.
-#[test]
-fn librdkafka_gives_up_at_once() {
-    let broker = with_topic();
-    let script = "
-import sys
-from confluent_kafka import KafkaException, Producer
-producer = Producer({'bootstrap.servers': sys.argv[1], 'transactional.id': 'mine'})
-try:
-    producer.init_transactions()
-except KafkaException as error:
-    print(error.args[0].name(), error.args[0].fatal(), error.args[0].retriable(), error.args[0].str())
-    sys.exit(3)
-";
-    let output = Start::new("transactional", folder("python").join("bin/python"))
-        .args(["-c", script, broker.bootstrap()])
-        .output();
-    let said = said(&output);
-    // The client shows no message of a broker's, but the code, and that it is final.
-    assert_eq!(output.status.code(), Some(3), "{said}");
+    // Each marker takes an offset.
+    let offsets = || {
+        let records = consume(bootstrap, "t", 0, "beginning");
+        Vec::from_iter(
+            records
+                .iter()
+                .map(|record| record.split(':').next().unwrap().to_owned()),
+        )
+    };
+    until("both transactions", TIMEOUT, || {
+        offsets() == ["0", "1", "3", "4", "5"]
+    });
+    let reading = "--topic t --from-beginning --isolation-level read_committed --max-messages 5";
+    let read = tool_on(bootstrap, CONSOLE_CONSUMER)
+        .args(reading.split(' '))
+        .run();
     assert!(
-        said.contains("TRANSACTIONAL_ID_AUTHORIZATION_FAILED True False"),
-        "{said}"
+        read.starts_with("one\ntwo\n") && read.lines().count() == 5,
+        "{read}"
     );
-    nothing_was_written(&broker);
-}
-
-#[test]
-fn kcat_gives_up_at_once() {
-    let broker = with_topic();
-    let args = [
-        "-P",
-        "-t",
-        "t",
-        "-p",
-        "0",
-        "-X",
-        "transactional.id=mine",
-        "-X",
-        "transaction.timeout.ms=240000",
-    ];
-    let output = kcat(broker.bootstrap(), args).output_with(b"never");
-    let said = said(&output);
-    assert!(!output.status.success(), "{said}");
-    assert!(said.contains("Transactional Id authorization failed"), "{said}");
-    nothing_was_written(&broker);
-}
-
-#[test]
-fn java_gives_up_at_once() {
-    let broker = with_topic();
-    let args = [
-        "--topic",
-        "t",
-        "--num-records",
-        "1",
-        "--record-size",
-        "10",
-        "--throughput",
-        "-1",
-        "--transactional-id",
-        "mine",
-    ];
-    let output = tool_on(broker.bootstrap(), PRODUCER_PERFORMANCE)
-        .args(args)
-        .output();
-    let said = said(&output);
-    assert!(!output.status.success(), "{said}");
-    assert!(said.contains("not supported"), "{said}");
-    nothing_was_written(&broker);
 }

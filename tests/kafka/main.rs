@@ -25,6 +25,7 @@ mod script;
 mod script_side;
 mod scripts;
 mod to_kafka;
+mod transactions;
 mod versions;
 
 use tidemark_testkit as support;

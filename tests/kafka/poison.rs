@@ -73,7 +73,7 @@ fn cases(codec: Codec, now: i64) -> Vec<(&'static str, Vec<u8>)> {
             batch(codec, 2, i64::MAX, &pack(&records(&[0, 1]))),
         ),
     ];
-    // A batch that is cut off is none, so it does not matter that transactions are not supported.
+    // A batch that is cut off is none, so it does not matter that it belongs to no transaction.
     let mut torn = batch(codec, 2, now, &packed);
     torn[21..23].copy_from_slice(&attributes(codec, false, true, false).to_be_bytes());
     torn.pop();

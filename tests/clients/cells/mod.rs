@@ -1,8 +1,10 @@
 //! What every client must be able to do, each cell once.
+mod compaction;
 mod groups;
 mod produce;
 mod read;
 mod settings;
+mod transactions;
 
 use crate::adapter::{Adapter, Cell};
 use crate::broker::Broker;
@@ -46,6 +48,13 @@ pub const CELLS: &[(&str, Run)] = &[
     ("describe a topic's settings", settings::describe),
     ("alter a topic's settings", settings::alter),
     ("refuse a wrong setting", settings::refuse),
+    ("compaction: a record needs a key", compaction::without_key),
+    ("compaction: gaps and tombstones", compaction::cleaned),
+    (
+        "transaction: commit, abort, offsets",
+        transactions::commit_and_abort,
+    ),
+    ("transaction: a fenced producer", transactions::fenced),
     ("group: members join and leave", |bench| {
         groups::rebalance(bench, "classic")
     }),

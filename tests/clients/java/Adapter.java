@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Properties;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
@@ -20,6 +21,7 @@ import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.RecordsToDelete;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
@@ -34,6 +36,7 @@ public final class Adapter {
     private final String bootstrap;
     private final Map<String, KafkaConsumer<String, String>> readers = new HashMap<>();
     private final Map<String, Member> members = new HashMap<>();
+    private final Map<String, KafkaProducer<String, String>> producers = new HashMap<>();
     private Admin admin;
 
     private Adapter(String bootstrap) {
@@ -94,6 +97,17 @@ public final class Adapter {
             }
             case "produce" -> {
                 return produce(command);
+            }
+            case "begin" -> producers.computeIfAbsent(command.text("id"), this::transactional).beginTransaction();
+            case "send" -> send(command);
+            case "send-offset" -> sendOffset(command);
+            case "end" -> {
+                var producer = producers.get(command.text("id"));
+                if ((Boolean) command.fields().get("commit")) {
+                    producer.commitTransaction();
+                } else {
+                    producer.abortTransaction();
+                }
             }
             case "open" -> open(command);
             case "take" -> {
@@ -170,11 +184,13 @@ public final class Adapter {
                 "linger.ms", 5);
         List<Future<RecordMetadata>> sent = new ArrayList<>();
         Long timestamp = (Long) command.fields().get("timestamp");
+        List<?> keys = (List<?>) command.fields().get("keys");
         try (var producer = new KafkaProducer<>(settings(settings), new StringSerializer(), new StringSerializer())) {
             for (Object value : (List<?>) command.fields().get("values")) {
                 Long time = timestamp == null ? null : timestamp + sent.size();
-                sent.add(producer.send(
-                        new ProducerRecord<>(command.text("topic"), command.number("partition"), time, null, (String) value)));
+                String key = keys == null ? null : (String) keys.get(sent.size());
+                String text = key != null && value.equals("") ? null : (String) value;
+                sent.add(producer.send(new ProducerRecord<>(command.text("topic"), command.number("partition"), time, key, text)));
             }
             producer.flush();
             for (Future<RecordMetadata> each : sent) {
@@ -185,6 +201,31 @@ public final class Adapter {
         return Map.of("first", first.hasOffset() ? first.offset() : -1L);
     }
 
+    private KafkaProducer<String, String> transactional(String id) {
+        var settings = settings(Map.of("transactional.id", id, "transaction.timeout.ms", 600_000, "max.block.ms", PATIENCE.toMillis()));
+        var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
+        producer.initTransactions();
+        return producer;
+    }
+
+    private void send(Command command) throws Exception {
+        var producer = producers.get(command.text("id"));
+        List<Future<RecordMetadata>> sent = new ArrayList<>();
+        for (Object value : (List<?>) command.fields().get("values")) {
+            sent.add(producer.send(new ProducerRecord<>(command.text("topic"), command.number("partition"), null, (String) value)));
+        }
+        for (Future<RecordMetadata> each : sent) {
+            each.get();
+        }
+    }
+
+    private void sendOffset(Command command) {
+        var offsets = Map.of(new TopicPartition(command.text("topic"), 0), new OffsetAndMetadata(command.number("offset")));
+        try (var consumer = consumer(Map.of("group.id", command.text("group")))) {
+            producers.get(command.text("id")).sendOffsetsToTransaction(offsets, consumer.groupMetadata());
+        }
+    }
+
     private KafkaConsumer<String, String> consumer(Map<String, Object> more) {
         Properties settings = settings(more);
         settings.put("enable.auto.commit", false);
@@ -192,7 +233,8 @@ public final class Adapter {
     }
 
     private void open(Command command) {
-        var consumer = consumer(Map.of("auto.offset.reset", command.text("reset")));
+        String isolation = Objects.requireNonNullElse(command.text("isolation"), "read_uncommitted");
+        var consumer = consumer(Map.of("auto.offset.reset", command.text("reset"), "isolation.level", isolation));
         readers.put(command.text("id"), consumer);
         TopicPartition at = command.at();
         consumer.assign(List.of(at));
@@ -214,7 +256,7 @@ public final class Adapter {
         var consumer = readers.get(id);
         while (records.size() < count && System.nanoTime() < deadline) {
             for (ConsumerRecord<String, String> record : consumer.poll(Duration.ofMillis(250))) {
-                records.add(List.of(record.offset(), record.value()));
+                records.add(List.of(record.offset(), Objects.requireNonNullElse(record.value(), "")));
             }
         }
         return records;

@@ -48,6 +48,8 @@ const kafka = new Kafka({
 })
 const readers = new Map()
 const members = new Map()
+const producers = new Map()
+const transactions = new Map()
 let admin
 let groups = 0
 
@@ -104,13 +106,14 @@ const commands = {
     return { count: topics[0].partitions.length }
   },
 
-  async produce({ topic, partition, values, codec, acks, idempotent, timestamp }) {
+  async produce({ topic, partition, values, codec, acks, idempotent, timestamp, keys }) {
     const producer = kafka.producer(idempotent ? { idempotent, maxInFlightRequests: 1 } : { retry: { retries: 2 } })
     await producer.connect()
     try {
       const messages = values.map((value, i) => ({
         value,
         partition,
+        ...(keys ? { key: keys[i], value: value || null } : {}),
         ...(timestamp === undefined ? {} : { timestamp: String(timestamp + i) }),
       }))
       const compression = CompressionTypes[CODECS[codec]]
@@ -123,6 +126,27 @@ const commands = {
     } finally {
       await producer.disconnect()
     }
+  },
+
+  async begin({ id }) {
+    if (!producers.has(id)) {
+      producers.set(id, kafka.producer({ transactionalId: id, transactionTimeout: 600_000, idempotent: true, maxInFlightRequests: 1 }))
+      await producers.get(id).connect()
+    }
+    transactions.set(id, await producers.get(id).transaction())
+  },
+
+  async send({ id, topic, partition, values }) {
+    await transactions.get(id).send({ topic, messages: values.map((value) => ({ value, partition })) })
+  },
+
+  async 'send-offset'({ id, group, topic, offset }) {
+    const topics = [{ topic, partitions: [{ partition: 0, offset: String(offset) }] }]
+    await transactions.get(id).sendOffsets({ consumerGroupId: group, topics })
+  },
+
+  async end({ id, commit }) {
+    await (commit ? transactions.get(id).commit() : transactions.get(id).abort())
   },
 
   async open({ id, topic, partition, from, reset }) {
@@ -142,7 +166,7 @@ const commands = {
     const reader = await startReader(
       topic,
       { fromBeginning: reset !== 'latest' },
-      (_, message) => records.push([Number(message.offset), message.value.toString()]),
+      (_, message) => records.push([Number(message.offset), String(message.value ?? '')]),
       { topic, partition, offset: String(offset) }
     )
     readers.set(id, { ...reader, records })

@@ -17,6 +17,17 @@ class Cannot(Exception):
     """This client has no way to do it; the message says why."""
 
 
+def keyed(keys, values):
+    """Key and value of each record; with a key, an empty value is a tombstone."""
+    if keys is None:
+        return [(None, value.encode()) for value in values]
+    return [(key.encode(), value.encode() or None) for key, value in zip(keys, values)]
+
+
+def text(value):
+    return (value or b"").decode()
+
+
 class Digest:
     """Count and sum that tell whether exactly the right records came."""
 

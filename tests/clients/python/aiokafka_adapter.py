@@ -3,7 +3,7 @@
 import asyncio
 import time
 
-from adapter import Cannot, Digest, Progress
+from adapter import Cannot, Digest, Progress, keyed, text
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic, RecordsToDelete
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
@@ -18,6 +18,7 @@ class Client:
         self.base = {"bootstrap_servers": bootstrap, "request_timeout_ms": PATIENCE * 1000}
         self.readers = {}
         self.members = {}
+        self.producers = {}
         self._admin = None
 
     async def admin(self):
@@ -35,7 +36,7 @@ class Client:
     async def partitions(self, topic):
         return {"count": len((await (await self.admin()).describe_topics([topic]))[0]["partitions"])}
 
-    async def produce(self, topic, partition, values, codec, acks, idempotent, timestamp=None):
+    async def produce(self, topic, partition, values, codec, acks, idempotent, timestamp=None, keys=None):
         producer = AIOKafkaProducer(
             **self.base,
             compression_type=None if codec == "none" else codec,
@@ -48,16 +49,34 @@ class Client:
             sent = [
                 await producer.send(
                     topic,
-                    value.encode(),
+                    value,
+                    key,
                     partition=partition,
                     timestamp_ms=None if timestamp is None else timestamp + i,
                 )
-                for i, value in enumerate(values)
+                for i, (key, value) in enumerate(keyed(keys, values))
             ]
             done = [await asyncio.wait_for(future, PATIENCE) for future in sent]
         finally:
             await producer.stop()
         return {"first": -1 if acks == "0" else done[0].offset}
+
+    async def begin(self, id, group, topic):
+        if id not in self.producers:
+            self.producers[id] = AIOKafkaProducer(**self.base, transactional_id=id, transaction_timeout_ms=600000)
+            await self.producers[id].start()
+        await self.producers[id].begin_transaction()
+
+    async def send(self, id, topic, partition, values):
+        sent = [await self.producers[id].send(topic, value.encode(), partition=partition) for value in values]
+        await asyncio.gather(*sent)
+
+    async def send_offset(self, id, group, topic, offset):
+        await self.producers[id].send_offsets_to_transaction({TopicPartition(topic, 0): offset}, group)
+
+    async def end(self, id, commit):
+        producer = self.producers[id]
+        await (producer.commit_transaction if commit else producer.abort_transaction)()
 
     async def _consumer(self, *topics, **settings):
         consumer = AIOKafkaConsumer(
@@ -66,8 +85,8 @@ class Client:
         await consumer.start()
         return consumer
 
-    async def open(self, id, topic, partition, start, reset):
-        consumer = await self._consumer(auto_offset_reset=reset)
+    async def open(self, id, topic, partition, start, reset, isolation="read_uncommitted"):
+        consumer = await self._consumer(auto_offset_reset=reset, isolation_level=isolation)
         self.readers[id] = consumer
         at = TopicPartition(topic, partition)
         consumer.assign([at])
@@ -84,7 +103,7 @@ class Client:
         records, deadline = [], time.monotonic() + PATIENCE
         while len(records) < count:
             batches = await self.readers[id].getmany(timeout_ms=500, max_records=count - len(records))
-            records += [[r.offset, r.value.decode()] for batch in batches.values() for r in batch]
+            records += [[r.offset, text(r.value)] for batch in batches.values() for r in batch]
             if time.monotonic() > deadline:
                 raise TimeoutError(f"{len(records)} of {count} records")
         return {"records": records}

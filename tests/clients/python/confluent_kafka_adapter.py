@@ -4,7 +4,7 @@ import threading
 import time
 
 import security
-from adapter import Digest, Progress
+from adapter import Digest, Progress, keyed, text
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import (
     AdminClient,
@@ -35,6 +35,7 @@ class Client:
         self.admin = AdminClient(self.base)
         self.readers = {}
         self.members = {}
+        self.producers = {}
 
     def create(self, topic, partitions, config):
         new = NewTopic(topic, num_partitions=partitions, replication_factor=1, config=config)
@@ -43,7 +44,7 @@ class Client:
     def partitions(self, topic):
         return {"count": len(self.admin.list_topics(topic, timeout=PATIENCE).topics[topic].partitions)}
 
-    def produce(self, topic, partition, values, codec, acks, idempotent, timestamp=None):
+    def produce(self, topic, partition, values, codec, acks, idempotent, timestamp=None, keys=None):
         settings = {
             "compression.type": codec,
             "acks": acks,
@@ -60,9 +61,9 @@ class Client:
             else:
                 first.append(message.offset())
 
-        for i, value in enumerate(values):
+        for i, (key, value) in enumerate(keyed(keys, values)):
             time_ms = {} if timestamp is None else {"timestamp": timestamp + i}
-            producer.produce(topic, value, partition=partition, on_delivery=delivered, **time_ms)
+            producer.produce(topic, value, key, partition=partition, on_delivery=delivered, **time_ms)
             producer.poll(0)
         left = producer.flush(PATIENCE)
         if errors:
@@ -71,11 +72,35 @@ class Client:
             raise TimeoutError(f"{len(first)} of {len(values)} delivered")
         return {"first": -1 if acks == "0" else first[0]}
 
+    def begin(self, id, group, topic):
+        if id not in self.producers:
+            settings = {"transactional.id": id, "transaction.timeout.ms": 600000}
+            self.producers[id] = Producer(self.base | settings)
+            self.producers[id].init_transactions(PATIENCE)
+        self.producers[id].begin_transaction()
+
+    def send(self, id, topic, partition, values):
+        for value in values:
+            self.producers[id].produce(topic, value, partition=partition)
+        self.producers[id].flush(PATIENCE)
+
+    def send_offset(self, id, group, topic, offset):
+        consumer = self._consumer(**{"group.id": group})
+        offsets = [TopicPartition(topic, 0, offset)]
+        self.producers[id].send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), PATIENCE)
+        consumer.close()
+
+    def end(self, id, commit):
+        producer = self.producers[id]
+        (producer.commit_transaction if commit else producer.abort_transaction)(PATIENCE)
+
     def _consumer(self, **settings):
         return Consumer(self.base | {"group.id": "unused", "enable.auto.commit": False} | settings)
 
-    def open(self, id, topic, partition, start, reset):
-        consumer = self._consumer(**{"auto.offset.reset": {"none": "error"}.get(reset, reset)})
+    def open(self, id, topic, partition, start, reset, isolation="read_committed"):
+        consumer = self._consumer(
+            **{"auto.offset.reset": {"none": "error"}.get(reset, reset), "isolation.level": isolation}
+        )
         at = TopicPartition(topic, partition)
         if start == "beginning":
             at.offset = OFFSET_BEGINNING
@@ -96,7 +121,7 @@ class Client:
             if message is not None:
                 if message.error():
                     raise KafkaException(message.error())
-                records.append([message.offset(), message.value().decode()])
+                records.append([message.offset(), text(message.value())])
             elif time.monotonic() > deadline:
                 raise TimeoutError(f"{len(records)} of {count} records")
         return {"records": records}

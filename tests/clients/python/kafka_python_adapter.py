@@ -5,7 +5,7 @@ import threading
 import time
 
 import security
-from adapter import Cannot, Digest, Progress
+from adapter import Cannot, Digest, Progress, keyed, text
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource, ConfigResourceType
 from kafka.consumer.subscription_state import ConsumerRebalanceListener
@@ -40,6 +40,7 @@ class Client:
             self.base["api_version"] = tuple(map(int, told.split(".")))
         self.readers = {}
         self.members = {}
+        self.producers = {}
         self._admin = None
 
     @property
@@ -55,7 +56,7 @@ class Client:
     def partitions(self, topic):
         return {"count": len(self.admin.describe_topics([topic])[0]["partitions"])}
 
-    def produce(self, topic, partition, values, codec, acks, idempotent, timestamp=None):
+    def produce(self, topic, partition, values, codec, acks, idempotent, timestamp=None, keys=None):
         producer = KafkaProducer(
             **self.base,
             compression_type=None if codec == "none" else codec,
@@ -68,11 +69,12 @@ class Client:
             sent = [
                 producer.send(
                     topic,
-                    value.encode(),
+                    value,
+                    key,
                     partition=partition,
                     timestamp_ms=None if timestamp is None else timestamp + i,
                 )
-                for i, value in enumerate(values)
+                for i, (key, value) in enumerate(keyed(keys, values))
             ]
             producer.flush(PATIENCE)
             offsets = [future.get(PATIENCE).offset for future in sent]
@@ -80,11 +82,35 @@ class Client:
             producer.close(timeout=5)
         return {"first": -1 if acks == "0" else offsets[0]}
 
+    def begin(self, id, group, topic):
+        if id not in self.producers:
+            self.producers[id] = KafkaProducer(
+                **self.base,
+                transactional_id=id,
+                transaction_timeout_ms=600000,
+                delivery_timeout_ms=2 * PATIENCE * 1000,
+                max_block_ms=PATIENCE * 1000,
+            )
+            self.producers[id].init_transactions()
+        self.producers[id].begin_transaction()
+
+    def send(self, id, topic, partition, values):
+        for future in [self.producers[id].send(topic, value.encode(), partition=partition) for value in values]:
+            future.get(PATIENCE)
+
+    def send_offset(self, id, group, topic, offset):
+        offsets = {TopicPartition(topic, 0): OffsetAndMetadata(offset, "", -1)}
+        self.producers[id].send_offsets_to_transaction(offsets, group)
+
+    def end(self, id, commit):
+        producer = self.producers[id]
+        (producer.commit_transaction if commit else producer.abort_transaction)()
+
     def _consumer(self, **settings):
         return KafkaConsumer(**self.base, enable_auto_commit=False, **settings)
 
-    def open(self, id, topic, partition, start, reset):
-        consumer = self._consumer(auto_offset_reset=reset)
+    def open(self, id, topic, partition, start, reset, isolation="read_uncommitted"):
+        consumer = self._consumer(auto_offset_reset=reset, isolation_level=isolation)
         at = TopicPartition(topic, partition)
         consumer.assign([at])
         if start == "beginning":
@@ -101,7 +127,7 @@ class Client:
         records, deadline = [], time.monotonic() + PATIENCE
         while len(records) < count:
             for batch in self.readers[id].poll(500, max_records=count - len(records)).values():
-                records += [[record.offset, record.value.decode()] for record in batch]
+                records += [[record.offset, text(record.value)] for record in batch]
             if time.monotonic() > deadline:
                 raise TimeoutError(f"{len(records)} of {count} records")
         return {"records": records}

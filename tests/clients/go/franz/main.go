@@ -20,6 +20,7 @@ type adapter struct {
 	admin     *kadm.Client
 	readers   map[string]*reader
 	members   map[string]*member
+	sessions  map[string]*session
 }
 
 // A reader keeps what it was given beyond what was asked for.
@@ -38,6 +39,7 @@ type member struct {
 
 func main() {
 	a := &adapter{bootstrap: os.Args[1], readers: map[string]*reader{}, members: map[string]*member{}}
+	a.sessions = map[string]*session{}
 	protocol.Serve(a.answer)
 }
 
@@ -72,6 +74,14 @@ func (a *adapter) answer(c *protocol.Command) (protocol.Reply, error) {
 		return protocol.Reply{"count": len(topics[c.Topic].Partitions)}, topics[c.Topic].Err
 	case "produce":
 		return a.produce(ctx, c)
+	case "begin":
+		return nil, a.begin(c)
+	case "send":
+		return nil, a.sessions[c.ID].send(ctx, c)
+	case "send-offset":
+		return nil, a.sessions[c.ID].readUpTo(ctx, c.Offset)
+	case "end":
+		return nil, a.sessions[c.ID].end(ctx, c.Commit)
 	case "open":
 		return nil, a.open(ctx, c)
 	case "take":
@@ -155,8 +165,9 @@ func (a *adapter) produce(ctx context.Context, c *protocol.Command) (protocol.Re
 	}
 	defer client.Close()
 	records := make([]*kgo.Record, 0, len(c.Values))
-	for i, value := range c.Values {
-		record := &kgo.Record{Topic: c.Topic, Partition: c.Partition, Value: []byte(value)}
+	for i := range c.Values {
+		key, value := c.KeyAndValue(i)
+		record := &kgo.Record{Topic: c.Topic, Partition: c.Partition, Key: key, Value: value}
 		if c.Timestamp != nil {
 			record.Timestamp = time.UnixMilli(*c.Timestamp + int64(i))
 		}
@@ -197,7 +208,12 @@ func (a *adapter) open(ctx context.Context, c *protocol.Command) error {
 	case "latest":
 		reset = kgo.NewOffset().AtEnd()
 	}
+	isolation := kgo.ReadUncommitted()
+	if c.Isolation == "read_committed" {
+		isolation = kgo.ReadCommitted()
+	}
 	client, err := kgo.NewClient(append(a.base(),
+		kgo.FetchIsolationLevel(isolation),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.Topic: {c.Partition: offset}}),
 		kgo.ConsumeResetOffset(reset),
 	)...)

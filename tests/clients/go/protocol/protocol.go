@@ -30,6 +30,7 @@ type Command struct {
 	Partitions int32             `json:"partitions"`
 	Config     map[string]string `json:"config"`
 	Values     []string          `json:"values"`
+	Keys       []string          `json:"keys"`
 	Codec      string            `json:"codec"`
 	Acks       string            `json:"acks"`
 	Idempotent bool              `json:"idempotent"`
@@ -43,6 +44,23 @@ type Command struct {
 	Key        string            `json:"key"`
 	Value      string            `json:"value"`
 	Before     int64             `json:"before"`
+	Isolation  string            `json:"isolation"`
+	Offset     int64             `json:"offset"`
+	Commit     bool              `json:"commit"`
+}
+
+// TransactionTimeout lets a transaction stay open on a machine that stands still.
+const TransactionTimeout = 10 * time.Minute
+
+// KeyAndValue are those of one record to produce; with a key, an empty value is a tombstone.
+func (c *Command) KeyAndValue(i int) (key, value []byte) {
+	if c.Keys != nil {
+		key = []byte(c.Keys[i])
+	}
+	if key == nil || c.Values[i] != "" {
+		value = []byte(c.Values[i])
+	}
+	return key, value
 }
 
 // From says where a reader starts; exactly one of the fields counts, an offset when neither other is set.

@@ -18,6 +18,8 @@ type adapter struct {
 	admin   sarama.ClusterAdmin
 	readers map[string]*reader
 	members map[string]*member
+	// By transactional id.
+	producers map[string]sarama.SyncProducer
 }
 
 type reader struct {
@@ -27,6 +29,7 @@ type reader struct {
 
 func main() {
 	a := &adapter{readers: map[string]*reader{}, members: map[string]*member{}}
+	a.producers = map[string]sarama.SyncProducer{}
 	var err error
 	if a.client, err = sarama.NewClient([]string{os.Args[1]}, config()); err == nil {
 		a.admin, err = sarama.NewClusterAdminFromClient(a.client)
@@ -68,6 +71,18 @@ func (a *adapter) answer(c *protocol.Command) (protocol.Reply, error) {
 		return protocol.Reply{"count": len(found)}, err
 	case "produce":
 		return a.produce(c)
+	case "begin":
+		return nil, a.begin(c.ID)
+	case "send":
+		return nil, a.producers[c.ID].SendMessages(messagesOf(c))
+	case "send-offset":
+		offsets := map[string][]*sarama.PartitionOffsetMetadata{c.Topic: {{Offset: c.Offset, LeaderEpoch: -1}}}
+		return nil, a.producers[c.ID].AddOffsetsToTxn(offsets, c.Group)
+	case "end":
+		if c.Commit {
+			return nil, a.producers[c.ID].CommitTxn()
+		}
+		return nil, a.producers[c.ID].AbortTxn()
 	case "open":
 		return nil, a.open(c)
 	case "take":
@@ -144,14 +159,7 @@ func (a *adapter) produce(c *protocol.Command) (protocol.Reply, error) {
 		return nil, err
 	}
 	defer producer.Close()
-	messages := make([]*sarama.ProducerMessage, 0, len(c.Values))
-	for i, value := range c.Values {
-		message := &sarama.ProducerMessage{Topic: c.Topic, Partition: c.Partition, Value: sarama.StringEncoder(value)}
-		if c.Timestamp != nil {
-			message.Timestamp = time.UnixMilli(*c.Timestamp + int64(i))
-		}
-		messages = append(messages, message)
-	}
+	messages := messagesOf(c)
 	if err := producer.SendMessages(messages); err != nil {
 		var failed sarama.ProducerErrors
 		if errors.As(err, &failed) && len(failed) > 0 {
@@ -163,6 +171,32 @@ func (a *adapter) produce(c *protocol.Command) (protocol.Reply, error) {
 		return protocol.Reply{"first": -1}, nil
 	}
 	return protocol.Reply{"first": messages[0].Offset}, nil
+}
+
+func messagesOf(c *protocol.Command) (messages []*sarama.ProducerMessage) {
+	for i := range c.Values {
+		key, value := c.KeyAndValue(i)
+		message := &sarama.ProducerMessage{Topic: c.Topic, Partition: c.Partition, Key: sarama.ByteEncoder(key), Value: sarama.ByteEncoder(value)}
+		if c.Timestamp != nil {
+			message.Timestamp = time.UnixMilli(*c.Timestamp + int64(i))
+		}
+		messages = append(messages, message)
+	}
+	return messages
+}
+
+func (a *adapter) begin(id string) error {
+	if a.producers[id] == nil {
+		settings := config()
+		settings.Producer.Idempotent, settings.Producer.RequiredAcks, settings.Net.MaxOpenRequests = true, sarama.WaitForAll, 1
+		settings.Producer.Transaction.ID, settings.Producer.Transaction.Timeout = id, protocol.TransactionTimeout
+		producer, err := sarama.NewSyncProducer([]string{os.Args[1]}, settings)
+		if err != nil {
+			return err
+		}
+		a.producers[id] = producer
+	}
+	return a.producers[id].BeginTxn()
 }
 
 func (a *adapter) open(c *protocol.Command) error {
@@ -182,7 +216,11 @@ func (a *adapter) open(c *protocol.Command) error {
 	if err != nil {
 		return err
 	}
-	consumer, err := sarama.NewConsumerFromClient(a.client)
+	settings := config()
+	if c.Isolation == "read_committed" {
+		settings.Consumer.IsolationLevel = sarama.ReadCommitted
+	}
+	consumer, err := sarama.NewConsumer([]string{os.Args[1]}, settings)
 	if err != nil {
 		return err
 	}
