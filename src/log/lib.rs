@@ -12,9 +12,11 @@
 //! | `LogWriter` | producers' states and leader epochs |
 //! | `LogReader`, `TimestampLookup`, `DataSearch` | nothing: they find records |
 //! | `RetentionPass` | nothing: it deletes what [`retention`](tidemark_core::retention) plans |
+//! | `LogCleaner` | nothing: it replaces closed segments by what [`compaction`] leaves of them |
 //! | `LogLoader` | what opening a directory finds |
 pub mod append;
 mod arrival_rate;
+pub mod compaction;
 pub mod delete;
 pub mod error;
 mod flush_state;

@@ -6,13 +6,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use tidemark_core::newtypes::{Millis, Offset};
 use tidemark_core::retention::{Plan, Promises, Rules};
 use tidemark_core::settings::TopicSettings;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::failpoints::fail_point;
 
+use crate::compaction::Cleanable;
+use crate::compaction::choice::CleaningChoice;
 use crate::error::{LogError, PathContext};
 use crate::flush_state::FlushScope;
 use crate::fs::names::SegmentFile;
@@ -20,6 +22,7 @@ use crate::fs::partition_directory::PartitionDirectory;
 use crate::index::index_file;
 use crate::log_state::LogState;
 use crate::phase::Phase;
+use crate::read::log_reader::LogReader;
 use crate::record::stamped_batch::StampedBatch;
 use crate::recovery::scan;
 use crate::segment::active_segment::{ActiveSegment, FirstTimestamp, SegmentLimits};
@@ -33,8 +36,13 @@ use crate::segment::segment_view::SegmentView;
 pub(crate) struct LocalLog {
     pub directory: PartitionDirectory,
     pub settings: ArcSwap<TopicSettings>,
+    /// Held during a cleaning; only another cleaning waits for it.
+    pub cleaning: Mutex<()>,
     /// Held by whatever renames or replaces files of closed segments.
     pub deleted: Mutex<DeletedFiles>,
+    /// Shared during a search, so that the files of a segment are those that it knows the size of; exclusive
+    /// while a cleaned segment takes the place of others.
+    pub replacing: RwLock<()>,
     /// Held during a flush: those who wait for it find their bytes flushed.
     flushing: Mutex<()>,
     pub state: Mutex<LogState>,
@@ -47,7 +55,9 @@ impl LocalLog {
         Self {
             directory,
             settings: ArcSwap::new(settings),
+            cleaning: Mutex::default(),
             deleted: Mutex::default(),
+            replacing: RwLock::default(),
             flushing: Mutex::default(),
             state: Mutex::new(state),
             rebuilt_indexes: AtomicUsize::new(0),
@@ -57,6 +67,40 @@ impl LocalLog {
     /// Refuses writes once the log is poisoned, closed or deleted.
     pub fn check_writable(&self) -> Result<(), LogError> {
         self.state.lock().phase.check_writable(&self.directory.path)
+    }
+
+    /// Runs a search, during which no segment is replaced. Searches must not be nested.
+    pub fn reading<T>(&self, search: impl FnOnce(LogReader<'_>) -> T) -> T {
+        let _shared = self.replacing.read();
+        search(LogReader(self))
+    }
+
+    /// The lock under which files are created and removed by name, unless the log is closed or deleted: its
+    /// directory may be another log's by then.
+    pub fn lock_files(&self) -> Result<MutexGuard<'_, DeletedFiles>, LogError> {
+        let deleted = self.deleted.lock();
+        self.state.lock().phase.check_readable(&self.directory.path)?;
+        Ok(deleted)
+    }
+
+    /// What a cleaning at wall time `now_ms` would cover; it is due by the dirty ratio alone.
+    pub fn cleanable(
+        &self,
+        settings: &TopicSettings,
+        now_ms: i64,
+        checkpoint: Option<i64>,
+        stop_before: i64,
+    ) -> Cleanable {
+        let state = self.state.lock();
+        let choice = CleaningChoice {
+            profile: &state.segments.profile,
+            bounds: state.bounds(),
+            settings,
+            checkpoint,
+            stop_before,
+            now_ms,
+        };
+        choice.cleanable()
     }
 
     /// What a retention pass at wall time `now_ms` under the settings in force would do without breaking a

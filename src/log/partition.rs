@@ -15,10 +15,11 @@
 //!   opened again, because it is unknown what is on disk.
 //!
 //! # Locks
-//! In this order: deleted files (one retention pass, deletion or close at a time), writer (one append or roll
-//! at a time), flush (one fsync at a time), state. Readers take the last alone and access files outside of
-//! it, so neither a slow write nor a pass delays them. An append releases the writer before it waits for an
-//! fsync, so that others append meanwhile and share the next one.
+//! In this order: cleaning (one at a time), the caller's commit lock, deleted files (one retention pass, swap,
+//! deletion or close at a time), writer (one append or roll at a time), flush (one fsync at a time), state.
+//! Readers take the last and access files outside of it, so neither a slow write nor a pass delays them. They
+//! also share a lock that a swap takes, after that of the deleted files, for one rename at a time. An append
+//! releases the writer before it waits for an fsync, so that others append meanwhile and share the next one.
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
@@ -40,7 +41,6 @@ use crate::open_log::{Durability, LogStarts, OpenLog};
 use crate::phase::Phase;
 use crate::producer::producer_state::ProducerStates;
 use crate::read::data_search::DataSearch;
-use crate::read::log_reader::LogReader;
 use crate::read::request::{ByteLimit, FetchedSlice, Isolation, ReadError};
 use crate::read::timestamp_lookup::{FoundOffset, TimestampLookup};
 use crate::recovery::load_report::LoadReport;
@@ -49,6 +49,7 @@ use crate::recovery::recovery_progress::RecoveryProgress;
 use crate::segment::damage::DamagedRange;
 use crate::waiters::{Registration, Waiters};
 
+mod compaction;
 mod pipelined;
 mod retention;
 pub mod transactions;
@@ -433,7 +434,7 @@ impl PartitionLog {
         limit: ByteLimit,
         isolation: Isolation,
     ) -> Result<FetchedSlice, ReadError> {
-        LogReader(&self.log).read(offset, limit, isolation)
+        self.log.reading(|reader| reader.read(offset, limit, isolation))
     }
 
     /// The first record with a timestamp of at least `timestamp` ms that is not below the log start; `None`
@@ -446,7 +447,8 @@ impl PartitionLog {
         timestamp: i64,
         isolation: Isolation,
     ) -> Result<Option<FoundOffset>, ReadError> {
-        TimestampLookup(LogReader(&self.log)).at_or_after(timestamp, isolation)
+        self.log
+            .reading(|reader| TimestampLookup(reader).at_or_after(timestamp, isolation))
     }
 
     /// The first record with the largest timestamp of all; `None` in an empty log. It may lie below the log
@@ -455,7 +457,8 @@ impl PartitionLog {
     /// # Errors
     /// See [`ReadError`].
     pub fn max_timestamp(&self, isolation: Isolation) -> Result<Option<FoundOffset>, ReadError> {
-        TimestampLookup(LogReader(&self.log)).largest(isolation)
+        self.log
+            .reading(|reader| TimestampLookup(reader).largest(isolation))
     }
 
     /// The newest epoch not above `epoch`, and where it ended, as the leader of `leader_epoch` answers
@@ -520,21 +523,23 @@ impl PartitionLog {
         })
     }
 
-    /// Offset of the last data record within `range`; transaction markers are no data. If that cannot be read
-    /// it is the last offset of the range: what is unknown counts as data.
+    /// Offset of the last data record within `range`; transaction markers and what compaction has removed are
+    /// no data. If that cannot be read it is the last offset of the range: what is unknown counts as data.
     pub fn last_data(&self, range: Range<i64>) -> Option<i64> {
-        DataSearch(LogReader(&self.log)).last(range)
+        self.log.reading(|reader| DataSearch(reader).last(range))
     }
 
     /// Largest timestamp, ms, of the first batch of data at or after `offset`; `None` if there is none, it
     /// has no timestamp, or cannot be read.
     pub fn timestamp_from(&self, offset: i64) -> Option<i64> {
-        DataSearch(LogReader(&self.log)).timestamp_from(offset)
+        self.log
+            .reading(|reader| DataSearch(reader).timestamp_from(offset))
     }
 
-    /// Timestamp of the first batch of the segment with this base offset, ms; -1 if there is none or it
+    /// Timestamp of the first record of the segment with this base offset, ms; -1 if there is none or it
     /// cannot be read.
     pub fn first_timestamp_of(&self, base_offset: i64) -> i64 {
-        DataSearch(LogReader(&self.log)).first_timestamp_of(base_offset)
+        self.log
+            .reading(|reader| DataSearch(reader).first_timestamp_of(base_offset))
     }
 }

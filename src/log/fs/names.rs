@@ -15,7 +15,7 @@ pub const RECOVERY_POINT_CHECKPOINT: &str = "recovery-point-offset-checkpoint";
 /// Log start offsets that no file name implies.
 pub const LOG_START_CHECKPOINT: &str = "log-start-offset-checkpoint";
 pub const HIGH_WATERMARK_CHECKPOINT: &str = "replication-offset-checkpoint";
-/// First dirty offsets of compacted logs; read and kept, never written by us.
+/// First dirty offsets of compacted logs.
 pub const CLEANER_CHECKPOINT: &str = "cleaner-offset-checkpoint";
 /// Identity of a log directory.
 pub const META_PROPERTIES: &str = "meta.properties";

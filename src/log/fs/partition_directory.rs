@@ -3,13 +3,14 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tidemark_core::settings::TopicSettings;
 
 use crate::error::{LogError, PathContext};
 use crate::fs::files;
 use crate::fs::files::{FileHandle, Files, OpenMode};
 use crate::fs::handles::{HandleCache, HandleKey};
-use crate::fs::names::{SegmentFile, segment_path};
+use crate::fs::names::{FileState, SegmentFile, SegmentFileName};
 use crate::open_log::OpenLog;
 use crate::segment::batch_file::WalkError;
 
@@ -26,6 +27,8 @@ pub(crate) struct PartitionDirectory {
     handles: Arc<HandleCache>,
     /// The partition in the keys of the cache.
     owner: u64,
+    /// Files of a cleaned segment that are in use while they still have the suffix `.swap`.
+    swapped: Mutex<Vec<(i64, SegmentFile)>>,
 }
 
 impl PartitionDirectory {
@@ -37,11 +40,32 @@ impl PartitionDirectory {
             files: Arc::clone(&open.files),
             handles: Arc::clone(&open.handles),
             owner: open.handles.new_owner(),
+            swapped: Mutex::default(),
         }
     }
 
+    /// Where a file of one of the log's segments is.
     pub fn segment_path(&self, base_offset: i64, file: SegmentFile) -> PathBuf {
-        segment_path(&self.path, base_offset, file)
+        if self.is_swapped(base_offset, file) {
+            return self.path_in(FileState::Swap, base_offset, file);
+        }
+        self.path_in(FileState::Live, base_offset, file)
+    }
+
+    /// The path of a numbered file in this state.
+    pub fn path_in(&self, state: FileState, offset: i64, file: SegmentFile) -> PathBuf {
+        SegmentFileName { offset, file, state }.path(&self.path)
+    }
+
+    pub fn is_swapped(&self, base_offset: i64, file: SegmentFile) -> bool {
+        self.swapped.lock().contains(&(base_offset, file))
+    }
+
+    /// Sets whether a segment's file is found under the suffix `.swap`.
+    pub fn set_swapped(&self, base_offset: i64, file: SegmentFile, is_swapped: bool) {
+        let mut swapped = self.swapped.lock();
+        swapped.retain(|other| *other != (base_offset, file));
+        swapped.extend(is_swapped.then_some((base_offset, file)));
     }
 
     /// An operating system error with the file it is about. `action` is a verb that fits "cannot ACTION

@@ -92,6 +92,17 @@ pub fn load(files: &dyn Files, path: &Path, base_offset: i64) -> Result<Vec<Abor
     }
 }
 
+/// As [`load`] for the active segment, whose last entry may be in the middle of being written.
+pub(crate) fn load_growing(
+    files: &dyn Files,
+    path: &Path,
+    base_offset: i64,
+) -> Result<Vec<AbortedTxn>, LogError> {
+    let bytes = files::read_small(files, path, LIMIT)?.unwrap_or_default();
+    let whole = &bytes[..bytes.len() - bytes.len() % ENTRY_LEN];
+    parse(whole, base_offset).map_err(|what| LogError::malformed(path, what))
+}
+
 /// Appends an entry to an open `.txnindex` that holds `count` entries.
 pub fn append(
     file: &dyn FileHandle,

@@ -1,12 +1,17 @@
-//! Finding data records, for the guard: transaction markers are no data that a reader can lose.
-use std::ops::Range;
+//! Finding data records, for the guard: transaction markers, and the gaps and empty batches that compaction
+//! leaves, are no data that a reader can lose.
+use std::ops::{ControlFlow, Range};
+use std::sync::Arc;
 
+use crate::fs::files::FileHandle;
 use crate::fs::names::SegmentFile;
 use crate::read::log_reader::{Located, LogReader};
 use crate::read::request::ReadError;
-use crate::record::batch::BatchHeader;
+use crate::record::batch::{BatchError, BatchHeader, HEADER_LEN};
+use crate::record::compression::DEFAULT_CAP;
+use crate::record::record_stream;
 use crate::segment::batch_file;
-use crate::segment::batch_file::WalkError;
+use crate::segment::batch_file::{BatchInFile, WalkError};
 use crate::segment::segment_view::SegmentView;
 
 /// Finds data records in a log.
@@ -35,16 +40,23 @@ impl DataSearch<'_> {
         let mut back = 1_i64;
         loop {
             let from = wanted.start.max(wanted.end.saturating_sub(back));
-            let mut last = None;
-            self.each_header(segment, from, |header| {
-                let within = header.base_offset < wanted.end;
-                if within && !header.is_control() {
-                    last = Some(header.last_offset().min(wanted.end - 1));
+            // The last batch may have its records after the range; the one before it then has the answer.
+            let mut candidates = [None, None];
+            let file = self.each_batch(segment, from, |batch, _| {
+                let within = batch.header.base_offset < wanted.end;
+                if within && batch.header.has_data() {
+                    candidates = [Some(*batch), candidates[0]];
                 }
-                within
+                Ok(within)
             })?;
-            if last.is_some() || from == wanted.start {
-                return Ok(last);
+            for (batch, file) in candidates.iter().flatten().zip(file.iter().cycle()) {
+                let last = last_offset_within(file.as_ref(), batch, wanted);
+                if let Some(last) = last.map_err(|error| self.error(segment, error))? {
+                    return Ok(Some(last));
+                }
+            }
+            if from == wanted.start {
+                return Ok(None);
             }
             back = back.saturating_mul(64);
         }
@@ -59,9 +71,15 @@ impl DataSearch<'_> {
                 state.segments.view(offset, offset)?
             };
             let mut timestamp = None;
-            self.each_header(&segment, offset, |header| {
-                timestamp = (!header.is_control()).then_some(header.max_timestamp);
-                timestamp.is_none()
+            self.each_batch(&segment, offset, |batch, file| {
+                let header = &batch.header;
+                if header.has_data()
+                    && (header.base_offset >= offset
+                        || last_offset_within(file, batch, &(offset..i64::MAX))?.is_some())
+                {
+                    timestamp = Some(header.max_timestamp);
+                }
+                Ok(timestamp.is_none())
             })
             .ok()?;
             if timestamp.is_some() || segment.end_offset <= offset {
@@ -73,34 +91,109 @@ impl DataSearch<'_> {
 
     /// See [`PartitionLog::first_timestamp_of`](crate::partition::PartitionLog::first_timestamp_of).
     pub fn first_timestamp_of(self, base_offset: i64) -> i64 {
-        let log = self.0.0;
-        let segment = log.state.lock().segments.view(base_offset, base_offset);
-        let file = log.directory.reader(base_offset, SegmentFile::Log);
-        let (Some(segment), Ok(file)) = (segment, file) else {
+        let Some((file, size)) = self.open(base_offset) else {
             return -1;
         };
-        match batch_file::batches_in(file.as_ref(), 0..segment.size).next() {
-            Some(Ok(batch)) => batch.header.base_timestamp,
-            Some(Err(_)) | None => -1,
-        }
+        let mut batches = batch_file::batches_in(file.as_ref(), 0..size).map_while(Result::ok);
+        let first = batches.find(|batch| batch.header.record_count != 0);
+        first
+            .and_then(|batch| first_timestamp(file.as_ref(), &batch))
+            .unwrap_or(-1)
     }
 
-    /// Gives the headers of a segment from `offset` on to `each`, until that returns false.
-    fn each_header(
+    /// The header of the first batch of the segment with this base offset, if it can be read.
+    pub fn first_header_of(self, base_offset: i64) -> Option<BatchHeader> {
+        let (file, size) = self.open(base_offset)?;
+        let first = batch_file::batches_in(file.as_ref(), 0..size).next()?;
+        first.ok().map(|batch| batch.header)
+    }
+
+    /// The log file of a segment, and its size.
+    fn open(self, base_offset: i64) -> Option<(Arc<dyn FileHandle>, u64)> {
+        let log = self.0.0;
+        let segment = log.state.lock().segments.view(base_offset, base_offset)?;
+        // A cleaning may have merged it into the one before.
+        if segment.base_offset != base_offset {
+            return None;
+        }
+        Some((
+            log.directory.reader(base_offset, SegmentFile::Log).ok()?,
+            segment.size,
+        ))
+    }
+
+    /// Gives the batches of a segment from `offset` on to `each`, until that returns false. Returns the file
+    /// if there was any.
+    fn each_batch(
         self,
         segment: &SegmentView,
         offset: i64,
-        mut each: impl FnMut(&BatchHeader) -> bool,
-    ) -> Result<(), ReadError> {
+        mut each: impl FnMut(&BatchInFile, &dyn FileHandle) -> Result<bool, WalkError>,
+    ) -> Result<Option<Arc<dyn FileHandle>>, ReadError> {
         let Located::Batch(first, file) = self.0.locate(segment, offset)? else {
-            return Ok(());
+            return Ok(None);
         };
         for batch in batch_file::batches_in(file.as_ref(), first.position..segment.size) {
-            let error = |error: WalkError| self.0.0.directory.walk_error(segment.base_offset, error);
-            if !each(&batch.map_err(error)?.header) {
+            let goes_on = batch.and_then(|batch| each(&batch, file.as_ref()));
+            if !goes_on.map_err(|error| self.error(segment, error))? {
                 break;
             }
         }
-        Ok(())
+        Ok(Some(file))
     }
+
+    fn error(self, segment: &SegmentView, error: WalkError) -> ReadError {
+        self.0.0.directory.walk_error(segment.base_offset, error).into()
+    }
+}
+
+/// The last record within `wanted` of a batch that overlaps it. Only a batch that lacks records is read.
+fn last_offset_within(
+    file: &dyn FileHandle,
+    batch: &BatchInFile,
+    wanted: &Range<i64>,
+) -> Result<Option<i64>, WalkError> {
+    if !batch.header.lacks_records() {
+        return Ok(Some(batch.header.last_offset().min(wanted.end - 1)));
+    }
+    let mut last = None;
+    each_record(file, batch, |offset, _| {
+        if wanted.contains(&offset) {
+            last = Some(offset);
+        }
+        ControlFlow::Continue(())
+    })?;
+    Ok(last)
+}
+
+/// The timestamp of a batch's first record. The header has it, unless a delete horizon has taken its place.
+pub(crate) fn first_timestamp(file: &dyn FileHandle, batch: &BatchInFile) -> Option<i64> {
+    if batch.header.delete_horizon_ms().is_none() {
+        return Some(batch.header.base_timestamp);
+    }
+    let mut first = None;
+    let read = each_record(file, batch, |_, timestamp| {
+        first = Some(timestamp);
+        ControlFlow::Break(())
+    });
+    read.ok().and(first)
+}
+
+/// Gives offset and timestamp of the records of a batch of magic 2 to `each`, until that breaks off.
+pub(crate) fn each_record(
+    file: &dyn FileHandle,
+    batch: &BatchInFile,
+    mut each: impl FnMut(i64, i64) -> ControlFlow<()>,
+) -> Result<(), WalkError> {
+    let (header, position) = (batch.header, batch.position);
+    let bytes = batch_file::read_batch(file, batch, u64::from(header.size))?;
+    let walked = header.check_crc(&bytes).and_then(|()| {
+        let codec = header.codec();
+        let codec = codec.map_err(|id| BatchError::BadCompression(format!("codec {id} is unknown")))?;
+        record_stream::walk(&header, codec, &bytes[HEADER_LEN..], DEFAULT_CAP, |record| {
+            let offset = header.base_offset.saturating_add(i64::from(record.offset_delta));
+            each(offset, header.timestamp_of(record.timestamp_delta))
+        })
+    });
+    walked.map_err(|source| WalkError::Damaged { position, source })
 }

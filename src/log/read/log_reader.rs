@@ -7,10 +7,12 @@
 //!
 //! The lock of the log is held only to copy what memory knows. A segment can therefore be deleted before its
 //! file is opened; the log start has moved by then, and a second attempt gives the right answer instead of a
-//! missing file.
+//! missing file. A cleaning replaces no segment during a search, and a range keeps the file it was found in.
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
+use crate::error::LogError;
 use crate::fs::files::FileHandle;
 use crate::fs::names::SegmentFile;
 use crate::index::index_file::Searched;
@@ -189,12 +191,9 @@ impl LogReader<'_> {
         slice: &FetchedSlice,
         visible_end: i64,
     ) -> Result<Vec<AbortedTxn>, ReadError> {
-        let bases: Vec<i64> = {
-            let bases = &self.0.state.lock().segments.txn_indexes;
-            let later = bases.iter().filter(|base| **base >= segment.base_offset);
-            later.copied().collect()
-        };
-        let Some(file) = slice.file.as_ref().filter(|_| !bases.is_empty()) else {
+        let last_index = self.0.state.lock().segments.txn_indexes.last().copied();
+        let any_aborted = last_index.is_some_and(|base| base >= segment.base_offset);
+        let Some(file) = slice.file.as_ref().filter(|_| any_aborted) else {
             return Ok(Vec::new());
         };
         let upper_bound = self
@@ -206,11 +205,29 @@ impl LogReader<'_> {
             )
             .unwrap_or(segment.end_offset)
             .min(visible_end);
+        Ok(self.aborted_between(segment.base_offset, offset..upper_bound)?)
+    }
+
+    /// Aborted transactions that overlap `offsets`, which begin in the segment with base offset `from`.
+    pub fn aborted_between(self, from: i64, offsets: Range<i64>) -> Result<Vec<AbortedTxn>, LogError> {
+        let (bases, active) = {
+            let segments = &self.0.state.lock().segments;
+            let first = segments.txn_indexes.partition_point(|base| *base < from);
+            (
+                segments.txn_indexes[first..].to_vec(),
+                segments.active.base_offset,
+            )
+        };
+        let files = self.0.directory.files.as_ref();
         let mut aborted = Vec::new();
         for base_offset in bases {
             let path = self.0.directory.segment_path(base_offset, SegmentFile::TxnIndex);
-            let entries = txn_index::load(self.0.directory.files.as_ref(), &path, base_offset)?;
-            if txn_index::overlapping(&entries, offset, upper_bound, &mut aborted) {
+            let entries = if base_offset == active {
+                txn_index::load_growing(files, &path, base_offset)?
+            } else {
+                txn_index::load(files, &path, base_offset)?
+            };
+            if txn_index::overlapping(&entries, offsets.start, offsets.end, &mut aborted) {
                 break;
             }
         }

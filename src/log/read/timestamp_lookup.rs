@@ -3,6 +3,11 @@
 //! Kafka's rules to the letter, also where they surprise: a lookup searches only the first segment whose
 //! largest time reaches the timestamp (modification time counts for records without one), and the largest
 //! timestamp may belong to a record that DeleteRecords has hidden.
+//!
+//! One exception: the batches and segments that compaction has emptied keep their times and have no record.
+//! Where Kafka stops at one and finds nothing, the search goes on.
+use std::cell::Cell;
+use std::cmp::Reverse;
 use std::io;
 
 use tidemark_core::newtypes::{Millis, Offset};
@@ -15,7 +20,8 @@ use crate::index::time_index::TimestampOffset;
 use crate::read::log_reader::{Located, LogReader};
 use crate::read::request::{Isolation, ReadError};
 use crate::record::batch::{BatchError, BatchHeader, BatchSlice};
-use crate::record::{records, validate};
+use crate::record::compression::DEFAULT_CAP;
+use crate::record::records;
 use crate::segment::batch_file;
 use crate::segment::batch_file::WalkError;
 use crate::segment::segment_view::SegmentView;
@@ -40,49 +46,117 @@ pub(crate) struct TimestampLookup<'a>(pub LogReader<'a>);
 impl TimestampLookup<'_> {
     /// See [`PartitionLog::offset_for_timestamp`](crate::partition::PartitionLog::offset_for_timestamp).
     pub fn at_or_after(self, timestamp: i64, isolation: Isolation) -> Result<Option<FoundOffset>, ReadError> {
-        let first = |profile: &SegmentProfile| Some((profile.first_reaching(timestamp)?, timestamp));
-        let Some((segment, near, log_start)) = self.begin(first)? else {
-            return Ok(None);
-        };
-        let mut opened = 0;
-        let reaches = |header: &BatchHeader| header.max_timestamp >= timestamp;
-        let found = self.first_batch(&segment, near.max(log_start), reaches, |batch, cap| {
-            let wanted =
-                |record: TimestampOffset| record.timestamp >= timestamp && record.offset >= log_start;
-            let record = records::find_record(batch, cap, wanted)?;
-            opened += 1;
-            // A header that claims more than its records hold costs a client nothing and us a decompression.
-            // After some of them the header is believed: the reader then starts too early, never too late.
-            let believed = TimestampOffset {
-                timestamp: batch.header.max_timestamp,
-                offset: batch.header.base_offset,
+        let mut searched_until = None;
+        loop {
+            let next = |profile: &SegmentProfile| {
+                let index = match searched_until {
+                    None => profile.first_reaching(timestamp),
+                    Some(end) => profile
+                        .iter()
+                        .position(|next| next.base_offset >= end && next.time_ms() >= timestamp),
+                };
+                Some((index?, timestamp))
             };
-            let believe = opened >= MOST_OPENED && believed.offset >= log_start;
-            Ok(record.or(believe.then_some(believed)))
-        })?;
-        Ok(found.filter(|found| found.offset < self.visible_end(isolation)))
+            let Some((segment, near, log_start)) = self.begin(next)? else {
+                return Ok(None);
+            };
+            let emptied = Cell::new(segment.size == 0);
+            let reaches = |header: &BatchHeader| {
+                let reaches = header.max_timestamp >= timestamp;
+                emptied.set(emptied.get() || (reaches && header.record_count == 0));
+                reaches && header.record_count != 0
+            };
+            let mut opened = 0;
+            let found = self.first_batch(&segment, near.max(log_start), reaches, |batch| {
+                let wanted =
+                    |record: TimestampOffset| record.timestamp >= timestamp && record.offset >= log_start;
+                let record = records::find_record(batch, DEFAULT_CAP, wanted)?;
+                opened += 1;
+                // A header that claims more than its records hold costs a client nothing and us a
+                // decompression. After some of them the header is believed: the reader then starts too early,
+                // never too late.
+                let believed = TimestampOffset {
+                    timestamp: batch.header.max_timestamp,
+                    offset: batch.header.base_offset,
+                };
+                let believe = opened >= MOST_OPENED && believed.offset >= log_start;
+                Ok(record.or(believe.then_some(believed)))
+            })?;
+            if found.is_some() || !emptied.get() || segment.active {
+                return Ok(found.filter(|found| found.offset < self.visible_end(isolation)));
+            }
+            searched_until = Some(segment.end_offset);
+        }
     }
 
     /// See [`PartitionLog::max_timestamp`](crate::partition::PartitionLog::max_timestamp).
     pub fn largest(self, isolation: Isolation) -> Result<Option<FoundOffset>, ReadError> {
-        let mut timestamp = -1;
-        let largest = |profile: &SegmentProfile| {
+        let (mut found, emptied) = self.carrying(|profile| {
             let index = profile.first_with_largest()?;
-            timestamp = profile.get(index)?.largest_timestamp;
-            Some((index, timestamp))
+            Some((index, profile.get(index)?.largest_timestamp))
+        })?;
+        if found.is_none()
+            && emptied
+            && let Some((timestamp, Reverse(base_offset))) = self.largest_of_records()?
+        {
+            found = self
+                .carrying(|profile| Some((profile.position_of(base_offset)?, timestamp)))?
+                .0;
+        }
+        Ok(found.filter(|found| found.offset < self.visible_end(isolation)))
+    }
+
+    /// The first record with exactly the timestamp in the segment that `choose` picks, and whether an empty
+    /// batch has it.
+    fn carrying(
+        self,
+        choose: impl FnOnce(&SegmentProfile) -> Option<(usize, i64)>,
+    ) -> Result<(Option<FoundOffset>, bool), ReadError> {
+        let mut timestamp = -1;
+        let begun = self.begin(|profile| choose(profile).inspect(|chosen| timestamp = chosen.1))?;
+        let Some((segment, near, _)) = begun else {
+            return Ok((None, false));
         };
-        let Some((segment, near, _)) = self.begin(largest)? else {
-            return Ok(None);
+        let emptied = Cell::new(false);
+        let carries = |header: &BatchHeader| {
+            let carries = header.max_timestamp == timestamp;
+            emptied.set(emptied.get() || (carries && header.record_count == 0));
+            carries && header.record_count != 0
         };
-        let carries = |header: &BatchHeader| header.max_timestamp == timestamp;
-        let found = self.first_batch(&segment, near, carries, |batch, cap| {
+        let found = self.first_batch(&segment, near, carries, |batch| {
             if timestamp >= 0 {
-                return records::find_record(batch, cap, |record| record.timestamp == timestamp);
+                return records::find_record(batch, DEFAULT_CAP, |record| record.timestamp == timestamp);
             }
             let offset = batch.header.base_offset;
             Ok(Some(TimestampOffset { timestamp, offset }))
         })?;
-        Ok(found.filter(|found| found.offset < self.visible_end(isolation)))
+        Ok((found, emptied.get()))
+    }
+
+    /// The largest timestamp of a batch that has records, and the base offset of the first segment with it.
+    fn largest_of_records(self) -> Result<Option<(i64, Reverse<i64>)>, ReadError> {
+        let mut bounds: Vec<(i64, Reverse<i64>)> = {
+            let profile = &self.0.0.state.lock().segments.profile;
+            profile
+                .iter()
+                .map(|segment| (segment.largest_timestamp, Reverse(segment.base_offset)))
+                .collect()
+        };
+        bounds.sort_unstable();
+        let largest = Cell::new(None);
+        while let Some((_, Reverse(base))) = bounds.pop().filter(|bound| Some(*bound) > largest.get()) {
+            let Some(segment) = self.0.0.state.lock().segments.view(base, base) else {
+                continue;
+            };
+            let note = |header: &BatchHeader| {
+                if header.record_count != 0 {
+                    largest.set(largest.get().max(Some((header.max_timestamp, Reverse(base)))));
+                }
+                false
+            };
+            self.first_batch(&segment, base, note, |_| Ok(None))?;
+        }
+        Ok(largest.get())
     }
 
     fn visible_end(self, isolation: Isolation) -> i64 {
@@ -146,16 +220,15 @@ impl TimestampLookup<'_> {
     }
 
     /// What `find` gives for the first batch from `offset` on whose header is `wanted` and for which it gives
-    /// anything. `find` also takes the most bytes that a batch may decompress to. Damage is stepped over.
+    /// anything. Damage is stepped over.
     fn first_batch(
         self,
         segment: &SegmentView,
         mut offset: i64,
         wanted: impl Fn(&BatchHeader) -> bool,
-        mut find: impl FnMut(&BatchSlice<'_>, usize) -> Result<Option<TimestampOffset>, BatchError>,
+        mut find: impl FnMut(&BatchSlice<'_>) -> Result<Option<TimestampOffset>, BatchError>,
     ) -> Result<Option<FoundOffset>, ReadError> {
         let log = self.0.0;
-        let cap = validate::decompressed_cap(&log.settings.load());
         let error = |error| ReadError::Storage(log.directory.walk_error(segment.base_offset, error));
         loop {
             let (first, file) = match self.0.locate(segment, offset) {
@@ -183,8 +256,7 @@ impl TimestampLookup<'_> {
                     bytes: &bytes,
                 };
                 let position = batch.position;
-                let found =
-                    find(&slice, cap).map_err(|source| error(WalkError::Damaged { position, source }))?;
+                let found = find(&slice).map_err(|source| error(WalkError::Damaged { position, source }))?;
                 if let Some(TimestampOffset { timestamp, offset }) = found {
                     return Ok(Some(FoundOffset {
                         offset,

@@ -35,6 +35,8 @@ const CODEC_MASK: i16 = 0b0111;
 const LOG_APPEND_TIME: i16 = 1 << 3;
 const TRANSACTIONAL: i16 = 1 << 4;
 const CONTROL: i16 = 1 << 5;
+/// The base timestamp is a delete horizon.
+pub(crate) const DELETE_HORIZON: i16 = 1 << 6;
 
 /// Why a batch is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -265,6 +267,16 @@ impl BatchHeader {
     /// Holds control records (transaction markers), which are no data.
     pub fn is_control(&self) -> bool {
         self.magic >= 2 && self.attributes & CONTROL != 0
+    }
+
+    /// Holds records for applications: it is no marker, and compaction has not emptied it.
+    pub fn has_data(&self) -> bool {
+        !self.is_control() && self.record_count != 0
+    }
+
+    /// The wall time in ms from which a cleaning removes its tombstones or its marker, once one has set it.
+    pub fn delete_horizon_ms(&self) -> Option<i64> {
+        (self.magic >= 2 && self.attributes & DELETE_HORIZON != 0).then_some(self.base_timestamp)
     }
 
     /// Written by an idempotent or transactional producer.

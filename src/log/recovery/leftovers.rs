@@ -98,9 +98,7 @@ pub(crate) fn tidy(files: &dyn Files, directory: &Path) -> Result<LiveFiles, Log
     let (void, committed): (Vec<_>, Vec<_>) = swaps
         .into_iter()
         .partition(|swap| void_from.is_some_and(|from| swap.offset >= from));
-    for name in void.iter().chain(&cleaned) {
-        live.tidied += remove(files, &name.path(directory));
-    }
+    discard(files, directory, &void, &cleaned, &mut live)?;
     let committed = without_bogus(files, directory, committed, &mut live)?;
     put_in_place(files, directory, &committed, &mut live)?;
     remove_orphans(files, directory, &mut live);
@@ -144,10 +142,35 @@ fn without_bogus(
         }
     }
     let (bogus, good): (Vec<_>, Vec<_>) = swaps.into_iter().partition(|swap| bogus.contains(&swap.offset));
-    for name in &bogus {
+    let (logs, indexes): (Vec<_>, Vec<_>) = bogus.into_iter().partition(|swap| swap.file == SegmentFile::Log);
+    discard(files, directory, &indexes, &logs, live)?;
+    Ok(good)
+}
+
+/// Removes `swaps`, and then the files that show them to be void: without those, a later start would put them
+/// in place.
+fn discard(
+    files: &dyn Files,
+    directory: &Path,
+    swaps: &[SegmentFileName],
+    evidence: &[SegmentFileName],
+    live: &mut LiveFiles,
+) -> Result<(), LogError> {
+    let removed: usize = swaps
+        .iter()
+        .map(|name| remove(files, &name.path(directory)))
+        .sum();
+    live.tidied += removed;
+    if removed < swaps.len() {
+        return Ok(());
+    }
+    if removed > 0 {
+        files.sync_dir(directory).at("fsync", directory)?;
+    }
+    for name in evidence {
         live.tidied += remove(files, &name.path(directory));
     }
-    Ok(good)
+    Ok(())
 }
 
 /// Whether a log file holds batches from its first byte to its last.
@@ -186,17 +209,21 @@ fn put_in_place(
             .filter(|(_, offset)| (from..to).contains(offset))
             .collect();
         for (file, offset) in replaced {
-            live.tidied += remove(files, &SegmentFileName::live(offset, file).path(directory));
+            // An old segment that stayed would overlap its replacement.
+            let path = SegmentFileName::live(offset, file).path(directory);
+            live.tidied += usize::from(files::unlink_if_present(files, &path)?);
             live.forget(file, offset);
         }
+        files.sync_dir(directory).at("fsync", directory)?;
     }
-    // The log comes last: as long as its swap file is there, this is done again after a crash.
+    // The log comes first: as long as its swap file is there, a start takes the indexes in place for old ones.
     let mut ordered = swaps.to_vec();
-    ordered.sort_by_key(|name| name.file == SegmentFile::Log);
+    ordered.sort_by_key(|name| name.file != SegmentFile::Log);
     for swap in ordered {
         let target = SegmentFileName::live(swap.offset, swap.file);
         let path: PathBuf = swap.path(directory);
         files.rename(&path, &target.path(directory)).at("rename", &path)?;
+        files.sync_dir(directory).at("fsync", directory)?;
         live.names.insert((swap.file, swap.offset));
         live.tidied += 1;
     }

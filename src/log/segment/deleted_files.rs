@@ -8,49 +8,84 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::compaction::swap::PendingSwap;
+use crate::error::{LogError, PathContext};
 use crate::fs::files;
-use crate::fs::files::{Files, with_suffix};
-use crate::fs::names::{FileState, SegmentFile};
+use crate::fs::files::Files;
+use crate::fs::names::{FileState, SegmentFile, SegmentFileName};
 use crate::fs::partition_directory::PartitionDirectory;
 
 /// When a failed unlink is tried again.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The files of one partition that are to be unlinked, and when on the monotonic clock; rising.
+/// The files of one partition that are no longer part of its log.
 #[derive(Debug, Default)]
-pub(crate) struct DeletedFiles(VecDeque<(Duration, PathBuf)>);
+pub(crate) struct DeletedFiles {
+    /// What is to be unlinked, and when on the monotonic clock; rising.
+    queue: VecDeque<(Duration, PathBuf)>,
+    /// Segments that a cleaning has replaced, while their files are not all renamed.
+    pub swap: Option<PendingSwap>,
+}
 
 impl DeletedFiles {
     fn add(&mut self, due: Duration, path: PathBuf) {
-        let index = self.0.partition_point(|(other, _)| *other <= due);
-        self.0.insert(index, (due, path));
+        let index = self.queue.partition_point(|(other, _)| *other <= due);
+        self.queue.insert(index, (due, path));
+    }
+
+    /// Renames a file, to be unlinked at `due`; returns whether it was there.
+    pub fn add_file(
+        &mut self,
+        directory: &PartitionDirectory,
+        name: SegmentFileName,
+        due: Duration,
+    ) -> Result<bool, LogError> {
+        let path = name.path(&directory.path);
+        let deleted = directory.path_in(FileState::Deleted, name.offset, name.file);
+        match directory.files.rename(&path, &deleted) {
+            Ok(()) => {
+                self.add(due, deleted);
+                Ok(true)
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            Err(error) => Err(error).at("rename", &path),
+        }
     }
 
     /// Renames the files of a segment, to be unlinked at `due`; returns whether its log was there. A file
     /// that cannot be renamed is unlinked under its own name.
     pub fn add_segment(&mut self, directory: &PartitionDirectory, base_offset: i64, due: Duration) -> bool {
         directory.close_segment(base_offset);
+        // What the segment has replaced goes first, or a restart would find it again.
+        let swap = self.swap.take_if(|swap| swap.base_offset == base_offset);
+        for name in swap.into_iter().flat_map(|swap| swap.replaced) {
+            self.add_or_queue(directory, name, due);
+        }
         let mut has_log = true;
         for file in SegmentFile::ALL {
-            let path = directory.segment_path(base_offset, file);
-            let deleted = with_suffix(&path, FileState::Deleted.suffix());
-            match directory.files.rename(&path, &deleted) {
-                Ok(()) => self.add(due, deleted),
-                Err(error) if error.kind() == io::ErrorKind::NotFound => has_log &= file != SegmentFile::Log,
-                Err(error) => {
-                    tracing::warn!(path = %path.display(), %error, "cannot rename the file of a deleted segment");
-                    self.add(due, path);
-                }
+            let mut name = SegmentFileName::live(base_offset, file);
+            if directory.is_swapped(base_offset, file) {
+                name.state = FileState::Swap;
             }
+            has_log &= self.add_or_queue(directory, name, due) || file != SegmentFile::Log;
+            directory.set_swapped(base_offset, file, false);
         }
         has_log
+    }
+
+    fn add_or_queue(&mut self, directory: &PartitionDirectory, name: SegmentFileName, due: Duration) -> bool {
+        self.add_file(directory, name, due).unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot rename the file of a deleted segment");
+            self.add(due, name.path(&directory.path));
+            true
+        })
     }
 
     /// Unlinks what is due at `until` and returns how many files that was. A failed unlink is tried again a
     /// second after `now`.
     pub fn unlink(&mut self, files: &dyn Files, until: Duration, now: Duration) -> usize {
-        let count = self.0.partition_point(|(due, _)| *due <= until);
-        let due: Vec<_> = self.0.drain(..count).collect();
+        let count = self.queue.partition_point(|(due, _)| *due <= until);
+        let due: Vec<_> = self.queue.drain(..count).collect();
         let mut unlinked = 0;
         for (_, path) in due {
             match files::unlink_if_present(files, &path) {

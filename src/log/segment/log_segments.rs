@@ -2,7 +2,7 @@
 //!
 //! Invariants: base offsets rise strictly; the last segment of the profile is the active one; `log_end` is
 //! the offset after its last record.
-use tidemark_core::retention::SegmentProfile;
+use tidemark_core::retention::{SegmentFacts, SegmentProfile};
 
 use crate::record::batch::BatchHeader;
 use crate::segment::active_segment::ActiveSegment;
@@ -65,6 +65,24 @@ impl LogSegments {
         self.profile.set_active(self.active.facts());
         self.profile.push(active.facts());
         self.active = active;
+    }
+
+    /// Replaces the closed segments from the base offset of `cleaned` up to `end_offset` by it.
+    pub fn replace(&mut self, end_offset: i64, cleaned: SegmentFacts, has_txn_index: bool) {
+        let replaced = cleaned.base_offset..end_offset;
+        let before = self
+            .profile
+            .iter()
+            .take_while(|segment| segment.base_offset < replaced.start);
+        let after = self
+            .profile
+            .iter()
+            .skip_while(|segment| segment.base_offset < replaced.end);
+        self.profile = before.chain([&cleaned]).chain(after).copied().collect();
+        let [from, to] = [replaced.start, replaced.end]
+            .map(|offset| self.txn_indexes.partition_point(|base| *base < offset));
+        self.txn_indexes
+            .splice(from..to, has_txn_index.then_some(cleaned.base_offset));
     }
 
     /// Removes the `count` oldest segments.
