@@ -16,6 +16,7 @@ use crate::api_error::ApiError;
 use crate::authorization::Authorizer;
 use crate::group_coordinator::{ClientIdentity, GroupCoordinator};
 use crate::partition::Partition;
+use crate::transactions::Transactions;
 
 /// A topic; replaced as a whole when partitions are added.
 #[derive(Debug)]
@@ -114,6 +115,11 @@ pub trait Broker: Send + Sync + 'static {
     type Groups: GroupCoordinator;
 
     fn groups(&self) -> &Arc<Self::Groups>;
+
+    /// `None` where transactional ids are refused.
+    fn transactions(&self) -> Option<&Arc<Transactions>> {
+        None
+    }
 
     /// `None` where every client may do everything.
     fn authorizer(&self) -> Option<&Arc<Authorizer>> {

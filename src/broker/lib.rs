@@ -1,4 +1,5 @@
-//! A Kafka broker without its storage: connections, one file an API, authentication, access and [`groups`].
+//! A Kafka broker without its storage: connections, one file an API, authentication, access, [`groups`] and
+//! [`transactions`].
 //!
 //! The [`apis`] do not know how topics and groups are stored: the engine implements [`broker::Broker`], the
 //! consumer groups implement [`group_coordinator::GroupCoordinator`]. Every length that comes from the
@@ -27,3 +28,4 @@ mod server;
 mod test_broker;
 #[cfg(test)]
 mod test_requests;
+pub mod transactions;

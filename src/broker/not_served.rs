@@ -2,7 +2,6 @@
 //!
 //! The tests compare this list and the table of APIs with what a real broker advertises.
 
-const TRANSACTIONS: &str = "transactions are not supported";
 const CREDENTIALS: &str = "users are managed with --users, and delegation tokens are not supported";
 const ONE_NODE: &str = "there is one node, with one log directory";
 const SHARE_GROUPS: &str = "share groups are not supported";
@@ -10,11 +9,6 @@ const STREAMS_GROUPS: &str = "streams groups are not supported";
 
 /// Key, name and reason, by key.
 pub const NOT_SERVED: &[(i16, &str, &str)] = &[
-    (24, "AddPartitionsToTxn", TRANSACTIONS),
-    (25, "AddOffsetsToTxn", TRANSACTIONS),
-    (26, "EndTxn", TRANSACTIONS),
-    (27, "WriteTxnMarkers", TRANSACTIONS),
-    (28, "TxnOffsetCommit", TRANSACTIONS),
     (34, "AlterReplicaLogDirs", ONE_NODE),
     (38, "CreateDelegationToken", CREDENTIALS),
     (39, "RenewDelegationToken", CREDENTIALS),
@@ -26,8 +20,6 @@ pub const NOT_SERVED: &[(i16, &str, &str)] = &[
     (55, "DescribeQuorum", ONE_NODE),
     (57, "UpdateFeatures", ONE_NODE),
     (64, "UnregisterBroker", ONE_NODE),
-    (65, "DescribeTransactions", TRANSACTIONS),
-    (66, "ListTransactions", TRANSACTIONS),
     (76, "ShareGroupHeartbeat", SHARE_GROUPS),
     (77, "ShareGroupDescribe", SHARE_GROUPS),
     (78, "ShareFetch", SHARE_GROUPS),

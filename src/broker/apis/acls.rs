@@ -24,6 +24,7 @@ const ANY: i8 = 1;
 // Kafka's `ResourceType`.
 const TOPIC: i8 = 2;
 const GROUP: i8 = 3;
+const TRANSACTIONAL_ID: i8 = 5;
 // Kafka's `PatternType`.
 const MATCH: i8 = 2;
 const LITERAL: i8 = 3;
@@ -77,7 +78,14 @@ fn bindings<'a>(
     let allowed = Operation::OF_GROUPS
         .into_iter()
         .filter(|operation| rule.allows_on_groups(*operation));
-    of_topic.chain(allowed.flat_map(|operation| {
+    let of_ids = Operation::OF_TRANSACTIONAL_IDS
+        .into_iter()
+        .filter(|operation| rule.allows_on_transactional_ids(*operation))
+        .flat_map(|operation| {
+            let ids = rule.transactional_ids.iter();
+            ids.map(move |id| (ResourcePattern::new(TRANSACTIONAL_ID, id), operation))
+        });
+    of_topic.chain(of_ids).chain(allowed.flat_map(|operation| {
         rule.groups
             .iter()
             .map(move |group| (ResourcePattern::new(GROUP, group), operation))

@@ -12,6 +12,7 @@ mod list_offsets;
 mod offset_for_leader_epoch;
 mod sasl;
 mod topics;
+mod transactions;
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -29,6 +30,10 @@ use self::groups::{
 };
 use self::topics::{
     create_partitions, create_topics, delete_records, delete_topics, describe_topic_partitions, metadata,
+};
+use self::transactions::{
+    add_offsets_to_txn, add_partitions_to_txn, describe_transactions, end_txn, list_transactions,
+    txn_offset_commit, write_txn_markers,
 };
 use crate::broker::Broker;
 use crate::group_coordinator::GroupCoordinator;
@@ -128,6 +133,11 @@ pub fn broker_apis<S: Broker>() -> Vec<ApiEntry<S>> {
         "DeleteRecords" 0..=2 DELETE_RECORDS delete_records::handle;
         "InitProducerId" 0..=5 INIT_PRODUCER_ID init_producer_id::handle;
         "OffsetForLeaderEpoch" 2..=4 OFFSET_FOR_LEADER_EPOCH offset_for_leader_epoch::handle;
+        "AddPartitionsToTxn" 0..=3 ADD_PARTITIONS_TO_TXN add_partitions_to_txn::handle;
+        "AddOffsetsToTxn" 0..=4 ADD_OFFSETS_TO_TXN add_offsets_to_txn::handle;
+        "EndTxn" 0..=4 END_TXN end_txn::handle;
+        "WriteTxnMarkers" 1..=1 WRITE_TXN_MARKERS write_txn_markers::handle;
+        "TxnOffsetCommit" 0..=4 TXN_OFFSET_COMMIT txn_offset_commit::handle;
         "DescribeAcls" 1..=3 DESCRIBE_ACLS acls::describe, counted;
         "CreateAcls" 1..=3 CREATE_ACLS acls::create;
         "DeleteAcls" 1..=3 DELETE_ACLS acls::delete;
@@ -142,6 +152,8 @@ pub fn broker_apis<S: Broker>() -> Vec<ApiEntry<S>> {
         "DescribeUserScramCredentials" 0..=0 DESCRIBE_USER_SCRAM_CREDENTIALS fixed::user_scram_credentials;
         "DescribeCluster" 0..=2 DESCRIBE_CLUSTER describe_cluster::handle;
         "DescribeProducers" 0..=0 DESCRIBE_PRODUCERS describe_producers::handle, counted;
+        "DescribeTransactions" 0..=0 DESCRIBE_TRANSACTIONS describe_transactions::handle, counted;
+        "ListTransactions" 0..=2 LIST_TRANSACTIONS list_transactions::handle, counted;
         "ListConfigResources" 0..=1 LIST_CONFIG_RESOURCES list_config_resources::handle;
         "DescribeTopicPartitions" 0..=0 DESCRIBE_TOPIC_PARTITIONS describe_topic_partitions::handle;
     };

@@ -120,6 +120,61 @@ impl Permissions {
             .try_for_each(|topic| self.check_reader(operation, group, TopicRef(topic)))
     }
 
+    /// Checks that one topic allows this with the transactional id.
+    pub fn check_writer(&self, operation: Operation, id: &str, topic: TopicRef<'_>) -> Result<(), ErrorCode> {
+        let is_allowed =
+            self.allows(|rules, principal| rules.allows_on_writer(principal, operation, id, topic));
+        let resource = || {
+            format!(
+                "transactional id {} on topic {}",
+                text::name(id),
+                text::name(topic.0)
+            )
+        };
+        self.check(is_allowed, operation, resource)
+            .ok_or(ErrorCode::TransactionalIdAuthorizationFailed)
+    }
+
+    /// Whether the client may do this with a transactional id: a topic allows it, and so does each topic that
+    /// the id belongs to. As with a group, those are the `written` topics that still name it, or all of them
+    /// if none does: no Topic lets a client fence the producers of another.
+    pub fn may_transactional_id(
+        &self,
+        operation: Operation,
+        id: &str,
+        written: impl FnOnce() -> Vec<Arc<str>>,
+    ) -> bool {
+        if !self.is_restricted() {
+            return true;
+        }
+        let written = written();
+        self.allows(|rules, principal| {
+            let written = written.iter().map(|topic| TopicRef(&**topic));
+            let (naming, others): (Vec<_>, Vec<_>) =
+                written.partition(|topic| rules.names_transactional_id(*topic, id));
+            let owners = if naming.is_empty() { others } else { naming };
+            rules.allows_on_transactional_id(principal, operation, id)
+                && owners
+                    .iter()
+                    .all(|topic| rules.allows_on_writer(principal, operation, id, *topic))
+        })
+    }
+
+    pub fn check_transactional_id(
+        &self,
+        operation: Operation,
+        id: &str,
+        written: impl FnOnce() -> Vec<Arc<str>>,
+    ) -> Result<(), ErrorCode> {
+        let resource = || format!("transactional id {}", text::name(id));
+        self.check(
+            self.may_transactional_id(operation, id, written),
+            operation,
+            resource,
+        )
+        .ok_or(ErrorCode::TransactionalIdAuthorizationFailed)
+    }
+
     /// Operations on the cluster are for super users.
     pub fn check_cluster(&self, operation: Operation) -> Result<(), ErrorCode> {
         self.check(!self.is_restricted(), operation, || "cluster".to_owned())

@@ -22,6 +22,8 @@ struct RuleCounts {
     write: i64,
     /// For each of [`Operation::OF_GROUPS`].
     groups: PatternMap<[i64; 3]>,
+    /// For each of [`Operation::OF_TRANSACTIONAL_IDS`].
+    transactional_ids: PatternMap<[i64; 2]>,
 }
 
 impl RuleTable {
@@ -51,10 +53,18 @@ impl RuleTable {
                     *count += step * i64::from(rule.allows_on_groups(operation));
                 }
             };
+            let count_id = |counts: &mut [i64; 2]| {
+                for (count, operation) in counts.iter_mut().zip(Operation::OF_TRANSACTIONAL_IDS) {
+                    *count += step * i64::from(rule.allows_on_transactional_ids(operation));
+                }
+            };
             self.by_principal.update(&rule.principal, |counts| {
                 counts.write += step * i64::from(rule.allows(Operation::Write));
                 for group in &rule.groups {
                     counts.groups.update(group, count_group);
+                }
+                for id in &rule.transactional_ids {
+                    counts.transactional_ids.update(id, count_id);
                 }
             });
         }
@@ -84,6 +94,34 @@ impl RuleTable {
         let of_group = of_principal.flat_map(|counts| counts.groups.matching(group));
         let mut counts = of_group.flat_map(|counts| counts.iter().zip(Operation::OF_GROUPS));
         counts.any(|(count, counted)| counted == operation && *count > 0)
+    }
+
+    /// Whether `topic` allows the operation on the transactional id.
+    pub fn allows_on_writer(
+        &self,
+        principal: &str,
+        operation: Operation,
+        id: &str,
+        TopicRef(topic): TopicRef<'_>,
+    ) -> bool {
+        self.of(topic).iter().any(|rule| {
+            rule.is_for(principal)
+                && rule.allows_on_transactional_ids(operation)
+                && rule.names_transactional_id(id)
+        })
+    }
+
+    /// Whether any topic allows the operation on the transactional id.
+    pub fn allows_on_transactional_id(&self, principal: &str, operation: Operation, id: &str) -> bool {
+        let of_principal = self.by_principal.matching(principal);
+        let of_id = of_principal.flat_map(|counts| counts.transactional_ids.matching(id));
+        let mut counts = of_id.flat_map(|counts| counts.iter().zip(Operation::OF_TRANSACTIONAL_IDS));
+        counts.any(|(count, counted)| counted == operation && *count > 0)
+    }
+
+    /// Whether the topic names the transactional id, for any principal.
+    pub fn names_transactional_id(&self, TopicRef(topic): TopicRef<'_>, id: &str) -> bool {
+        self.of(topic).iter().any(|rule| rule.names_transactional_id(id))
     }
 
     pub fn allows_any_write(&self, principal: &str) -> bool {
@@ -134,6 +172,9 @@ mod tests {
                 for operation in Operation::ALL {
                     let allows = |topic: &&str| table.allows_on_reader(principal, operation, group, TopicRef(topic));
                     let indexed = table.allows_on_group(principal, operation, group);
+                    prop_assert_eq!(indexed, TOPICS.iter().any(allows));
+                    let allows = |topic: &&str| table.allows_on_writer(principal, operation, group, TopicRef(topic));
+                    let indexed = table.allows_on_transactional_id(principal, operation, group);
                     prop_assert_eq!(indexed, TOPICS.iter().any(allows));
                 }
             }

@@ -12,6 +12,7 @@ use uuid::Uuid;
 
 use crate::groups::coordinator::Coordinator;
 use crate::groups::coordinator::patterns::match_patterns;
+use crate::groups::pending_offsets::PendingOffset;
 use crate::groups::record::{CommittedOffset, CoordinatorRecord, GroupSnapshot, Interest, PositionKey};
 use crate::groups::step::Now;
 
@@ -249,6 +250,10 @@ pub(super) fn load(store: &Store, coordinator: &mut Coordinator, now: Now) -> Re
     for (key, value) in store.scan(Table::Groups)? {
         let (id, snapshot) = read_group(&key, &value)?;
         coordinator.load_group(&id, snapshot, now);
+    }
+    for (key, value) in store.scan(Table::PendingOffsets)? {
+        let offset = PendingOffset::read(&key, &value).ok_or_else(|| damaged(Table::PendingOffsets))?;
+        coordinator.load_pending_offset(offset, now);
     }
     Ok(())
 }

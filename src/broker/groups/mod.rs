@@ -23,6 +23,7 @@ pub mod group;
 mod harness;
 mod memory_budget;
 pub mod offsets;
+mod pending_offsets;
 mod pending_responses;
 pub mod ports;
 mod position_writer;
@@ -46,12 +47,13 @@ use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, DeleteGroupsRequest, DeleteGroupsResponse,
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse,
     ListGroupsRequest, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse,
-    SyncGroupRequest, SyncGroupResponse,
+    SyncGroupRequest, SyncGroupResponse, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
 };
 use parking_lot::Mutex;
 use tidemark_core::retention::Reader;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_log::store::Store;
+use tidemark_net::principal::Principal;
 use tidemark_protocol::error_code;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::task::JoinHandle;
@@ -267,6 +269,42 @@ impl Groups {
         self.runtime.coordinator().readers_of(topic)
     }
 
+    /// TxnOffsetCommit of a producer whose transaction has the group.
+    pub(crate) async fn add_pending_offsets(
+        &self,
+        context: &RequestContext,
+        request: &TxnOffsetCommitRequest,
+    ) -> TxnOffsetCommitResponse {
+        let log_end = |topic: &str, partition| self.log_ends.get()?.log_end(topic, partition);
+        let (mut response, durable) = self.runtime.step(|coordinator, step| {
+            step.principal = Some(context.permissions.principal().clone());
+            coordinator.add_pending_offsets(&context.client, request, log_end, step)
+        });
+        if !durable.wait().await {
+            let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+            set_not_durable(partitions.map(|partition| &mut partition.error_code));
+        }
+        response
+    }
+
+    /// Commits or drops the pending offsets of a producer, all in one write. It can be repeated.
+    pub(crate) fn end_pending_offsets(
+        &self,
+        producer_id: i64,
+        commit: bool,
+        principal: Option<Principal>,
+    ) -> Durable {
+        let step = self.runtime.step(|coordinator, step| {
+            step.principal = principal;
+            coordinator.end_pending_offsets(producer_id, commit, step);
+        });
+        step.1
+    }
+
+    pub(crate) fn producers_with_pending_offsets(&self) -> Vec<i64> {
+        self.runtime.coordinator().producers_with_pending_offsets()
+    }
+
     /// Members leave. What they still fetch belongs to their group.
     fn attribute_leaving(&self, group_id: &str, member_ids: &BTreeSet<&str>) {
         let coordinator = self.runtime.coordinator();
@@ -364,6 +402,14 @@ impl GroupCoordinator for Groups {
 
     fn fetch_offsets(&self, version: i16, request: OffsetFetchRequestGroup) -> OffsetFetchResponseGroup {
         self.runtime.coordinator().fetch_offsets(version, request)
+    }
+
+    fn fetch_stable_offsets(
+        &self,
+        version: i16,
+        request: OffsetFetchRequestGroup,
+    ) -> OffsetFetchResponseGroup {
+        self.runtime.coordinator().fetch_stable_offsets(version, request)
     }
 
     async fn delete_offsets(

@@ -15,6 +15,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::groups::codec;
 use crate::groups::commit_lock::CommitLock;
 use crate::groups::coordinator::Coordinator;
+use crate::groups::pending_offsets::PendingOffsetRecord;
 use crate::groups::pending_responses::PendingResponses;
 use crate::groups::ports::ReaderListener;
 use crate::groups::record::CoordinatorRecord;
@@ -28,6 +29,7 @@ const MAX_RECORDS: usize = 8_192;
 pub(super) struct PendingWrite {
     pub principal: Option<Principal>,
     pub records: Vec<CoordinatorRecord>,
+    pub pending_offsets: Vec<PendingOffsetRecord>,
     pub responses: Vec<(Token, DelayedResponse)>,
     pub changed: BTreeSet<(Arc<str>, Arc<str>)>,
     /// Gets whether the records are durable.
@@ -47,12 +49,12 @@ impl PositionWriter {
     /// Runs until the sender of `writes` is dropped.
     pub async fn run(self, mut writes: mpsc::UnboundedReceiver<PendingWrite>) {
         while let Some(first) = writes.recv().await {
-            let mut count = first.records.len();
+            let mut count = first.records.len() + first.pending_offsets.len();
             let mut batch = vec![first];
             while count < MAX_RECORDS
                 && let Ok(write) = writes.try_recv()
             {
-                count += write.records.len();
+                count += write.records.len() + write.pending_offsets.len();
                 batch.push(write);
             }
             let succeeded = self.write(&batch).await;
@@ -69,7 +71,14 @@ impl PositionWriter {
     async fn write(&self, batch: &[PendingWrite]) -> bool {
         let records = batch.iter().flat_map(|write| &write.records);
         let result = match codec::batch(records) {
-            Ok(batch) => self.store.write(batch).await.map_err(|error| error.to_string()),
+            Ok(mut mutations) => {
+                let pending_offsets = batch.iter().flat_map(|write| &write.pending_offsets);
+                pending_offsets.for_each(|record| record.add_to(&mut mutations));
+                self.store
+                    .write(mutations)
+                    .await
+                    .map_err(|error| error.to_string())
+            }
             Err(error) => Err(error.to_string()),
         };
         if let Err(error) = &result {
@@ -102,6 +111,9 @@ impl PositionWriter {
             let mut coordinator = coordinator.lock();
             for write in batch {
                 coordinator.written(&write.records, succeeded);
+                if succeeded {
+                    coordinator.pending_records_written(&write.pending_offsets);
+                }
             }
         };
         if let Some(_commit_lock) = self.commit_lock.try_shared() {

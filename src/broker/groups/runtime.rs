@@ -101,7 +101,8 @@ impl CoordinatorRuntime {
         {
             self.earlier_deadline.notify_one();
         }
-        if step.records.is_empty() {
+        let pending_offsets = coordinator.take_pending_records();
+        if step.records.is_empty() && pending_offsets.is_empty() {
             drop(coordinator);
             self.responses.send(step.responses);
             if let Some(listener) = self.listener.get() {
@@ -115,6 +116,7 @@ impl CoordinatorRuntime {
         let write = PendingWrite {
             principal: step.principal,
             records: step.records,
+            pending_offsets,
             responses: step.responses,
             changed: step.changed,
             done,

@@ -41,15 +41,13 @@ async fn the_advertised_table_is_what_is_served() {
         (11, 0, 9),
         (18, 0, 5),
         (10, 0, 6),
+        (24, 0, 3),
+        (26, 0, 4),
     ] {
         assert!(ranges.contains(&expected), "{expected:?} in {ranges:?}");
     }
-    let telemetry_or_transactions = [24, 25, 26, 28, 71, 72];
-    assert!(
-        ranges
-            .iter()
-            .all(|(key, ..)| !telemetry_or_transactions.contains(key))
-    );
+    let telemetry = [71, 72];
+    assert!(ranges.iter().all(|(key, ..)| !telemetry.contains(key)));
     let nameless = ApiVersionsRequest::default().with_client_software_name(text("-bad-"));
     assert_eq!(client.call(3, &nameless).await.unwrap().error_code, 42);
 }

@@ -14,6 +14,7 @@ use tidemark_broker::group_coordinator::ClientIdentity;
 use tidemark_broker::groups::Groups;
 use tidemark_broker::partition;
 use tidemark_broker::partition::Partition;
+use tidemark_broker::transactions::Transactions;
 use tidemark_core::newtypes::TopicRef;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
@@ -56,6 +57,7 @@ pub struct KafkaBroker {
     pub(crate) topics: Arc<TopicRegistry>,
     pub(crate) guard: Arc<Guard>,
     pub(crate) groups: Arc<Groups>,
+    pub(crate) transactions: Arc<Transactions>,
     pub(crate) health: Arc<StorageHealth>,
     pub(crate) producer_ids: Arc<ProducerIds>,
     pub(crate) metrics: Metrics,
@@ -66,6 +68,10 @@ impl Broker for KafkaBroker {
 
     fn groups(&self) -> &Arc<Groups> {
         &self.groups
+    }
+
+    fn transactions(&self) -> Option<&Arc<Transactions>> {
+        Some(&self.transactions)
     }
 
     fn authorizer(&self) -> Option<&Arc<Authorizer>> {

@@ -2,3 +2,4 @@
 pub(crate) mod bound_listeners;
 pub(crate) mod credential_store;
 pub mod kafka_broker;
+pub(crate) mod transactions;

@@ -1,7 +1,4 @@
-//! FindCoordinator (10): the broker that coordinates a group.
-//!
-//! There is one broker. It coordinates groups. For transactions the error is final and has a message; a
-//! retriable one would make the client retry for ever.
+//! FindCoordinator (10): the broker that coordinates a group or a transactional id. There is one broker.
 use std::sync::Arc;
 
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -11,14 +8,12 @@ use tidemark_core::access::Operation;
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::api_error::ApiError;
-use crate::apis::text;
+use crate::apis::{text, transactions};
 use crate::broker::{Broker, Endpoint};
 use crate::registry::Call;
 
 /// The first version that asks for several keys at once.
 const BATCHED_SINCE: i16 = 4;
-const NO_TRANSACTIONS: &str =
-    "Transactions are not supported: a producer must not set transactional.id here.";
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 
@@ -29,12 +24,7 @@ pub(in crate::apis) async fn handle<S: Broker>(
 ) -> FindCoordinatorResponse {
     let endpoint = broker.advertised();
     let answer = |key: StrBytes| {
-        let denied = || {
-            call.check_group(&**broker.groups(), Operation::Describe, &key)
-                .err()
-                .map(ApiError::denied)
-        };
-        let rejection = rejection(request.key_type, call.version).or_else(denied);
+        let rejection = check(&*broker, &call, request.key_type, &key).err();
         answer(key, &rejection, broker.node_id(), &endpoint)
     };
     let response = FindCoordinatorResponse::default();
@@ -55,21 +45,17 @@ pub(in crate::apis) async fn handle<S: Broker>(
     }
 }
 
-/// INVALID_REQUEST is final for clients of today, which show its message. librdkafka asks in an older
-/// version, shows no message, and would try for ever after any code but one that denies the id.
-fn rejection(key_type: i8, version: i16) -> Option<ApiError> {
-    match key_type {
-        GROUP => None,
-        TRANSACTION if version < BATCHED_SINCE => Some(ApiError::new(
-            ErrorCode::TransactionalIdAuthorizationFailed,
-            NO_TRANSACTIONS,
-        )),
-        TRANSACTION => Some(ApiError::new(ErrorCode::InvalidRequest, NO_TRANSACTIONS)),
-        other => Some(ApiError::new(
-            ErrorCode::InvalidRequest,
-            format!("Coordinator key type {other} is not known; 0 asks for the coordinator of a group."),
-        )),
-    }
+fn check<S: Broker>(broker: &S, call: &Call, key_type: i8, key: &str) -> Result<(), ApiError> {
+    let allowed = match key_type {
+        GROUP => call.check_group(&**broker.groups(), Operation::Describe, key),
+        TRANSACTION => transactions::coordinator(broker, call, Operation::Describe, key).map(drop),
+        other => {
+            let message =
+                format!("Coordinator key type {other} is not known; 0 is a group, and 1 a transactional id.");
+            return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+        }
+    };
+    allowed.map_err(ApiError::denied)
 }
 
 fn answer(key: StrBytes, rejection: &Option<ApiError>, node_id: i32, endpoint: &Endpoint) -> Coordinator {

@@ -25,10 +25,10 @@ pub(in crate::apis) async fn handle<G: GroupCoordinator>(
     call: Call,
     request: OffsetFetchRequest,
 ) -> OffsetFetchResponse {
-    let version = call.version;
+    let (version, require_stable) = (call.version, request.require_stable);
     let fetch = |mut group: OffsetFetchRequestGroup| {
         group.topics = group.topics.map(each_partition_once);
-        fetch_allowed(&*groups, &call, group)
+        fetch_allowed(&*groups, &call, group, require_stable)
     };
     if version >= BATCHED_SINCE {
         let asked = once(request.groups, |group| group.group_id.clone());
@@ -57,7 +57,15 @@ fn fetch_allowed(
     groups: &impl GroupCoordinator,
     call: &Call,
     mut request: OffsetFetchRequestGroup,
+    require_stable: bool,
 ) -> OffsetFetchResponseGroup {
+    let fetch = |request| {
+        if require_stable {
+            groups.fetch_stable_offsets(call.version, request)
+        } else {
+            groups.fetch_offsets(call.version, request)
+        }
+    };
     let (id, permissions) = (request.group_id.clone(), &call.permissions);
     let of_group = call.check_group(groups, Operation::Describe, &id);
     if let Err(code) = of_group
@@ -68,7 +76,7 @@ fn fetch_allowed(
             .with_error_code(code.code());
     }
     let Some(topics) = &mut request.topics else {
-        let mut response = groups.fetch_offsets(call.version, request);
+        let mut response = fetch(request);
         if permissions.is_restricted() {
             let is_visible = |topic: Arc<str>| {
                 permissions.may_topic(Operation::Describe, &topic)
@@ -86,7 +94,7 @@ fn fetch_allowed(
         permissions.check_topic(Operation::Describe, &topic)?;
         permissions.check_reader(Operation::Describe, &id, TopicRef(&topic))
     });
-    let mut response = groups.fetch_offsets(call.version, request);
+    let mut response = fetch(request);
     response.topics.extend(denied.into_iter().map(|(topic, code)| {
         let failed = OffsetFetchResponsePartitions::default()
             .with_committed_offset(-1)

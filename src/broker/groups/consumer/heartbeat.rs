@@ -75,7 +75,7 @@ pub(in crate::groups) fn check_request(
 
 /// The pattern must match a whole name. It comes from a client, so its size and that of the compiled form are
 /// limited.
-fn compile(pattern: &str) -> Result<Regex, ApiError> {
+pub(crate) fn compile(pattern: &str) -> Result<Regex, ApiError> {
     let invalid = |reason: String| {
         let message = format!("SubscribedTopicRegex is not a valid regular expression: {reason}");
         ApiError::new(ErrorCode::InvalidRegularExpression, message)

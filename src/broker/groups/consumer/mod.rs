@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use assignor::{Assignor, Partitions};
 pub use heartbeat::ConsumerHeartbeat;
+pub(crate) use heartbeat::compile as compile_pattern;
 pub(super) use heartbeat::{check_request, matching_topics};
 use kafka_protocol::messages::consumer_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,

@@ -19,6 +19,7 @@ impl Coordinator {
         let offsets = self.offsets.group(id).into_iter();
         let positioned =
             offsets.flat_map(|offsets| offsets.topics().keys().chain(offsets.interests().keys()));
+        let positioned = positioned.chain(self.pending.of_group(id).map(|offset| &offset.key.topic));
         GroupTopics {
             subscribed,
             positioned: positioned.filter(|topic| exists(topic)).cloned().collect(),

@@ -27,6 +27,7 @@ use crate::group_coordinator::RequestContext;
 use crate::groups::classic::ClassicGroupState;
 use crate::groups::group::Group;
 use crate::groups::offsets::position_key;
+use crate::groups::pending_offsets::PendingEdit;
 use crate::groups::record::{CommittedOffset, CoordinatorRecord, Interest, PositionKey};
 use crate::groups::step::CoordinatorStep;
 use crate::groups::topics::TopicImage;
@@ -105,6 +106,7 @@ impl Coordinator {
             self.budget.charge_to(&commit.group, client);
             self.ensure_group(&commit.group, now);
         }
+        self.supersede_pending(&commit.records, u64::MAX);
         self.emit(commit.records, step);
         response
     }
@@ -161,7 +163,7 @@ impl Coordinator {
         Ok(())
     }
 
-    fn check_commit(&self, version: i16, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
+    pub(super) fn check_commit(&self, version: i16, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
         match self.groups.get(request.group_id.as_str()) {
             Some(group) => group.check_commit(version, request),
             // A consumer that assigns its partitions itself, or an administrator.
@@ -184,6 +186,7 @@ impl Coordinator {
             topic.is_some_and(|topic| value.is_on(topic.id))
                 && log_end(&key.topic, key.partition).is_some_and(|log_end| value.offset > log_end)
         };
+        self.pending.mark_beyond_end(is_beyond_end);
         let records = self.offsets.mark_beyond_end(is_beyond_end);
         self.emit(records, step);
     }
@@ -270,7 +273,7 @@ impl Coordinator {
         if let Some(error) = error {
             return OffsetDeleteResponse::default().with_error_code(error.code());
         }
-        let mut records = Vec::new();
+        let (mut records, mut pending) = (Vec::new(), Vec::new());
         let topics = request.topics.into_iter().map(|topic| {
             let name: Arc<str> = Arc::from(topic.name.as_str());
             let image = self
@@ -298,9 +301,16 @@ impl Coordinator {
                 .with_partitions(partitions.collect())
                 .with_name(topic.name);
             records.extend(self.offsets.delete(&id, TopicRef(&name), &deleted));
+            let of_topic = self.pending.on_topic(&id, &name);
+            pending.extend(
+                of_topic
+                    .filter(|offset| deleted.contains(&offset.key.partition))
+                    .cloned(),
+            );
             response
         });
         let response = OffsetDeleteResponse::default().with_topics(topics.collect());
+        self.edit_pending(PendingEdit::Remove, pending);
         self.emit(records, step);
         response
     }

@@ -7,6 +7,7 @@ mod access;
 mod commits;
 pub mod patterns;
 pub mod readers;
+mod transactional;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -31,6 +32,7 @@ use crate::groups::deadlines::Deadlines;
 use crate::groups::group::Group;
 use crate::groups::memory_budget::{MemoryBudget, sum, weight_of_heartbeat, weight_of_join};
 use crate::groups::offsets::{CommittedOffsets, ExpirationCondition};
+use crate::groups::pending_offsets::{PendingEdit, PendingOffsetRecord, PendingOffsets};
 use crate::groups::record::{
     CommittedOffset, CoordinatorRecord, FormerPosition, GroupSnapshot, Interest, PositionKey,
 };
@@ -43,6 +45,9 @@ pub struct Coordinator {
     config: Arc<GroupConfig>,
     groups: BTreeMap<Arc<str>, Group>,
     offsets: CommittedOffsets,
+    pending: PendingOffsets,
+    /// Made by the current step.
+    pending_records: Vec<PendingOffsetRecord>,
     topics: TopicImages,
     deadlines: Deadlines,
     budget: MemoryBudget,
@@ -54,6 +59,8 @@ impl Coordinator {
         Self {
             groups: BTreeMap::new(),
             offsets: CommittedOffsets::default(),
+            pending: PendingOffsets::default(),
+            pending_records: Vec::new(),
             topics: TopicImages::new(config.authorizer.clone()),
             deadlines: Deadlines::default(),
             budget: MemoryBudget::new(Arc::clone(&config)),
@@ -134,6 +141,8 @@ impl Coordinator {
         if let Some(topic) = self.topics.remove(name) {
             let records = self.offsets.topic_deleted(&topic.name, step.now.wall_ms);
             self.emit(records, step);
+            let pending = self.pending.all().filter(|offset| offset.key.topic == topic.name);
+            self.edit_pending(PendingEdit::Remove, pending.cloned().collect());
         }
     }
 
@@ -208,7 +217,11 @@ impl Coordinator {
 
     /// Bytes that groups and positions hold.
     pub fn held_bytes(&self) -> usize {
-        self.budget.bytes().saturating_add(self.offsets.held_bytes())
+        sum([
+            self.budget.bytes(),
+            self.offsets.held_bytes(),
+            self.pending.held_bytes(),
+        ])
     }
 
     fn free_bytes(&self) -> usize {
@@ -446,6 +459,7 @@ impl Coordinator {
             let changed = topics.map(|topic| (Arc::clone(topic), Arc::clone(&id)));
             step.changed.extend(changed);
         }
+        self.edit_pending(PendingEdit::Remove, self.pending.of_group(&id).cloned().collect());
         self.remove_group(id, true, step);
         Ok(())
     }
@@ -463,6 +477,9 @@ impl Coordinator {
         let (now_ms, retention_ms) = (step.now.wall_ms, self.config.offsets_retention_ms);
         let ids: Vec<Arc<str>> = self.group_ids().into_iter().cloned().collect();
         for id in ids {
+            if self.pending.of_group(&id).next().is_some() {
+                continue;
+            }
             let group = self.groups.get(&id);
             let condition = group.map_or(ExpirationCondition::SinceCommit, Group::expiration);
             let is_subscribed = |topic: &str| group.is_some_and(|group| group.is_subscribed(topic));

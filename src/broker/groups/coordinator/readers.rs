@@ -34,7 +34,8 @@ pub struct GroupReader {
     pub partitions_at_first: Option<i32>,
     /// Partitions that are assigned to a member, or not revoked yet.
     pub owned: BTreeSet<i32>,
-    /// Durable commits, on this topic or an earlier one of the name: compare the topic id.
+    /// Durable commits, on this topic or an earlier one of the name: compare the topic id. A lower offset
+    /// that is pending in a transaction takes the place of the committed one.
     pub committed: BTreeMap<i32, CommittedOffset>,
     /// Positions that are no longer committed.
     pub former: BTreeMap<i32, FormerPosition>,
@@ -130,10 +131,6 @@ impl Coordinator {
     pub fn reader(&self, id: &Arc<str>, topic: &str) -> GroupReader {
         let group = self.groups.get(id);
         let interest = self.offsets.interest(id, TopicRef(topic));
-        let committed = self
-            .offsets
-            .group(id)
-            .and_then(|offsets| offsets.topics().get(topic));
         let image = self.topics.by_name(topic);
         GroupReader {
             group: Arc::clone(id),
@@ -143,7 +140,7 @@ impl Coordinator {
             subscribed_last: interest.is_some_and(|interest| interest.left_ms.is_some()),
             partitions_at_first: interest.and_then(|interest| interest.partitions),
             owned: group.map(|group| group.owned(topic, image)).unwrap_or_default(),
-            committed: committed.cloned().unwrap_or_default(),
+            committed: self.lowest_offsets(id, topic),
             former: self
                 .offsets
                 .former_of(id, TopicRef(topic))

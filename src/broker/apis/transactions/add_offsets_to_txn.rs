@@ -1,0 +1,28 @@
+//! AddOffsetsToTxn (25): makes a group part of a transaction.
+use std::sync::Arc;
+
+use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
+use tidemark_core::access::Operation;
+
+use super::{coordinator, error_number, producer};
+use crate::broker::Broker;
+use crate::registry::Call;
+use crate::transactions::metadata::TransactionPartitions;
+
+pub(in crate::apis) async fn handle<S: Broker>(
+    broker: Arc<S>,
+    call: Call,
+    request: AddOffsetsToTxnRequest,
+) -> AddOffsetsToTxnResponse {
+    let (id, group) = (request.transactional_id.as_str(), request.group_id.as_str());
+    let added = async {
+        let transactions = coordinator(&*broker, &call, Operation::Write, id)?;
+        call.check_group(&**broker.groups(), Operation::Read, group)?;
+        let producer = producer(request.producer_id, request.producer_epoch);
+        transactions
+            .add(id, producer, &TransactionPartitions::new(), Some(group))
+            .await
+    };
+    let added = added.await;
+    AddOffsetsToTxnResponse::default().with_error_code(error_number(&call, added))
+}

@@ -1,0 +1,109 @@
+//! The transaction coordinator in the engine: what it is given, its start, and its figures.
+use std::collections::HashSet;
+use std::fmt;
+use std::sync::{Arc, Weak};
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::DescriptorEncoder;
+use tidemark_broker::broker::ServedTopic;
+use tidemark_broker::transactions::metadata::TransactionState;
+use tidemark_broker::transactions::{TransactionHost, Transactions};
+use tidemark_core::telemetry::series::{GaugeValue, Series};
+use uuid::Uuid;
+
+use crate::Engine;
+use crate::state::data_directory::DataDirectory;
+use crate::state::producer_ids::ProducerIds;
+use crate::topics::catalog::Catalog;
+use crate::upkeep::clock_guard::ClockGuard;
+
+#[derive(Debug)]
+pub(crate) struct EngineTransactionHost {
+    pub catalog: Arc<Catalog>,
+    /// Weak, because a transition that outlives the engine must not keep the directory locked.
+    pub directory: Weak<DataDirectory>,
+    pub producer_ids: Arc<ProducerIds>,
+    pub clock_guard: Arc<ClockGuard>,
+}
+
+impl TransactionHost for EngineTransactionHost {
+    fn topic(&self, id: Uuid) -> Option<Arc<ServedTopic>> {
+        self.catalog.by_id(id).map(|state| Arc::clone(&state.topic))
+    }
+
+    fn next_producer_id(&self) -> Result<i64, String> {
+        // Earlier releases would leave open transactions open for ever, and drop their offsets.
+        let directory = self.directory.upgrade().ok_or("the engine has stopped")?;
+        directory.mark_newer_format().map_err(|error| error.to_string())?;
+        self.producer_ids.next().map_err(|error| error.to_string())
+    }
+
+    fn now_for_expiry(&self) -> Option<i64> {
+        self.clock_guard.now_for_deletion().ok()
+    }
+}
+
+/// Completes what the last run left prepared. No client is served yet.
+pub(crate) async fn recover(engine: &Engine) {
+    engine.transactions.recover().await;
+    report_orphans(&engine.topics.catalog, &engine.transactions);
+    let collector = TransactionCollector(Arc::downgrade(&engine.transactions));
+    engine.metrics.register(Box::new(collector));
+}
+
+/// Reports the open transactions that no timeout will end: those of a directory from Kafka, or of a state
+/// store that was lost.
+fn report_orphans(catalog: &Catalog, transactions: &Transactions) {
+    let open = transactions
+        .list()
+        .into_iter()
+        .filter(|(_, metadata)| metadata.state.is_open());
+    let known: HashSet<i64> = open.map(|(_, metadata)| metadata.producer.id).collect();
+    for topic in catalog.snapshot().iter() {
+        for (partition, log) in topic.logs() {
+            let open: Vec<(i64, i64)> = log.with_producers(|states| {
+                let producers = states.producers().iter().filter(|(id, _)| !known.contains(id));
+                producers
+                    .filter_map(|(id, entry)| Some((*id, entry.open_txn_from?)))
+                    .collect()
+            });
+            for (producer_id, start_offset) in open {
+                tracing::warn!(
+                    topic = topic.record.name,
+                    partition,
+                    producer_id,
+                    start_offset,
+                    "an open transaction has no coordinator and blocks read_committed consumers; end it with \
+                     kafka-transactions.sh abort --topic TOPIC --partition PARTITION --start-offset OFFSET"
+                );
+            }
+        }
+    }
+}
+
+/// Weak, because the coordinator owns the registry.
+#[derive(Debug)]
+struct TransactionCollector(Weak<Transactions>);
+
+impl Collector for TransactionCollector {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let ids = self
+            .0
+            .upgrade()
+            .map(|transactions| transactions.list())
+            .unwrap_or_default();
+        let mut series = Series::new(
+            "tidemark_transactions",
+            "Transactional ids by the state of their transaction",
+        );
+        for state in TransactionState::ALL {
+            let count = ids.iter().filter(|(_, metadata)| metadata.state == state).count();
+            let labels = vec![("state", state.as_str().to_owned())];
+            series.push(
+                labels,
+                GaugeValue::Whole(i64::try_from(count).unwrap_or(i64::MAX)),
+            );
+        }
+        series.write(&mut encoder)
+    }
+}
