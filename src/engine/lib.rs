@@ -55,6 +55,7 @@ use state::producer_ids::ProducerIds;
 use state::state_check::StateCheck;
 use tidemark_broker::groups::Groups;
 use tidemark_broker::limits::Limits;
+use tidemark_broker::transactions::Transactions;
 use tidemark_core::contract::{EngineEvent, ObservedTopic, PassReport};
 use tidemark_core::telemetry::metrics::Metrics;
 use topics::registry::TopicRegistry;
@@ -76,6 +77,7 @@ pub struct Engine {
     state_check: Arc<StateCheck>,
     producer_ids: Arc<ProducerIds>,
     groups: Arc<Groups>,
+    transactions: Arc<Transactions>,
     topics: Arc<TopicRegistry>,
     guard: Arc<Guard>,
     runner: Arc<PendingRunner>,

@@ -16,6 +16,8 @@ use crate::config::listener_config::SecurityProtocol;
 const MOST_FILES: u64 = 1 << 20;
 /// Descriptors for the state store, the control API, checkpoints, and segments that are being made.
 const FILES_RESERVE: usize = 160;
+/// Memory for transactional ids on the largest machines: about 200,000 of them.
+const MAX_TRANSACTION_BYTES: usize = 128 << 20;
 
 /// The shares.
 #[derive(Debug, Clone)]
@@ -26,6 +28,8 @@ pub(crate) struct Resources {
     pub group_bytes: usize,
     /// What the positions that clients fetch from may hold, bytes.
     pub fetcher_bytes: usize,
+    /// What transactional ids may hold, bytes.
+    pub transaction_bytes: usize,
     /// What the states of idempotent producers may hold, bytes.
     producer_bytes: usize,
 }
@@ -68,12 +72,17 @@ impl Resources {
             open_files,
             group_bytes: share(memory, 8).min(most.max_bytes),
             fetcher_bytes: share(memory, 16).min(most.max_fetcher_bytes),
+            transaction_bytes: share(memory, 128).min(MAX_TRANSACTION_BYTES),
             producer_bytes: share(memory, 14),
         }
     }
 
     fn total_bytes(&self) -> usize {
-        self.clients.total_bytes() + self.group_bytes + self.fetcher_bytes + self.producer_bytes
+        self.clients.total_bytes()
+            + self.group_bytes
+            + self.fetcher_bytes
+            + self.producer_bytes
+            + self.transaction_bytes
     }
 }
 

@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use crate::clients::bound_listeners::BoundListeners;
 use crate::clients::credential_store::CredentialStore;
 use crate::clients::kafka_broker::KafkaBroker;
+use crate::clients::transactions;
 use crate::config::EngineConfig;
 use crate::control::Control;
 use crate::state::data_directory::{Claim, DataDirectory};
@@ -193,6 +194,7 @@ async fn serve(engine: &Engine) -> Result<(), EngineError> {
             "committed offsets beyond the log end could not be marked in the state store; the next start may trust them again"
         );
     }
+    transactions::recover(engine).await;
     engine.runner.restore().map_err(|refusal| EngineError::State {
         what: refusal.to_string(),
     })?;
@@ -207,6 +209,7 @@ async fn serve(engine: &Engine) -> Result<(), EngineError> {
         topics: Arc::clone(&engine.topics),
         guard: Arc::clone(&engine.guard),
         groups: Arc::clone(&engine.groups),
+        transactions: Arc::clone(&engine.transactions),
         health: Arc::clone(&engine.health),
         producer_ids: Arc::clone(&engine.producer_ids),
         metrics: engine.metrics.clone(),
@@ -217,6 +220,8 @@ async fn serve(engine: &Engine) -> Result<(), EngineError> {
     let runner = Arc::clone(&engine.runner);
     engine.running.spawn("pending-changes", move || runner.run())?;
     let stop = engine.running.stop.clone();
+    let upkeep = Arc::clone(&engine.transactions).run(stop.clone());
+    engine.running.servers.lock().push(tokio::spawn(upkeep));
     let listeners = bound.attach(&broker, &engine.credentials);
     let served = listener::serve(listeners, engine.client_limits.clone(), stop);
     engine.running.servers.lock().push(tokio::spawn(served));

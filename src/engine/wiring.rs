@@ -7,6 +7,7 @@ use tidemark_broker::authorization::Authorizer;
 use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_broker::groups::topics::TopicImage;
 use tidemark_broker::groups::{GroupConfig, Groups};
+use tidemark_broker::transactions::{TransactionConfig, Transactions};
 use tidemark_core::access::Operation;
 use tidemark_core::contract::Outcome;
 use tidemark_core::retention::DeletionReason;
@@ -18,6 +19,7 @@ use tidemark_log::fs::handles::HandleCache;
 use tidemark_log::store::{Store, Table};
 use tokio_util::sync::CancellationToken;
 
+use crate::clients::transactions::EngineTransactionHost;
 use crate::config::EngineConfig;
 use crate::control::{Control, ControlBackend};
 use crate::events::Events;
@@ -174,6 +176,7 @@ impl<'a> Wiring<'a> {
         let reports = Arc::new(self.reader_reports());
         let observer = Arc::new(self.observer(&passes, &reports));
         Ok(Engine {
+            transactions: self.transactions()?,
             control_backend: Arc::new(self.control_backend(&guard, &passes, &observer)),
             scrape: Arc::new(self.scrape(&guard, &passes)),
             observer,
@@ -201,6 +204,29 @@ impl<'a> Wiring<'a> {
                 servers: Mutex::default(),
             },
         })
+    }
+
+    fn transactions(&self) -> Result<Arc<Transactions>, EngineError> {
+        let config = TransactionConfig {
+            max_timeout: self.config.max_transaction_timeout,
+            max_bytes: self.resources.transaction_bytes,
+        };
+        let host = Arc::new(EngineTransactionHost {
+            catalog: Arc::clone(&self.catalog),
+            directory: Arc::downgrade(&self.directory),
+            producer_ids: Arc::clone(&self.producer_ids),
+            clock_guard: Arc::clone(&self.clock_guard),
+        });
+        let (groups, clock) = (Arc::clone(&self.groups), Arc::clone(&self.config.clock));
+        let metrics = self.control.metrics().clone();
+        Ok(Transactions::load(
+            config,
+            self.store.clone(),
+            groups,
+            host,
+            clock,
+            metrics,
+        )?)
     }
 
     fn control_backend(

@@ -17,6 +17,7 @@ use tidemark_core::access::Operation;
 use tidemark_log::append::Appended;
 use tidemark_log::error::{AppendError, RecordError};
 use tidemark_log::partition::PartitionLog;
+use tidemark_log::record::batch::BatchHeader;
 use tidemark_log::record::compression::Codec;
 use tidemark_log::record::{batch, validate};
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
@@ -36,6 +37,7 @@ use crate::produce::pipelined::Ahead;
 use crate::produce::produce_budget::ProduceBudget;
 use crate::registry::{ApiEntry, ApiHandler, Call};
 use crate::server::Server;
+use crate::transactions::produce::TransactionalProduce;
 
 /// The oldest version served.
 const MIN: i16 = 3;
@@ -47,10 +49,6 @@ const WITH_ZSTD: i16 = 7;
 const WITH_RECORD_ERRORS: i16 = 8;
 const FLEXIBLE_FROM: i16 = 9;
 const WITH_TOPIC_IDS: i16 = 13;
-
-/// The error message for a transactional producer.
-const NO_TRANSACTIONS: &str =
-    "Transactions are not supported by this server; produce without a transactional.id.";
 
 const TOO_COSTLY: &str = "The batches of this request decompress to too many bytes; send this one again.";
 
@@ -77,7 +75,7 @@ enum NameOrId<'a> {
 /// A request, with its records still in the body.
 #[derive(Debug)]
 struct Envelope<'a> {
-    transactional: bool,
+    transactional_id: Option<&'a str>,
     acks: i16,
     topics: Vec<EnvelopeTopic<'a>>,
     partitions: Vec<EnvelopePartition>,
@@ -98,12 +96,12 @@ struct EnvelopePartition {
 
 fn read(version: i16, body: &[u8]) -> Result<Envelope<'_>, MalformedRequest> {
     let mut reader = ByteReader::new(body, version >= FLEXIBLE_FROM);
-    let transactional = reader.nullable_string()?.is_some();
+    let transactional_id = reader.nullable_string()?;
     let acks = reader.int16()?;
     let _timeout_ms = reader.int32()?;
     let topic_count = reader.array_length()?;
     let mut envelope = Envelope {
-        transactional,
+        transactional_id,
         acks,
         topics: Vec::with_capacity(topic_count.min(16)),
         partitions: Vec::with_capacity(topic_count.min(16)),
@@ -234,7 +232,8 @@ pub(crate) async fn respond<S: Broker>(
     let mut appended = Vec::new();
     let mut bytes = 0_u64;
     let mut budget = ProduceBudget::new(&server.budget, body.len());
-    let rejection = reject_all(&**service, &envelope);
+    let rejection = service.accepts_produce().err();
+    let transaction = TransactionalProduce::begin(&**service, call, envelope.transactional_id).await;
     for topic in &envelope.topics {
         let known = match topic.key {
             NameOrId::Name(name) => service.topic(name),
@@ -248,6 +247,7 @@ pub(crate) async fn respond<S: Broker>(
             let sent = PartitionRecords {
                 version: call.version,
                 acks: envelope.acks,
+                transaction: &transaction,
                 body,
                 records: partition.records.clone().unwrap_or_default(),
             };
@@ -270,7 +270,8 @@ pub(crate) async fn respond<S: Broker>(
     }
     service.metrics().bytes_in.inc_by(bytes);
     // `flush.messages`.
-    let mut durable = partition::commit(&appended, PartitionLog::flush_is_wanted).await;
+    let is_wanted = |log: &PartitionLog| transaction.needs_flush() || log.flush_is_wanted();
+    let mut durable = partition::commit(&appended, is_wanted).await;
     if envelope.acks != 0 && !appended.is_empty() && durable.is_ok() {
         durable = service.make_durable(&appended).await;
     }
@@ -302,17 +303,11 @@ fn authorize(call: &Call, key: NameOrId<'_>, topic: Option<&ServedTopic>) -> Res
     }
 }
 
-fn reject_all<S: Broker>(service: &S, envelope: &Envelope<'_>) -> Option<ApiError> {
-    if envelope.transactional {
-        return Some(ApiError::new(ErrorCode::InvalidRequest, NO_TRANSACTIONS));
-    }
-    service.accepts_produce().err()
-}
-
 /// What one request holds for one partition.
 struct PartitionRecords<'a> {
     version: i16,
     acks: i16,
+    transaction: &'a TransactionalProduce,
     body: &'a Bytes,
     records: Range<usize>,
 }
@@ -339,7 +334,7 @@ async fn append(
     sent: PartitionRecords<'_>,
 ) -> Result<(Arc<Partition>, Appended), Rejected> {
     let records = sent.body.get(sent.records.clone()).unwrap_or_default();
-    check_request(sent.version, records)?;
+    let header = check_request(sent.version, records)?;
     if !(-1..=1).contains(&sent.acks) {
         let message = format!("acks is {}; it must be -1, 0 or 1.", sent.acks);
         return Err(rejected(ErrorCode::InvalidRequiredAcks, message));
@@ -354,6 +349,9 @@ async fn append(
         let message = format!("Partition {name}-{index} is offline: {reason}");
         rejected(ErrorCode::KafkaStorageError, message)
     })?;
+    if header.is_transactional() {
+        sent.transaction.admit(topic, log, &header)?;
+    }
     let appended = budget.append(log, sent.body, records, partition.leader_epoch());
     outcome_of(Arc::clone(partition), appended.await)
 }
@@ -377,20 +375,17 @@ fn outcome_of(
 }
 
 /// What a Produce request may hold for one partition, beyond what the log checks of every batch.
-fn check_request(version: i16, records: &[u8]) -> Result<(), Rejected> {
-    if let Some(Ok(first)) = batch::batches(records).next() {
-        if first.header.codec() == Ok(Codec::Zstd) && version < WITH_ZSTD {
-            return Err(rejected(
-                ErrorCode::UnsupportedCompressionType,
-                format!("Produce version {version} does not support zstd; use {WITH_ZSTD} or later."),
-            ));
-        }
-        if first.header.is_transactional() {
-            return Err(rejected(ErrorCode::InvalidRequest, NO_TRANSACTIONS));
-        }
+fn check_request(version: i16, records: &[u8]) -> Result<BatchHeader, Rejected> {
+    if let Some(Ok(first)) = batch::batches(records).next()
+        && first.header.codec() == Ok(Codec::Zstd)
+        && version < WITH_ZSTD
+    {
+        return Err(rejected(
+            ErrorCode::UnsupportedCompressionType,
+            format!("Produce version {version} does not support zstd; use {WITH_ZSTD} or later."),
+        ));
     }
-    validate::single_batch(records)?;
-    Ok(())
+    Ok(validate::single_batch(records)?.header)
 }
 
 fn write(

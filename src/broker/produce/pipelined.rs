@@ -63,7 +63,7 @@ fn check<'a, S: Broker>(
 ) -> Option<()> {
     let (version, body) = version_and_body(frame)?;
     let envelope = read(version, body).ok()?;
-    let is_plain = !envelope.transactional
+    let is_plain = envelope.transactional_id.is_none()
         && (-1..=1).contains(&envelope.acks)
         && !envelope.partitions.is_empty()
         && checked.len() + envelope.partitions.len() <= MOST_BATCHES;

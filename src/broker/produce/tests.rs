@@ -127,12 +127,9 @@ async fn errors_are_reported_per_partition_and_the_rest_is_appended() {
     let mut transactional = BytesMut::from(&good[..]);
     transactional[22] |= 16;
     let response = produce(&mut client, &topic, 9, vec![(0, transactional.freeze())]).await;
-    assert_eq!(codes(&response), [(0, 42, -1)]);
+    assert_eq!(codes(&response), [(0, 53, -1)]);
     let message = response.responses[0].partition_responses[0].error_message.clone();
-    assert!(message.unwrap().contains("ransactions are not supported"));
-    let request = produce_request(&topic, 9, -1, vec![(0, good.clone())])
-        .with_transactional_id(Some(kafka_protocol::messages::TransactionalId(text("t"))));
-    assert_eq!(codes(&client.call(9, &request).await.unwrap()), [(0, 42, -1)]);
+    assert!(message.unwrap().contains("no transactional id"));
 
     let request = produce_request(&topic, 9, 2, vec![(0, good.clone())]);
     assert_eq!(codes(&client.call(9, &request).await.unwrap()), [(0, 21, -1)]);

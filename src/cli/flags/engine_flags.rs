@@ -96,6 +96,9 @@ pub struct EngineFlags {
     /// How long a group's committed offsets are kept after it became empty
     #[arg(long, env = "TIDEMARK_OFFSETS_RETENTION", default_value = "7d", value_name = "DURATION", value_parser = duration)]
     offsets_retention: Duration,
+    /// The longest transaction.timeout.ms that a producer may ask for; Flink asks for 1h
+    #[arg(long, env = "TIDEMARK_MAX_TRANSACTION_TIMEOUT", default_value = "15m", value_name = "DURATION", value_parser = duration)]
+    max_transaction_timeout: Duration,
     /// Memory that this process may use, such as 1Gi; the limit of its container or machine when left out
     #[arg(long, env = "TIDEMARK_MEMORY", value_name = "SIZE", value_parser = bytes)]
     memory: Option<u64>,
@@ -148,6 +151,7 @@ impl EngineFlags {
         config.adopt = self.adopt_identity;
         config.auto_create_topics = self.auto_create_topics;
         config.offsets_retention = self.offsets_retention;
+        config.max_transaction_timeout = self.max_transaction_timeout;
         config.memory = self.memory;
         config.authorization = self.authorization.config()?;
         config.headroom_alert = self.headroom_alert;

@@ -68,6 +68,8 @@ pub struct EngineConfig {
     pub offsets_retention: Duration,
     /// How long an idle idempotent producer is remembered (`producer.id.expiration.ms`).
     pub producer_id_expiration: Duration,
+    /// The longest timeout that a transactional producer may ask for (`transaction.max.timeout.ms`).
+    pub max_transaction_timeout: Duration,
     /// How long passes wait after a clock jump before they believe the clock.
     pub clock_jump_hold: Duration,
     /// A reader that may stop for less than this before it loses a record is reported.
@@ -110,6 +112,7 @@ impl EngineConfig {
             max_open_files: 1_024,
             offsets_retention: Duration::from_secs(7 * 24 * 3600),
             producer_id_expiration: Duration::from_secs(24 * 3600),
+            max_transaction_timeout: Duration::from_secs(15 * 60),
             clock_jump_hold: Duration::from_secs(3600),
             headroom_alert: Duration::from_secs(3600),
             old_metric_names: true,

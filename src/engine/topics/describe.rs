@@ -80,6 +80,8 @@ pub fn broker(config: &EngineConfig, listeners: &[ListenerConfig]) -> Vec<Config
             "How long committed offsets are kept after their group became empty.";
         "producer.id.expiration.ms": Int = config.producer_id_expiration.as_millis(),
             "How long an idle idempotent producer is remembered.";
+        "transaction.max.timeout.ms": Int = config.max_transaction_timeout.as_millis().min(i32::MAX as u128),
+            "The longest timeout that a transactional producer may ask for.";
         "delete.topic.enable": Boolean = true, "Whether clients may delete topics.";
     };
     let mut entries: Vec<ConfigEntry> = of_topics.chain(own).collect();

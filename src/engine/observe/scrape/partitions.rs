@@ -33,10 +33,14 @@ fn labels_of(topic: &TopicState, partition: i32) -> Labels {
     ]
 }
 
-fn contents(online: &[OnlinePartition<'_>], times: &mut Lookup<'_>) -> [Series<GaugeValue>; 6] {
+fn contents(online: &[OnlinePartition<'_>], times: &mut Lookup<'_>) -> [Series<GaugeValue>; 7] {
     let mut log_start = Series::new("tidemark_log_start_offset", "First offset that may be read");
     let mut log_end = Series::new("tidemark_log_end_offset", "Offset of the next record");
     let mut high_watermark = Series::new("tidemark_high_watermark", "First offset that may not be read yet");
+    let mut last_stable = Series::new(
+        "tidemark_last_stable_offset",
+        "First offset of the oldest open transaction, else the high watermark",
+    );
     let mut size = Series::new("tidemark_log_size_bytes", "Bytes of live segments");
     let mut segments = Series::new("tidemark_log_segments", "Live segments");
     let mut oldest = Series::new(
@@ -50,6 +54,7 @@ fn contents(online: &[OnlinePartition<'_>], times: &mut Lookup<'_>) -> [Series<G
         log_start.push(labels(), GaugeValue::Whole(bounds.log_start));
         log_end.push(labels(), GaugeValue::Whole(bounds.log_end));
         high_watermark.push(labels(), GaugeValue::Whole(bounds.high_watermark));
+        last_stable.push(labels(), GaugeValue::Whole(bounds.last_stable_offset));
         size.push(labels(), GaugeValue::Whole(bytes));
         segments.push(labels(), GaugeValue::Whole(count));
         if bounds.log_start < bounds.log_end
@@ -58,7 +63,15 @@ fn contents(online: &[OnlinePartition<'_>], times: &mut Lookup<'_>) -> [Series<G
             oldest.push(labels(), GaugeValue::Millis(ms));
         }
     }
-    [log_start, log_end, high_watermark, size, segments, oldest]
+    [
+        log_start,
+        log_end,
+        high_watermark,
+        last_stable,
+        size,
+        segments,
+        oldest,
+    ]
 }
 
 fn limits(online: &[OnlinePartition<'_>]) -> [Series<GaugeValue>; 2] {
