@@ -14,6 +14,10 @@ use crate::support::tidemark::Tidemark;
 
 type Ranges = BTreeMap<i16, (i16, i16)>;
 
+/// The newest versions of `transaction.version` 1: AddPartitionsToTxn, EndTxn, WriteTxnMarkers and
+/// TxnOffsetCommit. Later ones pass between brokers or belong to version 2.
+const NEWEST_SERVED: [(i16, i16); 4] = [(24, 3), (26, 4), (27, 1), (28, 4)];
+
 async fn ranges(bootstrap: &str) -> Ranges {
     let mut client = Client::connect(bootstrap, "versions").await.unwrap();
     let answer: ApiVersionsResponse = client.call(0, &ApiVersionsRequest::default()).await.unwrap();
@@ -32,10 +36,11 @@ fn versions_are_kafkas() {
     let (theirs, ours) =
         runtime.block_on(async { (ranges(kafka.bootstrap()).await, ranges(engine.bootstrap()).await) });
     let left_out: Vec<i16> = NOT_SERVED.iter().map(|(key, ..)| *key).collect();
+    let newest = BTreeMap::from(NEWEST_SERVED);
     let expected: Ranges = theirs
         .iter()
         .filter(|(key, _)| !left_out.contains(key))
-        .map(|(key, range)| (*key, *range))
+        .map(|(key, (oldest, theirs))| (*key, (*oldest, *newest.get(key).unwrap_or(theirs))))
         .collect();
     assert_eq!(ours, expected);
     let stale: Vec<i16> = left_out

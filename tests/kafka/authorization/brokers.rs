@@ -23,7 +23,8 @@ const SCRAM: &str = "SCRAM-SHA-256";
 
 pub type Connection = Client<Box<dyn Stream>>;
 
-/// It has rights on the topic `t-NAME`, and on the groups `g-NAME.*` if any.
+/// It has rights on the topic `t-NAME`, and with `has_groups` on the groups `g-NAME.*` and the transactional
+/// ids `x-NAME.*`.
 pub struct User {
     pub name: String,
     pub allow: Vec<Operation>,
@@ -96,6 +97,12 @@ impl Side {
         becomes(0, async || admin.call(5, &init).await.unwrap().error_code).await;
         let find = FindCoordinatorRequest::default().with_key(text("any"));
         becomes(0, async || admin.call(3, &find).await.unwrap().error_code).await;
+        let find = find.with_key_type(1);
+        becomes(0, async || admin.call(3, &find).await.unwrap().error_code).await;
+        let init = init
+            .with_transactional_id(Some(TransactionalId(text("any"))))
+            .with_transaction_timeout_ms(1000);
+        becomes(0, async || admin.call(5, &init).await.unwrap().error_code).await;
         for owner in owners(users) {
             let (group, topic) = (format!("g-{owner}.1"), format!("t-{owner}"));
             becomes(true, async || {
@@ -137,9 +144,10 @@ pub async fn engine(users: &[User]) -> (Secured, Side) {
     } in users.iter().filter(|user| !user.allow.is_empty())
     {
         let groups = Vec::from_iter(has_groups.then(|| format!("g-{name}.*")));
+        let ids = Vec::from_iter(has_groups.then(|| format!("x-{name}.*")));
         declare(
             name,
-            json!([{"principal": format!("User:{name}"), "allow": allow, "groups": groups}]),
+            json!([{"principal": format!("User:{name}"), "allow": allow, "groups": groups, "transactionalIds": ids}]),
         );
     }
     let names = owners(users).filter(|name| *name != ANONYMOUS).chain(["alice"]);
@@ -253,6 +261,7 @@ pub fn acl(user: &str, operation: Operation) -> AclCreation {
 
 fn acls(user: &User) -> Vec<AclCreation> {
     const GROUP: i8 = 3;
+    const TRANSACTIONAL_ID: i8 = 5;
     const PREFIXED: i8 = 4;
     let of_groups = [Operation::Read, Operation::Delete]
         .into_iter()
@@ -266,9 +275,21 @@ fn acls(user: &User) -> Vec<AclCreation> {
                 .with_resource_name(text(format!("g-{}.", user.name)))
                 .with_resource_pattern_type(PREFIXED)
         });
+    let of_ids = Operation::OF_TRANSACTIONAL_IDS
+        .into_iter()
+        .filter(|operation| {
+            user.has_groups && (*operation == Operation::Describe || user.allow.contains(operation))
+        })
+        .map(|operation| {
+            acl(&user.name, operation)
+                .with_resource_type(TRANSACTIONAL_ID)
+                .with_resource_name(text(format!("x-{}.", user.name)))
+                .with_resource_pattern_type(PREFIXED)
+        });
     user.allow
         .iter()
         .map(|operation| acl(&user.name, *operation))
         .chain(of_groups)
+        .chain(of_ids)
         .collect()
 }

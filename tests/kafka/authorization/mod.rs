@@ -4,6 +4,7 @@ mod cluster_requests;
 mod group_requests;
 mod probe;
 mod topic_requests;
+mod transaction_requests;
 
 use std::collections::BTreeSet;
 
@@ -41,9 +42,10 @@ const WANTED: &[(&str, IsWanted)] = &[
     }),
 ];
 
-/// No right, each right alone, and those that mean something for groups together with a group.
+/// No right, each right alone, and those that mean something for groups or transactions together with
+/// those.
 fn users() -> Vec<User> {
-    use Operation::{Delete, Describe, DescribeConfigs, Read};
+    use Operation::{Delete, Describe, DescribeConfigs, Read, Write};
     let mut users = Vec::from([ADMIN, ANONYMOUS, "none"].map(|name| User {
         name: name.to_owned(),
         allow: Vec::new(),
@@ -56,6 +58,8 @@ fn users() -> Vec<User> {
         vec![Delete],
         vec![DescribeConfigs],
         vec![Read, Delete],
+        vec![Write],
+        vec![Read, Write],
     ];
     for (allow, has_groups) in alone.into_iter().chain(grouped.map(|allow| (allow, true))) {
         let name: String = allow.iter().map(|operation| operation.as_str()).collect();
@@ -98,6 +102,9 @@ async fn answers(side: &Side, user: &User) -> Answers {
         }
     }
     group_requests::delete(&mut probe, &groups).await;
+    for id in groups.iter().map(|group| group.replacen("g-", "x-", 1)) {
+        transaction_requests::ask(&mut probe, &id, &groups, &cases).await;
+    }
     for (case, topics) in cases.iter().filter(|(_, topics)| topics.len() == 1) {
         probe.case = (*case).to_owned();
         // Kafka's brokers learn of a deletion a moment later, so nothing follows one.
@@ -159,7 +166,15 @@ async fn every_api_answers_every_right_as_kafka_does() {
         cluster_requests::ask(&mut probe).await;
         topic_requests::ask(&mut probe, &topics).await;
         group_requests::ask(&mut probe, &group, &topics).await;
-        group_requests::delete(&mut probe, &[group]).await;
+        let groups = [group];
+        group_requests::delete(&mut probe, &groups).await;
+        transaction_requests::ask(
+            &mut probe,
+            "x-foreign.1",
+            &groups,
+            &[("foreign topic", topics.to_vec())],
+        )
+        .await;
         topic_requests::delete(&mut probe, &topics[0], false).await;
         assert_eq!(asked, probe.answers.iter().map(|(key, ..)| *key).collect());
     }

@@ -8,11 +8,12 @@ use tidemark_protocol::client::{Client, ClientError};
 
 use super::brokers::{Connection, Side};
 
-/// Error codes, authorized operations, committed offsets, ACLs, and names of topics, groups and users.
+/// Error codes, authorized operations, committed offsets, ACLs, and names of topics, groups,
+/// transactional ids and users.
 static DECIDED: LazyLock<Regex> = LazyLock::new(|| {
     let fields = r"(?:authorized_operations|committed_offset|operation|pattern_type): -?\d+";
     Regex::new(&format!(
-        r#"error_code: (-?\d+)|({fields})|"((?:t-|g-|User:)[^"]*)""#
+        r#"error_code: (-?\d+)|({fields})|"((?:t-|g-|x-|User:)[^"]*)""#
     ))
     .unwrap()
 });
@@ -39,7 +40,13 @@ impl<'a> Probe<'a> {
         }
     }
 
-    pub async fn ask<R: Request<Response: Debug>>(&mut self, versions: &[i16], request: R) {
+    /// Returns the last response.
+    pub async fn ask<R: Request<Response: Debug>>(
+        &mut self,
+        versions: &[i16],
+        request: R,
+    ) -> Option<R::Response> {
+        let mut last = None;
         let api = std::any::type_name::<R>().rsplit("::").next().unwrap();
         for version in versions {
             let asked = format!("{api} v{version} {}", self.case);
@@ -50,12 +57,14 @@ impl<'a> Probe<'a> {
                     matches!(response, Err(ClientError::Io(_))),
                     "{asked}: {response:?}"
                 );
-                return self.answers.push((R::KEY, asked, String::new()));
+                self.answers.push((R::KEY, asked, String::new()));
+                return None;
             };
-            let response = client.call(*version, &request).await;
-            self.answers
-                .push((R::KEY, asked.clone(), decided(&response.expect(&asked))));
+            let response = client.call(*version, &request).await.expect(&asked);
+            self.answers.push((R::KEY, asked, decided(&response)));
+            last = Some(response);
         }
+        last
     }
 }
 

@@ -3,7 +3,7 @@
 //!
 //! `TIDEMARK_SEED` says which scripts; `TIDEMARK_LONG=1` runs more.
 mod script;
-mod session;
+pub mod session;
 mod tool;
 
 use std::fs;

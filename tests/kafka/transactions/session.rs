@@ -437,7 +437,8 @@ impl Session {
     }
 }
 
-fn encode(
+/// A batch of the producer with this id, epoch and first sequence number.
+pub fn encode(
     (producer_id, producer_epoch, base_sequence): (i64, i16, i32),
     transactional: bool,
     codec: Codec,
