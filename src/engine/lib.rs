@@ -6,7 +6,7 @@
 //! | folder | what it does |
 //! |---|---|
 //! | `control`, [`clients`] | serve the control API and Kafka clients |
-//! | [`upkeep`] | periodic work: retention passes, removals, the checks of clock and volume |
+//! | [`upkeep`] | periodic work: retention passes, compaction, removals, the checks of clock and volume |
 //! | [`observe`] | what the engine shows of itself |
 //! | [`guard`] | the one way for every change that could delete unread records |
 //! | `readers` | who reads a topic, and how long each reader may stop |
@@ -59,6 +59,7 @@ use tidemark_broker::transactions::Transactions;
 use tidemark_core::contract::{EngineEvent, ObservedTopic, PassReport};
 use tidemark_core::telemetry::metrics::Metrics;
 use topics::registry::TopicRegistry;
+use upkeep::cleaner::Cleaner;
 use upkeep::clock_guard::ClockGuard;
 use upkeep::health::StorageHealth;
 use upkeep::housekeeping::Housekeeping;
@@ -82,6 +83,7 @@ pub struct Engine {
     guard: Arc<Guard>,
     runner: Arc<PendingRunner>,
     passes: Arc<RetentionPasses>,
+    cleaner: Arc<Cleaner>,
     observer: Arc<Observer>,
     /// Owned here: the control API has a weak reference, so it keeps no component of a dropped engine alive.
     control_backend: Arc<ControlBackend>,
@@ -155,6 +157,11 @@ impl Engine {
     /// One retention pass over all partitions now. Blocks.
     pub fn retention_pass(&self) -> PassReport {
         self.passes.run()
+    }
+
+    /// Cleans each compacted log that is due now; answers how many. Blocks.
+    pub fn clean_logs(&self) -> usize {
+        self.cleaner.round()
     }
 }
 

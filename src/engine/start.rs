@@ -217,6 +217,8 @@ async fn serve(engine: &Engine) -> Result<(), EngineError> {
     let _ = engine.broker.set(Arc::clone(&broker));
     let housekeeping = Arc::clone(&engine.housekeeping);
     engine.running.spawn("housekeeping", move || housekeeping.run())?;
+    let cleaner = Arc::clone(&engine.cleaner);
+    engine.running.spawn("cleaner", move || cleaner.run())?;
     let runner = Arc::clone(&engine.runner);
     engine.running.spawn("pending-changes", move || runner.run())?;
     let stop = engine.running.stop.clone();

@@ -9,6 +9,7 @@ use tidemark_log::fs::{checkpoints, names};
 use tidemark_log::partition::PartitionLog;
 use tokio_util::sync::CancellationToken;
 
+use crate::state::format_mark;
 use crate::{Engine, EngineError, threads};
 
 /// What runs, and has to end at a stop.
@@ -33,6 +34,7 @@ pub(super) async fn in_order(engine: &Arc<Engine>) {
         return;
     }
     engine.running.stop.cancel();
+    engine.cleaner.state.stop();
     engine.groups.drain();
     let servers = std::mem::take(&mut *engine.running.servers.lock());
     for server in servers {
@@ -69,6 +71,7 @@ fn close(engine: &Engine) {
     engine
         .state_check
         .advance(&engine.directory, &engine.topics.store);
+    format_mark::remove_if_needless(engine);
     if are_online && are_closed && has_epochs {
         let marker = engine.directory.logs().join(names::CLEAN_SHUTDOWN);
         match checkpoints::mark_clean_shutdown(engine.topics.opener.files.as_ref(), &marker) {

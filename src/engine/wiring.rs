@@ -43,6 +43,7 @@ use crate::topics::checkpoints::Checkpoints;
 use crate::topics::load::TopicScan;
 use crate::topics::partitions::PartitionOpener;
 use crate::topics::registry::TopicRegistry;
+use crate::upkeep::cleaner::{Cleaner, CleanerState};
 use crate::upkeep::clock_guard::{ClockGuard, Earlier};
 use crate::upkeep::health::{AskFileSystem, StorageHealth};
 use crate::upkeep::housekeeping::{Housekeeping, StopSignal};
@@ -173,12 +174,13 @@ impl<'a> Wiring<'a> {
         });
         let watch = Arc::new(self.reader_watch());
         let passes = Arc::new(self.passes(&watch, &runner));
+        let cleaner = Arc::new(self.cleaner(&topics));
         let reports = Arc::new(self.reader_reports());
-        let observer = Arc::new(self.observer(&passes, &reports));
+        let observer = Arc::new(self.observer(&passes, &cleaner, &reports));
         Ok(Engine {
             transactions: self.transactions()?,
             control_backend: Arc::new(self.control_backend(&guard, &passes, &observer)),
-            scrape: Arc::new(self.scrape(&guard, &passes)),
+            scrape: Arc::new(self.scrape(&guard, &passes, &cleaner)),
             observer,
             housekeeping: Arc::new(self.housekeeping(&topics, &passes, reports)),
             config: self.config,
@@ -194,6 +196,7 @@ impl<'a> Wiring<'a> {
             guard,
             runner,
             passes,
+            cleaner,
             client_limits: self.resources.clients,
             credentials: self.control.credentials().clone(),
             broker: OnceLock::new(),
@@ -250,8 +253,9 @@ impl<'a> Wiring<'a> {
         }
     }
 
-    fn scrape(&self, guard: &Arc<Guard>, passes: &Arc<RetentionPasses>) -> Scrape {
+    fn scrape(&self, guard: &Arc<Guard>, passes: &Arc<RetentionPasses>, cleaner: &Arc<Cleaner>) -> Scrape {
         Scrape {
+            cleaner: Arc::clone(cleaner),
             topics: Arc::clone(&guard.topics),
             guard: Arc::clone(guard),
             passes: Arc::clone(passes),
@@ -359,6 +363,21 @@ impl<'a> Wiring<'a> {
         }
     }
 
+    fn cleaner(&self, topics: &Arc<TopicRegistry>) -> Cleaner {
+        Cleaner {
+            config: Arc::clone(&self.config),
+            topics: Arc::clone(topics),
+            readers: self.readers(),
+            commit_lock: Arc::clone(&self.commit_lock),
+            clock_guard: Arc::clone(&self.clock_guard),
+            state_check: Arc::clone(&self.state_check),
+            events: Arc::clone(&self.events),
+            metrics: self.control.metrics().clone(),
+            pending: Arc::clone(&self.listeners.pending),
+            state: CleanerState::default(),
+        }
+    }
+
     fn reader_reports(&self) -> ReaderReports {
         ReaderReports {
             catalog: Arc::clone(&self.catalog),
@@ -370,8 +389,14 @@ impl<'a> Wiring<'a> {
         }
     }
 
-    fn observer(&self, passes: &Arc<RetentionPasses>, reports: &Arc<ReaderReports>) -> Observer {
+    fn observer(
+        &self,
+        passes: &Arc<RetentionPasses>,
+        cleaner: &Arc<Cleaner>,
+        reports: &Arc<ReaderReports>,
+    ) -> Observer {
         Observer {
+            cleaner: Arc::clone(cleaner),
             credentials: self.control.credentials().clone(),
             config: Arc::clone(&self.config),
             catalog: Arc::clone(&self.catalog),

@@ -91,7 +91,7 @@ pub async fn delete_topic(scene: &mut Scene, topic: &str) -> (i16, String) {
     )
 }
 
-async fn create_topic(scene: &mut Scene, topic: &str, configs: &[(&str, &str)]) -> (i16, String) {
+pub async fn create_topic(scene: &mut Scene, topic: &str, configs: &[(&str, &str)]) -> (i16, String) {
     let configs = configs
         .iter()
         .map(|(key, value)| {

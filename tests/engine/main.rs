@@ -15,6 +15,7 @@ mod authentication;
 mod away;
 mod changes;
 mod clock;
+mod compaction;
 mod control;
 mod crash;
 mod declared;

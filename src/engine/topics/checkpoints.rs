@@ -3,6 +3,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemark_log::compaction::CleanerCheckpoint;
 use tidemark_log::error::LogError;
 use tidemark_log::fs::checkpoints;
 use tidemark_log::fs::checkpoints::Offsets;
@@ -19,6 +20,8 @@ pub(crate) struct Checkpoints {
     files: Arc<dyn Files>,
     log_starts: Arc<DurableLogStarts>,
     written: Mutex<Written>,
+    /// First dirty offsets; the cleaner writes them.
+    pub cleaner: CleanerCheckpoint,
 }
 
 /// The content of the files.
@@ -37,6 +40,7 @@ impl Checkpoints {
         recovery_points: Offsets,
     ) -> Self {
         Self {
+            cleaner: CleanerCheckpoint::open(Arc::clone(&files), &logs),
             logs,
             files,
             log_starts,
@@ -94,6 +98,7 @@ impl Checkpoints {
     /// A file cannot be written; the topic must not be created.
     pub fn forget(&self, topic: &str) -> Result<(), LogError> {
         self.log_starts.begin(topic)?;
+        self.cleaner.forget(topic)?;
         let mut written = self.written.lock();
         if checkpoints::names_topic(&written.recovery_points, topic) {
             let mut without = written.recovery_points.clone();

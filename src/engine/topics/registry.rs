@@ -389,6 +389,9 @@ impl TopicRegistry {
             log.retire();
         }
         self.mark_directories(record, delay_ms);
+        if let Err(error) = self.checkpoints.cleaner.forget(&record.name) {
+            tracing::warn!(topic = record.name, %error, "cannot remove a deleted topic from the cleaner's checkpoint");
+        }
         self.emit(
             EventKind::TopicDeleted,
             record,

@@ -66,7 +66,7 @@ impl StopSignal {
     }
 
     /// Waits for a tick; answers whether the loop continues.
-    fn wait(&self, tick: Duration) -> bool {
+    pub fn wait(&self, tick: Duration) -> bool {
         let mut is_stopped = self.is_stopped.lock();
         if !*is_stopped {
             self.changed.wait_for(&mut is_stopped, tick);

@@ -1,4 +1,6 @@
 //! Periodic work: retention passes, removals, and the checks of clock and volume.
+pub(crate) mod cleaner;
+pub(crate) mod cleaning_limits;
 pub mod clock_guard;
 pub mod health;
 pub(crate) mod housekeeping;

@@ -1,0 +1,81 @@
+//! What the readers of a topic keep from the cleaner.
+//!
+//! * Until the headroom after a change that compacts sooner is over, cleaning stops before the segment of the
+//!   slowest reader.
+//! * On a guarded topic a tombstone or marker stays until every counted reader has read it. Kafka removes it after
+//!   `delete.retention.ms`, and a later reader never learns that the key was deleted.
+use std::cell::LazyCell;
+
+use tidemark_core::retention::{CountedReader, Reader, counted_readers};
+use tidemark_log::compaction::CleaningLimits;
+use tidemark_log::partition::PartitionLog;
+
+use crate::guard::compaction::CompactionChange;
+use crate::readers::TopicReaders;
+use crate::topics::catalog::TopicState;
+
+type ListReaders<'a> = Box<dyn FnOnce() -> Vec<CountedReader> + 'a>;
+
+/// The limits on the partitions of one topic at one moment. Its readers are listed once, and only if they matter.
+pub(crate) struct ReaderLimits<'a> {
+    topic: &'a TopicState,
+    now_ms: i64,
+    keeps_tombstones: bool,
+    readers: LazyCell<Vec<CountedReader>, ListReaders<'a>>,
+}
+
+impl<'a> ReaderLimits<'a> {
+    pub fn new(topic: &'a TopicState, readers: &'a TopicReaders, now_ms: i64, kafka_exact: bool) -> Self {
+        let policy = &topic.record.readers;
+        Self {
+            topic,
+            now_ms,
+            keeps_tombstones: !kafka_exact && topic.record.is_guarded(),
+            readers: LazyCell::new(Box::new(move || {
+                counted_readers(readers.under(topic, policy, now_ms), policy)
+            })),
+        }
+    }
+
+    pub fn on(&self, log: &PartitionLog) -> CleaningLimits {
+        CleaningLimits {
+            stop_before: self.stop_before(log),
+            read_until: self.keeper(log).map_or(i64::MAX, |(offset, _)| offset),
+        }
+    }
+
+    /// The offset whose segment is not cleaned, nor any later one.
+    pub fn stop_before(&self, log: &PartitionLog) -> i64 {
+        let slowest = self.is_promised(log.partition()).then(|| self.slowest(log));
+        slowest.flatten().map_or(i64::MAX, |(offset, _)| offset)
+    }
+
+    /// The offset from which tombstones stay, and the reader that they stay for.
+    pub fn keeper(&self, log: &PartitionLog) -> Option<(i64, &Reader)> {
+        self.keeps_tombstones.then(|| self.slowest(log)).flatten()
+    }
+
+    /// Whether the cleaner removes records sooner than before a change whose headroom is not over.
+    fn is_promised(&self, partition: i32) -> bool {
+        let record = &self.topic.record;
+        let promises = record.promises.iter();
+        let running = promises.filter(|promise| self.now_ms <= promise.until_ms);
+        running
+            .map(|promise| &promise.before)
+            .chain(&record.before)
+            .any(|before| {
+                CompactionChange::between(before, &record.layers, partition)
+                    .is_none_or(|change| change.age_limit_ms(self.keeps_tombstones).is_some())
+            })
+    }
+
+    /// The first offset that a counted reader has not read, and that reader.
+    fn slowest(&self, log: &PartitionLog) -> Option<(i64, &Reader)> {
+        let bounds = log.bounds();
+        let positions = self.readers.iter().filter_map(|counted| {
+            let position = counted.counted_position(log.partition(), bounds.log_end)?;
+            Some((position.next_offset(bounds.log_start), &counted.reader))
+        });
+        positions.min_by_key(|(offset, _)| *offset)
+    }
+}
