@@ -12,6 +12,7 @@ mod asked;
 mod authorization;
 mod broker;
 mod committed;
+mod compaction;
 mod deleted_topic;
 mod differences;
 mod directory;

@@ -119,7 +119,7 @@ impl Side {
         self.call(version, &request).await
     }
 
-    async fn offset(&mut self, topic: &str, partition: i32, timestamp: i64) -> Option<i64> {
+    pub async fn offset(&mut self, topic: &str, partition: i32, timestamp: i64) -> Option<i64> {
         let reply = self.list(7, topic, partition, timestamp, false, -1).await.ok()?;
         let answer = &reply.topics[0].partitions[0];
         (answer.error_code == 0).then_some(answer.offset)

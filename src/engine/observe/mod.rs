@@ -1,5 +1,6 @@
 //! What the engine shows of itself: topics, readers, segments and metrics.
 pub(crate) mod ages;
+pub(crate) mod compaction;
 pub(crate) mod findings;
 pub(crate) mod observer;
 pub(crate) mod overviews;

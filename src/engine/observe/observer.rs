@@ -19,12 +19,13 @@ use crate::guard::pending::{Pending, PendingChanges, PendingTarget};
 use crate::observe::overviews::ListedTopic;
 use crate::observe::positions::{position_of, with_age};
 use crate::observe::reader_summaries::ReaderReports;
-use crate::observe::{findings, segment_list};
+use crate::observe::{compaction, findings, segment_list};
 use crate::readers::TopicReaders;
 use crate::refusal::Refusal;
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::{Catalog, Snapshot, TopicState};
 use crate::topics::partitions::offline_reason;
+use crate::upkeep::cleaner::Cleaner;
 use crate::upkeep::clock_guard::ClockGuard;
 use crate::upkeep::health::StorageHealth;
 use crate::upkeep::retention_passes::{RetentionPasses, describe_blocked};
@@ -38,6 +39,7 @@ pub(crate) struct Observer {
     pub readers: TopicReaders,
     pub reports: Arc<ReaderReports>,
     pub passes: Arc<RetentionPasses>,
+    pub cleaner: Arc<Cleaner>,
     pub clock_guard: Arc<ClockGuard>,
     pub state_check: Arc<StateCheck>,
     pub health: Arc<StorageHealth>,
@@ -90,7 +92,9 @@ impl Observer {
             Ok(log) => findings::failure(log).map(|_| Reason::Corrupt),
             Err(offline) => Some(offline_reason(offline)),
         });
-        failed.unwrap_or(Reason::Healthy)
+        failed
+            .or_else(|| self.cleaner.worst_health())
+            .unwrap_or(Reason::Healthy)
     }
 
     /// The topics that a resource owns.
@@ -128,11 +132,12 @@ impl Observer {
     fn observe_topic(&self, topic: &TopicState) -> ObservedTopic {
         let record = &topic.record;
         let now_ms = self.clock_guard.now_for_verdict();
-        let partitions: Vec<ObservedPartition> = (0..)
+        let mut partitions: Vec<ObservedPartition> = (0..)
             .zip(&topic.partitions)
             .map(|(partition, state)| self.observe_partition(&record.name, partition, state, now_ms))
             .collect();
         let readers = self.readers.counted(topic);
+        compaction::fill(&mut partitions, &self.cleaner, topic, now_ms);
         let engine_health = self.health.now();
         let health = if engine_health.is_healthy() {
             self.state_check

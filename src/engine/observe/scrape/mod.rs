@@ -26,6 +26,7 @@ use crate::readers::record_times::RecordTimes;
 use crate::readers::watch::ReaderWatch;
 use crate::state::state_check::StateCheck;
 use crate::topics::registry::TopicRegistry;
+use crate::upkeep::cleaner::Cleaner;
 use crate::upkeep::clock_guard::ClockGuard;
 use crate::upkeep::health::StorageHealth;
 use crate::upkeep::retention_passes::RetentionPasses;
@@ -38,6 +39,7 @@ pub(crate) struct Scrape {
     pub guard: Arc<Guard>,
     pub watch: Arc<ReaderWatch>,
     pub passes: Arc<RetentionPasses>,
+    pub cleaner: Arc<Cleaner>,
     pub clock_guard: Arc<ClockGuard>,
     pub state_check: Arc<StateCheck>,
     pub health: Arc<StorageHealth>,

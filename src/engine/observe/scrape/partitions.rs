@@ -5,8 +5,8 @@ use tidemark_core::retention::Rules;
 use tidemark_core::telemetry::series::{GaugeValue, Labels, Series};
 use tidemark_log::partition::PartitionLog;
 
-use crate::observe::findings;
 use crate::observe::scrape::Scrape;
+use crate::observe::{compaction, findings};
 use crate::readers::record_times::Lookup;
 use crate::topics::catalog::TopicState;
 
@@ -22,7 +22,9 @@ pub(super) fn gauges(scrape: &Scrape, times: &mut Lookup<'_>, now_ms: i64) -> Ve
     }
     let mut all = Vec::from(contents(&online, times));
     all.extend(limits(&online));
-    all.extend(blocked_retention(scrape, &online, now_ms));
+    let [mut blocked, blocked_bytes] = blocked_retention(scrape, &online, now_ms);
+    all.extend(compaction::gauges(&scrape.cleaner, &mut blocked, now_ms));
+    all.extend([blocked, blocked_bytes]);
     all
 }
 
