@@ -18,6 +18,7 @@ mod oracle;
 mod partition;
 mod properties;
 mod scenarios;
+mod trim;
 mod world;
 
 use tidemark_testkit as support;

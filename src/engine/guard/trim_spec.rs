@@ -1,7 +1,10 @@
 //! `trim` and `maxAge` of a desired state. They change no setting, so the guard never blocks an edit of them.
-use tidemark_core::contract::{DesiredTopic, PlanQuery, TrimPolicy, Verdict};
-use tidemark_core::max_age::{MIN_MAX_AGE_MS, MaxAgeCheck};
+use std::time::Duration;
+
+use tidemark_core::contract::{DesiredTopic, ObservedMaxAge, Outcome, PlanQuery, TrimPolicy, Verdict};
+use tidemark_core::max_age::{BlockedSettings, MIN_MAX_AGE_MS, MaxAgeCheck};
 use tidemark_core::retention::{PositionState, Reader, counted_readers};
+use tidemark_core::telemetry::text;
 use tidemark_core::trim::{self, TrimObstacle};
 use tidemark_core::units::show_duration_ms;
 
@@ -17,7 +20,7 @@ use crate::topics::record::{Layers, TopicRecord};
 ///
 /// # Errors
 /// The field and the bound that it breaks.
-pub(super) fn check(desired: &DesiredTopic, layers: &Layers) -> Result<(), Refusal> {
+pub(crate) fn check(desired: &DesiredTopic, layers: &Layers) -> Result<(), Refusal> {
     if let Some(ms) = desired.max_age_ms.filter(|ms| *ms < MIN_MAX_AGE_MS) {
         return Err(Refusal::InvalidConfig {
             field: "maxAgeMs".to_owned(),
@@ -110,17 +113,55 @@ impl Guard {
                 None => survey.of_new_topic(),
             })
         });
-        let partitions = verdict.partition_count.max(desired.partitions.unwrap_or(1));
-        verdict.max_age = desired.max_age_ms.and_then(|max_age_ms| {
-            let check = MaxAgeCheck {
-                topic: name,
-                max_age_ms,
-                settings: &age_settings(&layers, partitions, self.config.check_interval),
-                trim_older_than_ms: desired.trim.map(|trim| trim.older_than_ms),
-                blocked: None,
-            };
-            check.observed(&[], now_ms).map(Box::new)
-        });
+        let in_force = topic.as_ref().map(|topic| topic.record.baseline());
+        verdict.max_age = planned_max_age(
+            name,
+            desired,
+            in_force,
+            &layers,
+            verdict,
+            self.config.check_interval,
+        );
         Ok(())
     }
+}
+
+/// Whether the settings keep `maxAge` after the apply that has this verdict: the `proposed` ones, or those in
+/// force while a reader blocks proposed ones that would. `in_force` is `None` for a new topic.
+pub(crate) fn planned_max_age(
+    name: &str,
+    desired: &DesiredTopic,
+    in_force: Option<&Layers>,
+    proposed: &Layers,
+    verdict: &Verdict,
+    check_interval: Duration,
+) -> Option<Box<ObservedMaxAge>> {
+    let partitions = verdict.partition_count.max(desired.partitions.unwrap_or(1));
+    let proposed = age_settings(proposed, partitions, check_interval);
+    let check = MaxAgeCheck {
+        topic: name,
+        max_age_ms: desired.max_age_ms?,
+        settings: &proposed,
+        trim_older_than_ms: desired.trim.map(|trim| trim.older_than_ms),
+        blocked: None,
+    };
+    let found = check.observed(&[], 0)?;
+    let is_blocked = matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped);
+    let blocker = verdict
+        .readers_at_risk
+        .first()
+        .filter(|_| is_blocked && found.is_ok());
+    let Some((reader, in_force)) = blocker.zip(in_force) else {
+        return Some(Box::new(found));
+    };
+    let reader = format!("{} {}", reader.kind.noun(), text::name(&reader.name));
+    let blocked = MaxAgeCheck {
+        settings: &age_settings(in_force, partitions, check_interval),
+        blocked: Some(BlockedSettings {
+            settings: &proposed,
+            reader: Some(&reader),
+        }),
+        ..check
+    };
+    blocked.observed(&[], 0).map(Box::new)
 }
