@@ -34,7 +34,7 @@ fn batch(base_offset: i64, count: i32, timestamp: i64, producer: Option<i64>) ->
 
 /// Offsets 0 to 199 are ten days old; those from 200 to 1662 are an hour old and belong to a transaction that
 /// is still open.
-fn leave_in_the_middle(data: &Path) {
+pub fn leave_in_the_middle(data: &Path) {
     let logs = data.join("logs");
     std::fs::remove_file(logs.join(".kafka_cleanshutdown")).unwrap();
     let partition = logs.join("t-0");

@@ -23,7 +23,7 @@ mod movers;
 pub mod pending;
 pub(crate) mod pending_runner;
 pub(crate) mod planned;
-mod trim_spec;
+pub(crate) mod trim_spec;
 
 use std::sync::Arc;
 
