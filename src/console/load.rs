@@ -187,6 +187,17 @@ impl PageLoader<'_> {
             if let Some(projected) = view.projected() {
                 apart.extend([projected.would_be_start, projected.would_be_start_in_force]);
             }
+            apart.extend(
+                view.trim()
+                    .iter()
+                    .flat_map(|trim| [trim.start_after, trim.floor_offset]),
+            );
+            apart.extend(
+                view.partition
+                    .compaction
+                    .as_ref()
+                    .map(|compaction| compaction.cleaned_to),
+            );
             let query = SegmentQuery::joined(MOST_BARS, apart.into_iter());
             view.segments = storage.segments(&view.topic.name, number, &query).await?;
         }

@@ -1,5 +1,7 @@
 //! The what-if question: other limits, at another time.
-use tidemark_core::contract::{DesiredTopic, EffectiveConfig, ObservedTopic, PartitionConfig, ValueSource};
+use tidemark_core::contract::{
+    DesiredTopic, EffectiveConfig, ObservedTopic, ObservedTrim, PartitionConfig, ValueSource,
+};
 use tidemark_core::settings::Overrides;
 use tidemark_core::{keys, units};
 
@@ -161,6 +163,8 @@ fn declared(topic: &ObservedTopic) -> DesiredTopic {
         config,
         partition_config,
         readers: topic.readers_policy.clone(),
+        trim: topic.trim.as_ref().map(ObservedTrim::policy),
+        max_age_ms: topic.max_age.as_ref().map(|max_age| max_age.max_age_ms),
         access: topic.access.clone(),
         deletion_policy: topic.deletion_policy,
         ..DesiredTopic::default()

@@ -2,8 +2,8 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{
-    ObservedPartition, ObservedReader, ObservedTopic, PartitionVerdict, ReaderList, ReaderPosition,
-    SegmentList, Verdict,
+    ObservedPartition, ObservedReader, ObservedTopic, PartitionTrim, PartitionVerdict, ReaderList,
+    ReaderPosition, SegmentList, Verdict,
 };
 use tidemark_core::survey::TopicSurvey;
 use tidemark_operator::backend::inspect::ClusterSurvey;
@@ -39,6 +39,33 @@ impl TopicView {
     /// The topic in the survey of its cluster.
     pub fn surveyed(&self) -> Option<&TopicSurvey> {
         self.cluster.as_ref()?.survey.topic(&self.topic.name)
+    }
+
+    /// The value of a setting in force on the partition.
+    pub fn setting(&self, key: &str) -> Option<&str> {
+        let in_force = &self.topic.in_force;
+        let mut overrides = in_force.partition_config.iter();
+        let own = overrides.find(|own| own.partition == self.partition.partition);
+        let value = own
+            .and_then(|own| own.config.get(key))
+            .or_else(|| in_force.config.get(key));
+        value.map(|value| value.value.as_str())
+    }
+
+    pub fn is_compacted(&self) -> bool {
+        self.setting("cleanup.policy")
+            .is_some_and(|policy| policy.contains("compact"))
+    }
+
+    /// Trim on the partition.
+    pub fn trim(&self) -> Option<&PartitionTrim> {
+        let mut partitions = self.topic.trim.as_ref()?.partitions.iter();
+        partitions.find(|one| one.partition == self.partition.partition)
+    }
+
+    /// Whether a reader is where an open transaction stops `read_committed` consumers.
+    pub fn is_at_open_transaction(&self, on: &ReaderPosition) -> bool {
+        on.position.is_some() && on.position == self.partition.last_stable_offset
     }
 
     pub fn axis(&self) -> Axis {

@@ -13,6 +13,7 @@ mod browser;
 mod chromium;
 mod kafka;
 mod pages;
+mod promises;
 mod sandbox;
 mod scale;
 mod scene;

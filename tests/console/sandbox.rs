@@ -8,7 +8,17 @@ use crate::support::temp::TempDir;
 use crate::support::tidemark::tidemark;
 
 /// Each story, and what the last line of the log says after each of its steps.
-const STORIES: [(&str, &[&str]); 5] = [
+const STORIES: [(&str, &[&str]); 6] = [
+    (
+        "A weekend outage",
+        &[
+            "committed offset 100",
+            "by trim; log start 0 → 80",
+            "log start 80 → 100; 1.0 KiB kept for billing",
+            "offset 100: 60 records",
+            "by trim; log start 100 → 140",
+        ],
+    ),
     (
         "Segments go from the front",
         &[

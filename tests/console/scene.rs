@@ -75,6 +75,13 @@ impl Scene {
         std::fs::write(self.home.path().join("topics/orders.yaml"), manifest).unwrap();
     }
 
+    pub fn produce(&self, records: &[ClientRecord]) {
+        self.runtime.block_on(async {
+            let mut client = self.client().await;
+            client.produce("orders", 0, records).await.unwrap();
+        });
+    }
+
     pub fn commit(&self, group: &str, offset: i64) {
         self.runtime.block_on(async {
             let mut client = self.client().await;

@@ -13,6 +13,7 @@ mod ci_templates;
 mod embedded;
 mod install;
 mod kubectl_agreement;
+mod promises;
 mod questions;
 mod reference;
 mod release;

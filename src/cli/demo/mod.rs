@@ -1,4 +1,4 @@
-//! `tidemark demo`: a blocked retention change in under a minute, with a real engine and the Kafka protocol.
+//! `tidemark demo`: a blocked retention change and trim in under a minute, with a real engine and the Kafka protocol.
 //!
 //! Every step is checked; the demonstration ends with an error where a step fails.
 use std::path::Path;
@@ -9,7 +9,7 @@ use clap::Args;
 use tidemark_console::sandbox::{Sandbox, TOPIC};
 use tidemark_console::serve::ConsoleContent;
 use tidemark_core::reason::Reason;
-use tidemark_operator::resource::conditions::RETENTION_APPLIED;
+use tidemark_operator::resource::conditions::{RETENTION_APPLIED, TRIM_ACTIVE};
 use tidemark_operator::resource::status::TopicStatus;
 
 use self::stage::Stage;
@@ -21,7 +21,7 @@ use crate::flags::shared::{StopSignals, runtime};
 pub mod picture;
 mod stage;
 
-/// Show a blocked retention change that is applied when the reader has caught up
+/// Show a blocked retention change, and a topic that keeps its records for a reader that is down
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  tidemark demo\n  tidemark demo --console    try it yourself, in a browser\n\nIt uses a temporary directory and free ports, and removes everything afterwards."
@@ -83,7 +83,10 @@ async fn on_stage(place: &Path, stop: &mut StopSignals) -> anyhow::Result<()> {
 
 async fn play(stage: &mut Stage) -> anyhow::Result<()> {
     refused_until_read(stage).await?;
-    clamped(stage).await
+    clamped(stage).await?;
+    weekend_outage(stage).await?;
+    show("No reader lost a record.\n")?;
+    Ok(())
 }
 
 async fn refused_until_read(stage: &mut Stage) -> anyhow::Result<()> {
@@ -100,7 +103,7 @@ async fn refused_until_read(stage: &mut Stage) -> anyhow::Result<()> {
         "A commit in Git lowers retention.ms from 30d to 5d. That would delete six segments; billing is still reading the third.",
     )?;
     let status = stage.declare("orders", "5d", "", Reason::SlowReader).await?;
-    show_condition(&status)?;
+    show_condition(&status, RETENTION_APPLIED)?;
     let would_be = would_be_start(&status)?;
     ensure!(would_be == 600, "the new log start would be {would_be}, not 600");
     let picture = stage
@@ -124,7 +127,7 @@ async fn refused_until_read(stage: &mut Stage) -> anyhow::Result<()> {
     )?;
     stage.read_and_commit("billing", "orders", 250, 600).await?;
     let status = stage.status("orders", Reason::Applied).await?;
-    show_condition(&status)?;
+    show_condition(&status, RETENTION_APPLIED)?;
     let deleted = stage.pass().await?;
     ensure!(deleted == 6, "{deleted} segments were deleted, not 6");
     ensure!(
@@ -151,7 +154,7 @@ async fn clamped(stage: &mut Stage) -> anyhow::Result<()> {
     let status = stage
         .declare("clicks", "5d", "onLoss: Clamp", Reason::Clamped)
         .await?;
-    show_condition(&status)?;
+    show_condition(&status, RETENTION_APPLIED)?;
     let deleted = stage.pass().await?;
     ensure!(deleted == 2, "{deleted} segments were deleted, not 2");
     let picture = stage
@@ -172,8 +175,42 @@ async fn clamped(stage: &mut Stage) -> anyhow::Result<()> {
         .picture("clicks", &[(600, "reports, and the log start")])
         .await?;
     draw(&picture)?;
-    show("No reader lost a record.\n")?;
     Ok(())
+}
+
+async fn weekend_outage(stage: &mut Stage) -> anyhow::Result<()> {
+    step(
+        "payments keeps 30 days too, with `trim: {olderThan: 2d}`: a record goes after two days if every reader has read it. It is Monday, and ledger has been down since Friday.",
+    )?;
+    stage.declare_trimmed("payments", "30d", "2d").await?;
+    stage.produce_ten_days("payments").await?;
+    stage.read_and_commit("ledger", "payments", 0, 700).await?;
+    let markers = [(700, "ledger stopped here"), (900, "floor: 2d")];
+    draw(&stage.picture("payments", &markers).await?)?;
+
+    step(
+        "A retention pass deletes what ledger has read. Two segments are past the floor and stay for it; retention.ms 2d would have deleted their 200 unread records.",
+    )?;
+    trim_to(stage, 700, Reason::KeptForReader).await?;
+    draw(&stage.picture("payments", &markers).await?)?;
+
+    step(
+        "ledger is back and reads to the end. The topic shrinks to its floor: one segment, where 30d alone keeps ten.",
+    )?;
+    stage.read_and_commit("ledger", "payments", 700, 1_000).await?;
+    trim_to(stage, 900, Reason::Trimming).await?;
+    draw(&stage.picture("payments", &[(1_000, "ledger")]).await?)
+}
+
+/// Runs a pass, after which payments must start at `start` and `TrimActive` have this reason.
+async fn trim_to(stage: &mut Stage, start: i64, reason: Reason) -> anyhow::Result<()> {
+    stage.pass().await?;
+    let found = stage.log_start("payments").await?;
+    ensure!(found == start, "the log starts at {found}, not at {start}");
+    show_condition(
+        &stage.condition("payments", TRIM_ACTIVE, reason).await?,
+        TRIM_ACTIVE,
+    )
 }
 
 /// The value of `retention.ms` in force.
@@ -193,11 +230,11 @@ fn would_be_start(status: &TopicStatus) -> anyhow::Result<i64> {
     Ok(partition.would_be_start)
 }
 
-/// Prints the condition about the change.
-fn show_condition(status: &TopicStatus) -> anyhow::Result<()> {
+/// Prints the condition of this type.
+fn show_condition(status: &TopicStatus, kind: &str) -> anyhow::Result<()> {
     let condition = status
-        .condition(RETENTION_APPLIED)
-        .context("the status has no condition RetentionApplied")?;
+        .condition(kind)
+        .with_context(|| format!("the status has no condition {kind}"))?;
     let style = if condition.status == "True" { GOOD } else { BAD };
     let sentence = format!(
         "{} {}: {}",

@@ -12,6 +12,7 @@ use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::storage::Storage;
+use tidemark_operator::resource::conditions::READY;
 use tidemark_operator::resource::status::TopicStatus;
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
@@ -107,13 +108,33 @@ impl Stage {
         readers: &str,
         reason: Reason,
     ) -> anyhow::Result<TopicStatus> {
+        self.write(topic, retention, &format!("readers: {{{readers}}}"))?;
+        self.status(topic, reason).await
+    }
+
+    /// Declares `topic` with this `retention.ms` and `trim.olderThan`, and waits until that is applied.
+    ///
+    /// # Errors
+    /// When it is not.
+    pub async fn declare_trimmed(
+        &mut self,
+        topic: &str,
+        retention: &str,
+        older_than: &str,
+    ) -> anyhow::Result<()> {
+        // Trim waits for one headroom after an edit or a commit; the demonstration does not.
+        let fields = format!("readers: {{headroom: 0}}\n  trim: {{olderThan: {older_than}}}");
+        self.write(topic, retention, &fields)?;
+        self.status(topic, Reason::Applied).await.map(drop)
+    }
+
+    fn write(&self, topic: &str, retention: &str, fields: &str) -> anyhow::Result<()> {
         let manifest = format!(
             "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: {topic}}}\nspec:\n  partitions: 1\n  \
-             config:\n    retention.ms: {retention}\n    segment.ms: 12h\n  readers: {{{readers}}}\n"
+             config:\n    retention.ms: {retention}\n    segment.ms: 12h\n  {fields}\n"
         );
         let file = self.manifests.join(format!("{topic}.yaml"));
-        std::fs::write(&file, manifest).with_context(|| format!("write {}", file.display()))?;
-        self.status(topic, reason).await
+        std::fs::write(&file, manifest).with_context(|| format!("write {}", file.display()))
     }
 
     /// Waits until the topic's `Ready` condition has this reason.
@@ -121,16 +142,27 @@ impl Stage {
     /// # Errors
     /// When it does not come to that.
     pub async fn status(&mut self, topic: &str, reason: Reason) -> anyhow::Result<TopicStatus> {
+        self.condition(topic, READY, reason).await
+    }
+
+    /// Waits until the topic's condition of this type has this reason.
+    ///
+    /// # Errors
+    /// When it does not come to that.
+    pub async fn condition(
+        &mut self,
+        topic: &str,
+        kind: &str,
+        reason: Reason,
+    ) -> anyhow::Result<TopicStatus> {
         let wanted = format!("default/{topic}");
         let waited = tokio::time::timeout(DEADLINE, async {
             while let Some(report) = self.reports.recv().await {
                 let SourceReport::Status { topic, status } = report else {
                     continue;
                 };
-                let ready = status
-                    .condition("Ready")
-                    .is_some_and(|ready| ready.reason == reason);
-                if topic == wanted && ready {
+                let has_reason = status.condition(kind).is_some_and(|found| found.reason == reason);
+                if topic == wanted && has_reason {
                     return Ok(*status);
                 }
             }
@@ -138,7 +170,7 @@ impl Stage {
         });
         waited
             .await
-            .with_context(|| format!("Ready of {topic} did not get the reason {reason} in time"))?
+            .with_context(|| format!("{kind} of {topic} did not get the reason {reason} in time"))?
     }
 
     /// Produces a hundred records for each of the last ten days: a segment a day.

@@ -160,7 +160,7 @@ fn row(
             }
             td { (limits(topic, declared)) @if topic.compacted { small { "compacted" } } }
             td.number { (figures::size(topic.size_bytes())) }
-            td.name { (slowest(topic.counted(), topic.slowest(), address)) }
+            td.name { (slowest(topic, address)) }
             td.number {
                 (headroom(topic.counted()))
                 (figures::gauge(topic.headroom_ms(), retention_ms))
@@ -211,22 +211,19 @@ fn limits(topic: &TopicSurvey, declared: Option<&TopicDeclaration>) -> String {
     both.unwrap_or_else(|| "unlimited".to_owned())
 }
 
-fn slowest<'a>(
-    mut counted: impl Iterator<Item = &'a ReaderSurvey>,
-    slowest: Option<&ReaderSurvey>,
-    address: &PageAddress,
-) -> Markup {
+fn slowest(topic: &TopicSurvey, address: &PageAddress) -> Markup {
+    let mut counted = topic.counted();
     let first = counted.next();
     let unknown = first
         .into_iter()
         .chain(counted)
         .find(|reader| reader.lag().is_none());
     html! {
-        @match (slowest.or(unknown), first) {
+        @match (topic.slowest().or(unknown), first) {
             (Some(reader), _) => {
                 (figures::reader_link(&reader.name, address))
                 small {
-                    "lag " (figures::count(reader.lag()))
+                    "lag " (figures::lag(reader.lag(), topic.compacted))
                     @if let Some(behind_ms) = reader.behind_ms() { " · " (units::about_duration_ms(behind_ms)) }
                 }
             },

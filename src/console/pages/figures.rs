@@ -2,7 +2,7 @@
 use std::fmt::Display;
 
 use maud::{Markup, html};
-use tidemark_core::contract::ObservedTopic;
+use tidemark_core::contract::{ObservedTopic, ObservedTrim};
 use tidemark_core::reason::{Progress, Reason};
 pub use tidemark_core::telemetry::text::name;
 use tidemark_core::telemetry::text::{escaped, truncated};
@@ -30,6 +30,19 @@ pub fn sentence_about(topic: &str, text: &str) -> String {
             .and_then(|rest| rest.strip_prefix(": "))
             .unwrap_or(text),
     )
+}
+
+/// The message of a condition, with a link to the page of its reason.
+pub fn explained(topic: &str, message: &str, reason: Reason, address: &PageAddress) -> Markup {
+    html! {
+        (sentence_about(topic, message.trim_end_matches('.'))) ". "
+        a href=(address.page(&format!("/reasons/{reason}"))) { "Explain" }
+    }
+}
+
+/// A name where there is little space.
+pub fn short_name(text: &str) -> String {
+    truncated(&name(text), 24)
 }
 
 /// A moment in UTC, in a format of `strftime`.
@@ -82,6 +95,36 @@ pub fn size(bytes: Option<i64>) -> String {
     bytes.map_or_else(|| "unknown".to_owned(), units::about_bytes)
 }
 
+/// `trim.olderThan`.
+pub fn floor(trim: &ObservedTrim) -> String {
+    units::show_duration_ms(trim.older_than_ms)
+}
+
+/// The bytes that trim keeps; `None` on a topic without it.
+pub fn kept(bytes: Option<i64>, is_exact: bool) -> Markup {
+    html! {
+        @match bytes {
+            Some(bytes @ 1..) => { @if !is_exact { "≈ " } (units::about_bytes(bytes)) },
+            Some(_) => "0 B",
+            None => span.quiet { "–" },
+        }
+    }
+}
+
+/// A lag in records. Offsets of a compacted log have gaps, so there it is an upper bound.
+pub fn lag(lag: Option<i64>, is_compacted: bool) -> String {
+    match lag {
+        Some(lag @ 1..) if is_compacted => format!("≤ {lag}"),
+        _ => count(lag),
+    }
+}
+
+/// A bar for a part of a whole, beside the figure itself.
+pub fn share(part: i64, whole: i64) -> Markup {
+    let percent = (i128::from(part) * 100 / i128::from(whole.max(1))).clamp(1, 100);
+    html! { svg aria-hidden="true" { rect width={ (percent) "%" } height="100%" {} } }
+}
+
 /// A figure in large, in a `dl.tiles`.
 pub fn tile(label: &str, figure: &Markup, detail: &Markup) -> Markup {
     html! { div { dt { (label) } dd { strong { (figure) } small { (detail) } } } }
@@ -121,6 +164,11 @@ pub fn bounds_note() -> Markup {
             "offset at most, and a reader has the given time at least. Positions are those of the last poll."
         }
     }
+}
+
+/// The note on lags, in lists whose topics may be compacted.
+pub fn lag_note() -> Markup {
+    html! { p.note { "Lag counts offsets. On a compacted topic, or with transactions, fewer records are unread." } }
 }
 
 /// Warns that a list is incomplete, for these reasons.

@@ -22,6 +22,7 @@ pub fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_exact: b
     let positions = || rows.iter().map(|(.., on)| *on);
     let lost = positions().map(|on| on.already_lost).fold(0, i64::saturating_add);
     let has_notes = rows.iter().any(|(_, reader, on)| !note(reader, on).0.is_empty());
+    let has_trim = positions().any(|on| on.kept_bytes.is_some());
     let content = html! {
         div #state {
             div.row {
@@ -42,13 +43,16 @@ pub fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_exact: b
                 thead { tr {
                     th { "Topic" } th.number { "Partition" } (column("Position", "tidemark_reader_committed_offset"))
                     (column("Lag", "tidemark_reader_lag_records")) (column("Behind by", "tidemark_reader_behind_seconds"))
-                    (column("Headroom", "tidemark_reader_headroom_seconds")) @if has_notes { th { "Note" } }
+                    (column("Headroom", "tidemark_reader_headroom_seconds"))
+                    @if has_trim { (readers::kept_column()) }
+                    @if has_notes { th { "Note" } }
                 } }
                 tbody { @for (topic, reader, on) in rows.iter().skip(first_row(address)).take(ROWS) {
                     tr {
                         th.name scope="row" { a href=(address.topic(topic, Some(&on.partition))) { (figures::name(topic)) } }
                         td.number { (on.partition) }
-                        (readers::figures(on, is_exact))
+                        (readers::figures(on, is_exact, false))
+                        @if has_trim { td.number { (figures::kept(on.kept_bytes, is_exact)) } }
                         @if has_notes { td.name { (note(reader, on)) } }
                     }
                 } }
@@ -58,6 +62,7 @@ pub fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_exact: b
                 p.note { "The figures leave out " (plural(found.omitted, "topic")) " with more headroom." }
             }
         }
+        (figures::lag_note())
         @if !is_exact { (figures::bounds_note()) }
     };
     Page::new(StatusCode::OK, name, content).following("")
@@ -70,6 +75,7 @@ fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], is_exact: bool) ->
     let behind_ms = each().filter_map(|on| on.behind_ms).max();
     let headroom_ms = each().filter_map(|on| on.headroom_ms).min();
     let headroom_bytes = each().filter_map(|on| on.headroom_bytes).min();
+    let kept_bytes = each().filter_map(|on| on.kept_bytes).reduce(i64::saturating_add);
     html! {
         dl #totals .tiles {
             (figures::tile("Topics", &html! { (found.topics.len() + found.omitted) }, &html! {
@@ -90,6 +96,9 @@ fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], is_exact: bool) ->
                 @else if !is_exact && lag == Some(0) && without_lag == 0 { "–" }
                 @else { (figures::headroom(headroom_ms, headroom_bytes.filter(|_| headroom_ms.is_none()), is_exact)) }
             }, &html! { "until it may lose a record" }))
+            @if kept_bytes.is_some() {
+                (figures::tile("Kept for it", &figures::kept(kept_bytes, is_exact), &html! { "older than the floor of trim" }))
+            }
         }
     }
 }

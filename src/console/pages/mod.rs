@@ -1,10 +1,12 @@
 //! The pages. Each is a function from observations to HTML.
 pub mod cluster;
+mod compaction;
 pub mod error_pages;
 pub mod events;
 mod figures;
 pub mod group;
 mod manifests;
+mod max_age;
 mod partitions;
 mod picture;
 pub mod readers;
@@ -12,6 +14,7 @@ pub mod reason;
 pub mod sandbox;
 pub mod topic;
 pub mod topics;
+mod trim;
 mod verdict;
 mod what_if;
 

@@ -72,7 +72,7 @@ fn row(view: &TopicView, topic: &TopicSurvey, partition: &PartitionSurvey) -> Ma
                                 (figures::reader_link(&reader.name, address))
                                 @if let Some(cause) = on.unknown.first() { small { (figures::sentence(&cause.to_string())) } }
                             }
-                            td.number { (figures::count(on.lag)) }
+                            td.number { (figures::lag(on.lag, topic.compacted)) }
                             td.number { (headroom(on)) }
                         },
                         None => td.quiet colspan="3" { "none known" },

@@ -1,9 +1,9 @@
 //! A partition as a picture: its segments on an axis, its readers, and what a change would delete.
 use maud::{Markup, html};
 use tidemark_core::contract::ObservedSegment;
-use tidemark_core::telemetry::text::truncated;
-use tidemark_core::units;
+use tidemark_core::{trim, units};
 
+use super::compaction;
 use super::figures::{self, MOMENT, choice, plural};
 use crate::timeline::{Axis, MOST_MARKS, Timeline};
 use crate::topic_view::TopicView;
@@ -54,6 +54,7 @@ pub fn section(view: &TopicView) -> Markup {
                 }
                 (facts(view))
                 @if view.is_exact { (table(view)) } @else { (figures::bounds_note()) }
+                (compaction::notes(view))
             }
             @for warning in problems.chain(&partition.warnings) {
                 p.banner.partly { (figures::sentence(warning)) }
@@ -97,27 +98,35 @@ fn controls(view: &TopicView) -> Markup {
     }
 }
 
-/// Where segments are not known: the offsets that may be deleted, and those that stay.
+/// Where segments are not known: the offsets that may be deleted, those that trim keeps, and the rest.
 fn bounds(view: &TopicView) -> Vec<ObservedSegment> {
     let (start, end) = (view.partition.log_start, view.partition.log_end);
-    let bound = view
-        .projected()
-        .map_or(start, |projected| projected.would_be_start.max(start).min(end));
-    let range = |(base_offset, next_offset)| ObservedSegment {
+    let mut borders = vec![start, end];
+    borders.extend(view.projected().map(|projected| projected.would_be_start));
+    borders.extend(
+        view.trim()
+            .iter()
+            .flat_map(|trim| [trim.start_after, trim.floor_offset]),
+    );
+    borders.retain(|offset| (start..=end).contains(offset));
+    borders.sort_unstable();
+    borders.dedup();
+    let range = |(&base_offset, &next_offset)| ObservedSegment {
         base_offset,
         next_offset,
         ..ObservedSegment::default()
     };
-    [(start, bound), (bound, end)]
-        .into_iter()
-        .filter(|(from, to)| from < to)
-        .map(range)
-        .collect()
+    borders.iter().zip(borders.iter().skip(1)).map(range).collect()
 }
 
 /// What becomes of a segment: its class, and the same in words.
 fn legend_entry(view: &TopicView, segment: &ObservedSegment) -> (&'static str, &'static str) {
     let is_below = |start: i64| segment.base_offset < start && segment.next_offset <= start;
+    let (trim, compaction) = (view.trim(), view.partition.compaction.as_ref());
+    let is_past_limit = segment
+        .deletable
+        .as_ref()
+        .is_some_and(|rule| rule != trim::DELETION_REASON);
     match view
         .projected()
         .filter(|projected| is_below(projected.would_be_start))
@@ -127,8 +136,18 @@ fn legend_entry(view: &TopicView, segment: &ObservedSegment) -> (&'static str, &
             ("taken", "would be deleted by the change")
         }
         Some(_) => ("expired", "expires under the settings in effect"),
-        None if segment.deletable.is_some() && view.verdict().is_none() => ("expired", "past its limit"),
+        None if is_past_limit && view.verdict().is_none() => ("expired", "past its limit"),
+        None if trim.is_some_and(|trim| is_below(trim.start_after)) => {
+            ("expired", "past the floor, read by all")
+        }
+        None if trim.is_some_and(|trim| is_below(trim.floor_offset)) => {
+            ("held", "past the floor, kept until read")
+        }
         None if segment.active => ("active", "active segment"),
+        None if compaction.is_some_and(|done| is_below(done.cleaned_to)) => {
+            ("cleaned", "compacted, with gaps")
+        }
+        None if compaction.is_some() => ("kept", "not yet compacted"),
         None => ("kept", "kept"),
     }
 }
@@ -147,13 +166,16 @@ fn drawing(view: &TopicView, timeline: &Timeline<'_>) -> Markup {
     );
     let baseline = |line: usize| TOP + BAR + LINE * (line + 1);
     // With or without a would-be log start: the slider below must not move under the pointer.
-    let height = baseline(view.marks().len()) + 8;
+    let height = baseline(view.marks().len() + borders(view).len()) + 8;
     html! {
         svg.timeline role="img" aria-label=(label) height=(height) {
             defs {
                 pattern #hatch width="7" height="7" patternUnits="userSpaceOnUse"
                     patternTransform="rotate(45)" {
                     rect width="7" height="7" {} line y2="7" {}
+                }
+                pattern #gaps width="23" height="7" patternUnits="userSpaceOnUse" {
+                    rect width="23" height="7" {} path d="M5 0v7M9 0v7M18 0v7" {}
                 }
             }
             g.ticks { (ticks(view, timeline)) }
@@ -173,7 +195,7 @@ fn drawing(view: &TopicView, timeline: &Timeline<'_>) -> Markup {
             g.marks {
                 @for (line, (place, class, _)) in marks.iter().enumerate() {
                     @let (x, y) = (percent(*place), baseline(line) - 4);
-                    @let top = if *class == "start" { TOP - 3 } else { TOP + BAR - 16 };
+                    @let top = if matches!(*class, "start" | "border") { TOP - 3 } else { TOP + BAR - 16 };
                     line class=(class) x1=(x) x2=(x) y1=(top) y2=(y) {}
                     circle class=(class) cx=(x) cy=(y) r="3.5" {}
                 }
@@ -186,6 +208,17 @@ fn drawing(view: &TopicView, timeline: &Timeline<'_>) -> Markup {
             }
         }
     }
+}
+
+/// The offsets at which trim and `read_committed` stop, with their names.
+fn borders(view: &TopicView) -> Vec<(i64, String)> {
+    let trim = view.topic.trim.as_ref().zip(view.trim());
+    let floor = trim.map(|(trim, here)| (here.floor_offset, format!("floor {}", figures::floor(trim))));
+    let open = view
+        .partition
+        .last_stable_offset
+        .map(|offset| (offset, format!("open transaction ({offset})")));
+    floor.into_iter().chain(open).collect()
 }
 
 /// Place, class and text of each mark, in the order of their lines. Names point inwards and the outer ones
@@ -204,12 +237,15 @@ fn marks(view: &TopicView, timeline: &Timeline<'_>) -> Vec<(f64, &'static str, S
             format!("would start at {start}{bound}"),
         ));
     }
+    for (offset, text) in borders(view) {
+        marks.push((timeline.place(offset), "border", text));
+    }
     for (reader, offset) in view.marks() {
         let loses = offset < view.partition.log_start
             || at_risk
                 .iter()
                 .any(|one| one.name == reader.name && one.partition == view.partition.partition);
-        let name = truncated(&figures::name(&reader.name), 24);
+        let name = figures::short_name(&reader.name);
         marks.push((
             timeline.place(offset),
             if loses { "loses" } else { "reads" },
@@ -296,6 +332,7 @@ fn facts(view: &TopicView) -> Markup {
                 (fact("Segments", "tidemark_log_segments", partition.segments.to_string()))
                 div { dt { "Oldest segment expires" } dd { (expiry(oldest)) } }
             }
+            (compaction::facts(view))
         }
     }
 }

@@ -12,6 +12,7 @@ use crate::topic_view::TopicView;
 /// The readers of all topics.
 pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Page {
     let total = first_row(address).saturating_add(list.readers.len() + list.omitted as usize);
+    let has_trim = list.readers.iter().any(|reader| reader.kept_bytes.is_some());
     let content = html! {
         h1 { "Readers" }
         p.note { "Least headroom first: how long a reader may stop before it loses a record." }
@@ -22,10 +23,11 @@ pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Pa
                     thead { tr {
                         th { "Reader" } th { "Topic" } (column("Lag", "tidemark_reader_lag_records"))
                         (column("Headroom", "tidemark_reader_headroom_seconds")) th.number { "On partition" }
+                        @if has_trim { (kept_column()) }
                     } }
                     tbody { @for reader in &list.readers {
                         tr {
-                            (name(&reader.name, reader.at_risk, reader.already_lost, reader.unknown.as_deref(), address))
+                            (name(&reader.name, reader.at_risk, lost(reader.already_lost, false), reader.unknown.as_deref(), address))
                             td.name {
                                 a href=(address.topic(&reader.topic, Some(&reader.partition))) {
                                     (figures::name(&reader.topic))
@@ -42,23 +44,41 @@ pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Pa
                                 }
                                 td.number { (reader.partition) }
                             }
+                            @if has_trim { td.number { (figures::kept(reader.kept_bytes, is_exact)) } }
                         }
                     } }
                 } }
             }
         }
         (pager(total, address))
+        @if !list.readers.is_empty() { (figures::lag_note()) }
         @if !is_exact { (figures::bounds_note()) }
     };
     Page::new(StatusCode::OK, "Readers", content).following("")
 }
 
-fn name(name: &str, is_at_risk: bool, lost: i64, unknown: Option<&str>, address: &PageAddress) -> Markup {
+fn lost(records: i64, is_compacted: bool) -> Option<String> {
+    let bound = if is_compacted { "at most " } else { "" };
+    (records > 0).then(|| format!("lost {bound}{}", figures::plural(records, "record")))
+}
+
+/// The head of the column of what trim keeps for a reader.
+pub(super) fn kept_column() -> Markup {
+    column("Kept for it", "tidemark_reader_kept_bytes")
+}
+
+fn name(
+    name: &str,
+    is_at_risk: bool,
+    lost: Option<String>,
+    unknown: Option<&str>,
+    address: &PageAddress,
+) -> Markup {
     html! {
         th.name scope="row" {
             (figures::reader_link(name, address))
             @if is_at_risk { " " (Tone::Bad.mark("at risk")) }
-            @if lost > 0 { " " (Tone::Bad.mark(&format!("lost {}", figures::plural(lost, "record")))) }
+            @if let Some(lost) = lost { " " (Tone::Bad.mark(&lost)) }
             @if let Some(cause) = unknown { small { (figures::sentence(cause)) } }
         }
     }
@@ -79,6 +99,7 @@ pub fn section(view: &TopicView) -> Markup {
                         (column("Lag", "tidemark_reader_lag_records"))
                         (column("Behind by", "tidemark_reader_behind_seconds"))
                         (column("Headroom", "tidemark_reader_headroom_seconds"))
+                        @if view.topic.trim.is_some() { (kept_column()) }
                         th { "Loses first record (UTC)" } th { "State" }
                     } }
                     tbody { @for (reader, on) in positions.iter().skip(first_row(&view.address)).take(ROWS) {
@@ -121,10 +142,10 @@ pub(super) fn is_headroom_unknown(on: &ReaderPosition) -> bool {
 }
 
 /// The cells for position, lag, age of the next record and headroom.
-pub(super) fn figures(on: &ReaderPosition, is_exact: bool) -> Markup {
+pub(super) fn figures(on: &ReaderPosition, is_exact: bool, is_compacted: bool) -> Markup {
     html! {
         td.number { (figures::count(on.position)) }
-        td.number { (figures::count(on.lag)) }
+        td.number { (figures::lag(on.lag, is_compacted)) }
         td.number { @if let Some(behind) = on.behind_ms { (units::about_duration_ms(behind)) } }
         td.number {
             @if is_headroom_unknown(on) { "unknown" }
@@ -139,8 +160,9 @@ fn row(view: &TopicView, reader: &ObservedReader, on: &ReaderPosition) -> Markup
     let state = state.unwrap_or_else(|| reader.kind.noun().to_owned());
     html! {
         tr {
-            (name(&reader.name, reader.at_risk, on.already_lost, on.unknown.as_deref(), &view.address))
-            (figures(on, view.is_exact))
+            (name(&reader.name, reader.at_risk, lost(on.already_lost, view.is_compacted()), on.unknown.as_deref(), &view.address))
+            (figures(on, view.is_exact, view.is_compacted()))
+            @if view.topic.trim.is_some() { td.number { (figures::kept(on.kept_bytes, view.is_exact)) } }
             td {
                 @match on.headroom_ms.filter(|_| !is_headroom_unknown(on)) {
                     Some(0) if view.is_exact => "at the next pass",
@@ -151,7 +173,10 @@ fn row(view: &TopicView, reader: &ObservedReader, on: &ReaderPosition) -> Markup
                     None => "",
                 }
             }
-            td.quiet { (figures::name(&state)) }
+            td.quiet {
+                (figures::name(&state))
+                @if view.is_at_open_transaction(on) { small.warning { "at an open transaction" } }
+            }
         }
     }
 }

@@ -8,7 +8,7 @@ use tidemark_operator::resource::desired;
 use tidemark_operator::resource::topic::Topic;
 
 use super::figures::{self, MOMENT, Tone};
-use super::{Page, cluster, events, partitions, picture, readers, topics, what_if};
+use super::{Page, cluster, events, max_age, partitions, picture, readers, topics, trim, what_if};
 use crate::manifests::FolderReading;
 use crate::topic_view::TopicView;
 
@@ -28,6 +28,9 @@ pub fn page(
         @if let Some(survey) = view.surveyed() { (cluster::tiles(survey, &view.address)) }
         (picture::section(view))
         @if let Some(controls) = sandbox { (controls) }
+        @if view.topic.trim.is_some() || view.topic.max_age.is_some() {
+            div #promises .columns { (trim::section(view)) (max_age::section(view)) }
+        }
         (what_if::section(view))
         (readers::section(view))
         @if let Some(survey) = view.surveyed() { (partitions::section(view, survey)) }
@@ -70,7 +73,7 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
             }
             p.note {
                 (figures::plural(topic.partition_count(), "partition"))
-                " · retention " (topics::limits(topic)) " · "
+                " · retention " (topics::limits(topic)) (trim::heading_note(topic)) " · "
                 @match &topic.owner {
                     Some(owner) => {
                         "Topic " (figures::name(&owner.namespace)) "/" (figures::name(&owner.name))
@@ -169,6 +172,7 @@ fn access(topic: &ObservedTopic) -> Markup {
         (true, false) => "Everything else is denied, except to super users.",
         (false, _) => "Every client may do everything: the engine runs without --authorization declared.",
     };
+    let has_ids = topic.access.iter().any(|rule| !rule.transactional_ids.is_empty());
     html! {
         section #access .card {
             div.row {
@@ -177,13 +181,14 @@ fn access(topic: &ObservedTopic) -> Markup {
             }
             @if !topic.access.is_empty() {
                 div.scroll tabindex="0" { table {
-                    thead { tr { th { "Principal" } th { "Operations" } th { "Groups" } } }
+                    thead { tr { th { "Principal" } th { "Operations" } th { "Groups" } @if has_ids { th { "Transactional ids" } } } }
                     tbody { @for rule in &topic.access {
                         @let operations: Vec<_> = rule.allow.iter().map(|one| one.as_str()).collect();
                         tr {
                             th.name scope="row" { (figures::name(&rule.principal)) }
                             td.name { (operations.join(", ")) }
                             td.name { (figures::sentence(&rule.groups.join(", "))) }
+                            @if has_ids { td.name { (figures::sentence(&rule.transactional_ids.join(", "))) } }
                         }
                     } }
                 } }

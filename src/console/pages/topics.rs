@@ -2,10 +2,11 @@
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOverviews};
+use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::units;
 
 use super::figures::{self, column, plural};
-use super::{Page, manifests, pager};
+use super::{Page, manifests, max_age, pager, trim};
 use crate::address::PageAddress;
 use crate::manifests::FolderReading;
 
@@ -107,12 +108,15 @@ fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
                 small { (plural(overview.partition_count, "partition")) }
             }
             td { (tone.mark(reason.as_str())) }
-            td { (limits(topic)) }
+            td { (limits(topic)) @if policy(topic).compact { small { "compacted" } } (trim::floor_note(topic.trim.as_ref())) (max_age::note(topic.max_age.as_ref())) }
             td { (strip(overview)) }
-            td.number { (units::about_bytes(overview.size_bytes)) }
+            td.number { (units::about_bytes(overview.size_bytes)) (trim::kept_note(topic.trim.as_ref())) }
             td.name {
                 @match &topic.readers.slowest {
-                    Some(slowest) => { (figures::reader_link(&slowest.name, address)) small { "lag " (slowest.lag) } },
+                    Some(slowest) => {
+                        (figures::reader_link(&slowest.name, address))
+                        small { "lag " (figures::lag(Some(slowest.lag), policy(topic).compact)) }
+                    },
                     None if overview.position.is_none() && topic.readers.checked > 0 => "position unknown",
                     None if overview.position.is_none() => span.quiet { "none known" },
                     None => span.quiet { "no lag" },
@@ -138,6 +142,8 @@ fn strip(overview: &TopicOverview) -> Markup {
         .as_ref()
         .and_then(|pending| pending.verdict.partitions.first());
     let start = projected.map_or(0, |projected| projected.would_be_start);
+    let trim = topic.trim.as_ref().and_then(|trim| trim.partitions.first());
+    let held = trim.map_or(0..0, |trim| trim.start_after..trim.floor_offset);
     let label = format!(
         "partition {}: {}",
         partition.partition,
@@ -147,7 +153,7 @@ fn strip(overview: &TopicOverview) -> Markup {
         svg.strip role="img" aria-label=(label) width="140" height="22" {
             title { (label) }
             @for (index, base) in bases.iter().enumerate() {
-                rect.taken[*base < start].active[index + 1 == bases.len()]
+                rect.held[held.contains(base)].taken[*base < start].active[index + 1 == bases.len()]
                     x=(index * 7) width="5" height="15" {}
             }
             @if let Some(position) = overview.position {
@@ -158,7 +164,14 @@ fn strip(overview: &TopicOverview) -> Markup {
     }
 }
 
-/// `30d → 5d / 2Gi`: the limits in effect, and the pending ones.
+fn policy(topic: &ObservedTopic) -> CleanupPolicy {
+    let policy = topic.in_force.config.get("cleanup.policy");
+    policy
+        .and_then(|policy| policy.value.parse().ok())
+        .unwrap_or(CleanupPolicy::DELETE)
+}
+
+/// `30d → 5d / 2Gi`: the limits in effect, and the pending ones. Without `delete`, neither is in effect.
 pub fn limits(topic: &ObservedTopic) -> String {
     let limit = |key: &str| {
         let effective = &topic.in_force.config.get(key)?.value;
@@ -169,8 +182,15 @@ pub fn limits(topic: &ObservedTopic) -> String {
             None => (effective != "-1").then_some(shown),
         }
     };
-    let limits = ["retention.ms", "retention.bytes"].into_iter().filter_map(limit);
+    let policy = policy(topic);
+    let keys: &[&str] = if policy.delete {
+        &["retention.ms", "retention.bytes"]
+    } else {
+        &[]
+    };
+    let by_key = policy.compact.then(|| "by key".to_owned());
+    let limits = by_key.into_iter().chain(keys.iter().copied().filter_map(limit));
     limits
-        .reduce(|age, size| format!("{age} / {size}"))
+        .reduce(|one, other| format!("{one} / {other}"))
         .unwrap_or_else(|| "unlimited".to_owned())
 }

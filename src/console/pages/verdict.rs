@@ -25,6 +25,12 @@ pub fn answer(view: &TopicView) -> Markup {
             Some(Err(error)) => p.banner.bad { (figures::sentence(error)) },
             Some(Ok(verdict)) => {
                 (summary(view, verdict))
+                @if let Some(max_age) = verdict.max_age.as_ref().filter(|max_age| !max_age.is_ok()) {
+                    p.banner.partly {
+                        strong { "maxAge: " }
+                        (figures::explained(&view.topic.name, &max_age.message, max_age.reason, &view.address))
+                    }
+                }
                 @if !verdict.readers_at_risk.is_empty() { (readers_at_risk(view, verdict)) }
                 @if !view.question.limits.is_empty() { (next_steps(view)) }
             },

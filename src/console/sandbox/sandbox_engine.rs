@@ -7,7 +7,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use futures::StreamExt as _;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{ListOffsetsRequest, TopicName};
-use tidemark_core::contract::{DesiredTopic, Outcome, Owner, PassReport};
+use tidemark_core::contract::{DesiredTopic, ObservedTrim, Outcome, Owner, PartitionPass, PassReport};
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_core::units;
 use tidemark_engine::Engine;
@@ -83,6 +83,11 @@ impl SandboxEngine {
             SandboxAction::ResetToEarliest => self.reset(EARLIEST).await,
             SandboxAction::ResetToLatest => self.reset(LATEST).await,
             SandboxAction::Declare(limit) => self.apply(manifest_with(limit)).await,
+            SandboxAction::Trim { limit, older_than } => {
+                let trim = format!("  trim: {{olderThan: {older_than}}}\n");
+                self.apply(manifest_with(limit) + &trim).await?;
+                Ok(format!("Apply: trim.olderThan {older_than}"))
+            }
             SandboxAction::Pass => self.pass().await,
         }
     }
@@ -208,22 +213,31 @@ impl SandboxEngine {
 
     async fn pass(&self) -> anyhow::Result<String> {
         let report: PassReport = self.control.post("/v1/retention/pass", None::<&()>).await?;
-        Ok(
-            match report
-                .partitions
-                .iter()
-                .find(|one| one.log_start > one.log_start_before)
-            {
-                None => "Pass: nothing deleted".to_owned(),
-                Some(one) => format!(
-                    "Pass: {} deleted by {}; log start {} → {}",
-                    units::about_bytes(one.bytes_freed),
-                    if one.deleted_by_time > 0 { "age" } else { "size" },
-                    one.log_start_before,
-                    one.log_start
-                ),
-            },
-        )
+        let mut partitions = report.partitions.iter();
+        let deleted = match partitions.find(|one| one.log_start > one.log_start_before) {
+            None => "nothing deleted".to_owned(),
+            Some(one) => format!(
+                "{} deleted by {}; log start {} → {}",
+                units::about_bytes(one.bytes_freed),
+                rule(one),
+                one.log_start_before,
+                one.log_start
+            ),
+        };
+        let trim = self.engine.observe(TOPIC)?.trim;
+        let kept = trim.as_ref().and_then(ObservedTrim::slowest);
+        let kept =
+            kept.map(|reader| format!("; {} kept for {}", units::about_bytes(reader.bytes), reader.name));
+        Ok(format!("Pass: {deleted}{}", kept.unwrap_or_default()))
+    }
+}
+
+/// The last rule of the pass that deleted anything.
+fn rule(pass: &PartitionPass) -> &'static str {
+    match (pass.deleted_by_trim, pass.deleted_by_time) {
+        (1.., _) => "trim",
+        (_, 1..) => "age",
+        _ => "size",
     }
 }
 

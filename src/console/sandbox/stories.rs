@@ -1,5 +1,7 @@
 //! What can be done in the sandbox: single actions, and stories made of them.
-use SandboxAction::{Advance, Declare, Pass, Produce, ProduceDaily, Read, ResetToEarliest, ResetToLatest};
+use SandboxAction::{
+    Advance, Declare, Pass, Produce, ProduceDaily, Read, ResetToEarliest, ResetToLatest, Trim,
+};
 
 const HOUR_MS: i64 = 3_600_000;
 pub(super) const DAY_MS: i64 = 24 * HOUR_MS;
@@ -22,6 +24,11 @@ pub enum SandboxAction {
     ResetToLatest,
     /// Applies the manifest with this line of `config`.
     Declare(&'static str),
+    /// Applies the manifest with this line of `config` and this `trim.olderThan`.
+    Trim {
+        limit: &'static str,
+        older_than: &'static str,
+    },
     /// Runs a retention pass.
     Pass,
 }
@@ -65,7 +72,7 @@ const FIVE_DAYS: SandboxAction = ProduceDaily { records: 20, days: 5 };
 /// What the sandbox holds before a story is chosen.
 pub(super) const OPENING: [SandboxAction; 3] = [Declare("retention.ms: 7d"), FIVE_DAYS, Read(30)];
 
-pub const STORIES: [Story; 5] = [
+pub const STORIES: [Story; 6] = [
     Story {
         title: "Segments go from the front",
         limit: "retention.ms: 3d",
@@ -138,5 +145,34 @@ pub const STORIES: [Story; 5] = [
         ],
         lesson: "The change stayed pending while billing would have lost offsets 30 to 59. Its commit released \
                  the change without another edit, and no unread record was deleted.",
+    },
+    Story {
+        title: "A weekend outage",
+        limit: "retention.ms: 30d",
+        steps: &[
+            (
+                "Monday to Friday: billing reads all that is produced",
+                &[FIVE_DAYS, Read(100)],
+            ),
+            (
+                "Add trim with olderThan 1d, and run a pass",
+                &[
+                    Trim {
+                        limit: "retention.ms: 30d",
+                        older_than: "1d",
+                    },
+                    Pass,
+                ],
+            ),
+            (
+                "billing is down from Saturday to Monday; run a pass",
+                &[ProduceDaily { records: 20, days: 3 }, Pass],
+            ),
+            ("billing is back and reads on", &[Read(60)]),
+            ("Run another pass", &[Pass]),
+        ],
+        lesson: "The topic held one day of records, grew to three while billing was down, and shrank again. \
+                 Under retention.ms: 1d, billing would have lost offsets 100 to 139. Under 30d alone, all eight \
+                 days would still be on disk.",
     },
 ];
