@@ -72,7 +72,7 @@ fn floor_ceiling_and_what_is_kept_are_seen_live() {
 
 #[test]
 fn a_compacted_log_shows_its_gaps_and_what_holds_it() {
-    let scene = Scene::open(&[]);
+    let scene = Scene::open(&["--cleaner-backoff", "100ms"]);
     let manifest = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: orders}\n\
         spec: {config: {cleanup.policy: compact, segment.ms: 12h, delete.retention.ms: 0, min.cleanable.dirty.ratio: '0.01'}}\n";
     std::fs::write(scene.home.join("topics/orders.yaml"), manifest).unwrap();
