@@ -19,6 +19,7 @@ mod broker;
 mod cells;
 mod guard;
 mod kcat;
+mod leases;
 mod lost_end;
 mod matrix;
 mod sasl;
