@@ -103,7 +103,7 @@ tests:
         exp_alerts: &unhealthy
           - exp_labels: {severity: critical, namespace: n, reason: DiskFull}
             exp_annotations:
-              summary: "The engine takes no records: DiskFull"
+              summary: "The engine cannot write, read or compact a log: DiskFull"
               description: "`tidemark explain DiskFull` says what to do."
               runbook_url: docs/reasons/DiskFull.md
       - eval_time: 70m
@@ -251,3 +251,57 @@ tests:
               summary: g is about to lose records of t on c
               description: Start its consumers, or raise the retention until it has caught up.
               runbook_url: docs/how-to/monitoring.md#tidemarkreaderindanger
+
+  - name: a reader stops and returns; another is past the floor for a moment only
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_reader_kept_bytes{namespace="n", job="e", instance="i", topic="t", partition="0", reader="g", kind="group"}', values: 0+0x10 1048576+0x99 0+0x30}
+      - {series: 'tidemark_reader_kept_bytes{namespace="n", job="e", instance="i", topic="t", partition="1", reader="g", kind="group"}', values: 0+0x10 2097152+0x99 0+0x30}
+      - {series: 'tidemark_reader_kept_bytes{namespace="n", job="o", instance="i", cluster="c", topic="t", partition="0", reader="h", kind="group"}', values: 0+0x30 1024+0x50 0+0x60}
+    alert_rule_test:
+      - {eval_time: 65m, alertname: TidemarkDataKeptForReader}
+      - eval_time: 80m
+        alertname: TidemarkDataKeptForReader
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, topic: t, reader: g}
+            exp_annotations:
+              summary: 3MiB of t are kept for g, which is behind by more than trim.olderThan
+              description: The topic grows until the reader catches up or retention is reached. Start its consumers, or list it under spec.readers.ignored.
+              runbook_url: docs/how-to/monitoring.md#tidemarkdatakeptforreader
+      - {eval_time: 130m, alertname: TidemarkDataKeptForReader}
+
+  - name: trim stops on a cluster and goes on later; that of the engine never stops
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_trim_last_success_timestamp_seconds{namespace="n", job="o", instance="i", cluster="c", topic="t"}', values: 0+60x10 600+0x88 6000+60x30}
+      - {series: 'tidemark_trim_last_success_timestamp_seconds{namespace="n", job="e", instance="i", topic="t"}', values: 0+60x130}
+    alert_rule_test:
+      - {eval_time: 69m, alertname: TidemarkTrimStalled}
+      - eval_time: 72m
+        alertname: TidemarkTrimStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, cluster: c, topic: t}
+            exp_annotations:
+              summary: "t has not been trimmed for an hour: it grows until its retention is reached"
+              description: The condition TrimActive of the Topic says why.
+              runbook_url: docs/how-to/monitoring.md#tidemarktrimstalled
+      - {eval_time: 120m, alertname: TidemarkTrimStalled}
+
+  - name: one partition outlives maxAge; a topic of that name on a cluster has none
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_max_age_seconds{namespace="n", job="e", instance="i", topic="t"}', values: 1800+0x90}
+      - {series: 'tidemark_oldest_record_timestamp_seconds{namespace="n", job="e", instance="i", topic="t", partition="0"}', values: 0+60x90}
+      - {series: 'tidemark_oldest_record_timestamp_seconds{namespace="n", job="e", instance="i", topic="t", partition="1"}', values: 0+0x59 3600+60x30}
+      - {series: 'tidemark_oldest_record_timestamp_seconds{namespace="n", job="o", instance="i", cluster="c", topic="t", partition="0"}', values: 0+0x90}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: TidemarkRecordsOverdue}
+      - eval_time: 40m
+        alertname: TidemarkRecordsOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, topic: t}
+            exp_annotations:
+              summary: t holds a record that is older than its maxAge
+              description: The condition MaxAgeOk of the Topic names the partition, and the settings that keep the promise.
+              runbook_url: docs/how-to/monitoring.md#tidemarkrecordsoverdue
+      - {eval_time: 80m, alertname: TidemarkRecordsOverdue}

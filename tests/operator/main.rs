@@ -39,6 +39,8 @@ mod scenes;
 mod schema;
 mod scraped;
 mod strimzi;
+mod trim;
+mod trim_values;
 mod uninstall;
 mod volume;
 mod with_engine;

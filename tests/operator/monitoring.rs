@@ -110,8 +110,8 @@ fn the_service_is_found(kube: &KubeApi) {
     assert_eq!(jobs.len(), endpoints.len());
 }
 
-/// Whatever has a series only once it has happened: losses, a blocked change, records from the future, a
-/// request that is not served.
+/// Whatever has a series only once it has happened: losses, a blocked change, records from the future,
+/// trim, a cleaning, a request that is not served.
 fn everything_happens_once(kube: &KubeApi, engine: &Tidemark) {
     let (now, runtime) = (
         jiff::Timestamp::now().as_millisecond(),
@@ -122,7 +122,10 @@ fn everything_happens_once(kube: &KubeApi, engine: &Tidemark) {
             let mut client = Client::connect(engine.bootstrap(), "billing")
                 .await
                 .expect("an engine");
-            let record = ClientRecord::new(timestamp, "a record");
+            let record = ClientRecord {
+                key: Some("a key".into()),
+                ..ClientRecord::new(timestamp, "a record")
+            };
             client.produce(topic, 0, &[record]).await.expect("an offset");
             client.commit("billing", topic, 0, 0).await.expect("a commit");
             client.fetch(topic, 0, 0, 0).await.is_ok()
@@ -140,13 +143,25 @@ fn everything_happens_once(kube: &KubeApi, engine: &Tidemark) {
         "future",
         &format!("{{config: {{retention.ms: 1h, {anything}}}}}"),
     );
-    for topic in ["orders", "payments", "future"] {
+    apply(kube, "trimmed", "{trim: {olderThan: 1h}, maxAge: 30d}");
+    apply(
+        kube,
+        "compacted",
+        "{config: {cleanup.policy: compact, segment.ms: 1h}}",
+    );
+    for topic in ["orders", "payments", "future", "trimmed", "compacted"] {
         ready(kube, topic, "True/Applied");
     }
     // Ordinary retention passes a reader, which then asks for what has gone.
     assert!(produce("orders", now - 100 * HOUR_MS));
     assert!(produce("payments", now - 100 * HOUR_MS));
     assert!(produce("future", now + 100_000 * HOUR_MS));
+    assert!(produce("trimmed", now - 100 * HOUR_MS));
+    assert!(produce("compacted", now - 100 * HOUR_MS) && produce("compacted", now));
+    until("a cleaning", TIMEOUT, || {
+        let page = engine.http("GET", "/metrics", None).body;
+        page.contains("tidemark_compaction_last_success_timestamp_seconds{")
+    });
     engine.pass();
     assert!(!produce("orders", now - HOUR_MS / 2));
     // A loss that is wanted, and a change that is blocked.

@@ -7,6 +7,7 @@ use tidemark_operator::resource::schema::{allowed, spec_range};
 use crate::running::{NAMESPACE, kubectl, manifest};
 use crate::support::kube::KubeApi;
 use crate::support::peers;
+use crate::trim_values;
 
 /// A Topic that must be refused, and words that the refusal must have.
 struct Refused {
@@ -242,7 +243,10 @@ fn every_case(kube: &KubeApi) {
 
 /// All documents in one request to kubectl, which goes on after a refusal: one process, not hundreds.
 fn refusals(kube: &KubeApi) {
-    let table: Vec<Refused> = by_key().into_iter().chain(by_field()).collect();
+    let of_trim = trim_values::REFUSED
+        .iter()
+        .map(|(spec, words)| refused(*spec, words));
+    let table: Vec<Refused> = by_key().into_iter().chain(by_field()).chain(of_trim).collect();
     assert!(table.len() > 500, "{} rows", table.len());
     let documents: Vec<String> = table
         .iter()
@@ -315,6 +319,9 @@ fn accepted(kube: &KubeApi) {
         kube.kubectl(["create", "--dry-run=server", "-f", "-"])
             .run_with(manifest("fine", spec).as_bytes());
     }
+    let with_trim = trim_values::ACCEPTED.iter().map(|spec| manifest("fine", spec));
+    kube.kubectl(["create", "--dry-run=server", "-f", "-"])
+        .run_with(with_trim.collect::<Vec<_>>().join("---\n").as_bytes());
 }
 
 /// J1: what a template makes of a large number is taken as exactly that integer or refused with the text as

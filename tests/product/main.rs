@@ -18,6 +18,7 @@ mod plan_at_rest;
 mod plan_changes;
 mod plan_files;
 mod plan_rules;
+mod plan_trim;
 mod readme;
 mod reasons;
 mod runner;

@@ -1,4 +1,4 @@
-//! What a plan says about trim and `maxAge`, in the same words for `tidemark plan` and admission.
+//! What a plan says about trim, `maxAge` and compacted logs, in the same words for `tidemark plan` and admission.
 use super::warn;
 use crate::contract::{
     DesiredTopic, KeptBytes, ObservedMaxAge, ObservedTrim, Outcome, PartitionConfig, Verdict,
@@ -181,9 +181,10 @@ pub fn has_gaps(verdict: &Verdict) -> bool {
 
 /// Of the offsets that a reader loses on a compacted log, only one is known to be a record.
 pub(super) fn bound_losses(verdict: &mut Verdict) {
-    if !has_gaps(verdict) {
+    if !has_gaps(verdict) || verdict.readers_at_risk.is_empty() {
         return;
     }
+    verdict.add_sentence("The log is compacted, so numbers of records are upper bounds");
     for reader in verdict.readers_at_risk.iter_mut().filter(|reader| reader.certain) {
         reader.records_at_least = Some(reader.records_at_least.unwrap_or(reader.records_at_risk).min(1));
     }

@@ -57,7 +57,7 @@ spec:
           keep_firing_for: 10m
           labels: {severity: critical}
           annotations:
-            summary: "The engine takes no records: {{ $labels.reason }}"
+            summary: "The engine cannot write, read or compact a log: {{ $labels.reason }}"
             description: "`tidemark explain {{ $labels.reason }}` says what to do."
             runbook_url: "docs/reasons/{{ $labels.reason }}.md"
         - alert: TidemarkRetentionBlocked
@@ -146,3 +146,31 @@ spec:
             summary: "{{ $labels.reader }} is about to lose records of {{ $labels.topic }} on {{ $labels.cluster }}"
             description: "Start its consumers, or raise the retention until it has caught up."
             runbook_url: docs/how-to/monitoring.md#tidemarkreaderindanger
+        - alert: TidemarkDataKeptForReader
+          expr: sum by (namespace, cluster, topic, reader) (tidemark_reader_kept_bytes) > 0
+          for: 1h
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $value | humanize1024 }}B of {{ $labels.topic }} are kept for {{ $labels.reader }}, which is behind by more than trim.olderThan"
+            description: "The topic grows until the reader catches up or retention is reached. Start its consumers, or list it under spec.readers.ignored."
+            runbook_url: docs/how-to/monitoring.md#tidemarkdatakeptforreader
+        - alert: TidemarkTrimStalled
+          expr: time() - max by (namespace, cluster, topic) (tidemark_trim_last_success_timestamp_seconds) > 3600
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.topic }} has not been trimmed for an hour: it grows until its retention is reached"
+            description: "The condition TrimActive of the Topic says why."
+            runbook_url: docs/how-to/monitoring.md#tidemarktrimstalled
+        - alert: TidemarkRecordsOverdue
+          expr: >-
+            time() - min by (namespace, cluster, topic) (tidemark_oldest_record_timestamp_seconds)
+            > min by (namespace, cluster, topic) (tidemark_max_age_seconds)
+          for: 5m
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.topic }} holds a record that is older than its maxAge"
+            description: "The condition MaxAgeOk of the Topic names the partition, and the settings that keep the promise."
+            runbook_url: docs/how-to/monitoring.md#tidemarkrecordsoverdue

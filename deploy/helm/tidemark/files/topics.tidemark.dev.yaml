@@ -64,6 +64,16 @@ spec:
       name: Access
       priority: 1
       type: string
+    - description: Age from which records are deleted once every reader has read them
+      jsonPath: .status.trim.olderThan
+      name: Trim after
+      priority: 1
+      type: string
+    - description: The longest that a record may stay
+      jsonPath: .status.maxAge.declared
+      name: Max age
+      priority: 1
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Message
       priority: 1
@@ -181,6 +191,16 @@ spec:
                       minLength: 1
                       pattern: ^User:([^*]+\*?|\*)$
                       type: string
+                    transactionalIds:
+                      description: |-
+                        Transactional ids that the principal may use on this topic: names, or beginnings followed by *. It may
+                        describe them; with Write also run transactions under them.
+                      items:
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      maxItems: 32
+                      type: array
                   required:
                   - allow
                   - principal
@@ -286,7 +306,7 @@ spec:
                       messageExpression: "'\"%s\": allowed is a whole number from -131072 to 22'.format([self])"
                       rule: "type(self) in [int] || [0].all(u, [self.startsWith('-') ? 1 : 0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.startsWith('-') ? (size(self) < 7 || size(self) == 7 && self <= '-131072') : (size(self) < 2 || size(self) == 2 && self <= '22'))"
                   delete.retention.ms:
-                    description: "How long compaction keeps a delete marker after it has cleaned past it. Default: 86400000 (1d). Milliseconds, or with a unit: ms, s, m, h, d, w. Stored and shown; this engine does not act on it."
+                    description: "How long compaction keeps a delete marker after it has cleaned past it. Default: 86400000 (1d). Milliseconds, or with a unit: ms, s, m, h, d, w."
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -559,13 +579,13 @@ spec:
                     - LogAppendTime
                     type: string
                   min.cleanable.dirty.ratio:
-                    description: "Part of a log that must be dirty before compaction cleans it. Default: 0.5. Stored and shown; this engine does not act on it."
+                    description: "Part of a log that must be dirty before compaction cleans it. Default: 0.5."
                     maxLength: 24
                     maximum: 1.0
                     minimum: 0.0
                     x-kubernetes-preserve-unknown-fields: true
                   min.compaction.lag.ms:
-                    description: "Shortest time that a record stays out of compaction. Default: 0. Milliseconds, or with a unit: ms, s, m, h, d, w. Stored and shown; this engine does not act on it."
+                    description: "Shortest time that a record stays out of compaction. Default: 0. Milliseconds, or with a unit: ms, s, m, h, d, w."
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -972,6 +992,19 @@ spec:
                 - Delete
                 nullable: true
                 type: string
+              maxAge:
+                description: |-
+                  The longest that a record may stay after it was written; in milliseconds or with a unit: 24h. It deletes
+                  nothing: the condition MaxAgeOk reports whether settings and records keep it, and which settings would.
+                maxLength: 24
+                minimum: 1000.0
+                x-kubernetes-int-or-string: true
+                x-kubernetes-validations:
+                - message: >-
+                    allowed is a whole number from 1000 to 9223372036854775807 (ms), or one with a
+                    unit of ms, s, m, h, d, w, such as 36h
+                  messageExpression: "'\"%s\": allowed is a whole number from 1000 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
+                  rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
               partitionConfig:
                 description: Settings of single partitions, over those of the topic.
                 items:
@@ -1602,6 +1635,29 @@ spec:
                 - message: allowed are ASCII letters, digits, '.', '_' and '-'
                   messageExpression: "\"'%s': character %d is '%s'; allowed are ASCII letters, digits, '.', '_' and '-'\".format([self, self.indexOf(self.find('[^a-zA-Z0-9._-]')) + 1, self.find('[^a-zA-Z0-9._-]')])"
                   rule: self.matches('^[a-zA-Z0-9._-]+$')
+              trim:
+                description: |-
+                  Deletes records before retention.ms once every counted reader has read them. retention.ms and
+                  retention.bytes stay the limits for unread records. Without a counted reader nothing is trimmed. It needs
+                  cleanup.policy delete. The condition TrimActive reports it.
+                nullable: true
+                properties:
+                  olderThan:
+                    description: |-
+                      No younger record is trimmed, so a consumer that starts later finds this much; in milliseconds or with a
+                      unit: 3d. It must be below retention.ms.
+                    maxLength: 24
+                    minimum: 0.0
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: >-
+                        allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a
+                        unit of ms, s, m, h, d, w, such as 36h
+                      messageExpression: "'\"%s\": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
+                      rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
+                required:
+                - olderThan
+                type: object
             type: object
             x-kubernetes-validations:
             - message: >-
@@ -1619,6 +1675,19 @@ spec:
               optionalOldSelf: true
               reason: FieldValueForbidden
               rule: "has(self.clusterRef) || !has(self.config) || [dyn(self.config)].map(c, size(c) - (c[?'cleanup.policy'].hasValue() ? 1 : 0) - (c[?'compression.gzip.level'].hasValue() ? 1 : 0) - (c[?'compression.lz4.level'].hasValue() ? 1 : 0) - (c[?'compression.type'].hasValue() ? 1 : 0) - (c[?'compression.zstd.level'].hasValue() ? 1 : 0) - (c[?'delete.retention.ms'].hasValue() ? 1 : 0) - (c[?'errors.deadletterqueue.group.enable'].hasValue() ? 1 : 0) - (c[?'file.delete.delay.ms'].hasValue() ? 1 : 0) - (c[?'flush.messages'].hasValue() ? 1 : 0) - (c[?'flush.ms'].hasValue() ? 1 : 0) - (c[?'follower.replication.throttled.replicas'].hasValue() ? 1 : 0) - (c[?'index.interval.bytes'].hasValue() ? 1 : 0) - (c[?'internal.segment.bytes'].hasValue() ? 1 : 0) - (c[?'leader.replication.throttled.replicas'].hasValue() ? 1 : 0) - (c[?'local.retention.bytes'].hasValue() ? 1 : 0) - (c[?'local.retention.ms'].hasValue() ? 1 : 0) - (c[?'max.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'max.decompressed.message.bytes'].hasValue() ? 1 : 0) - (c[?'max.message.bytes'].hasValue() ? 1 : 0) - (c[?'message.timestamp.after.max.ms'].hasValue() ? 1 : 0) - (c[?'message.timestamp.before.max.ms'].hasValue() ? 1 : 0) - (c[?'message.timestamp.type'].hasValue() ? 1 : 0) - (c[?'min.cleanable.dirty.ratio'].hasValue() ? 1 : 0) - (c[?'min.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'min.insync.replicas'].hasValue() ? 1 : 0) - (c[?'preallocate'].hasValue() ? 1 : 0) - (c[?'remote.copy.lag.bytes'].hasValue() ? 1 : 0) - (c[?'remote.copy.lag.ms'].hasValue() ? 1 : 0) - (c[?'remote.log.copy.disable'].hasValue() ? 1 : 0) - (c[?'remote.log.delete.on.disable'].hasValue() ? 1 : 0) - (c[?'remote.storage.enable'].hasValue() ? 1 : 0) - (c[?'retention.bytes'].hasValue() ? 1 : 0) - (c[?'retention.ms'].hasValue() ? 1 : 0) - (c[?'segment.bytes'].hasValue() ? 1 : 0) - (c[?'segment.index.bytes'].hasValue() ? 1 : 0) - (c[?'segment.jitter.ms'].hasValue() ? 1 : 0) - (c[?'segment.ms'].hasValue() ? 1 : 0) - (c[?'tidemark.ignore.timestamps.ahead.ms'].hasValue() ? 1 : 0) - (c[?'unclean.leader.election.enable'].hasValue() ? 1 : 0) - (c[?'cleanupPolicy'].hasValue() ? 1 : 0) - (c[?'log.cleaner.delete.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.cleaner.enable'].hasValue() ? 1 : 0) - (c[?'log.cleaner.max.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.cleaner.min.cleanable.ratio'].hasValue() ? 1 : 0) - (c[?'log.cleaner.min.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.cleanup.policy'].hasValue() ? 1 : 0) - (c[?'log.flush.interval.messages'].hasValue() ? 1 : 0) - (c[?'log.flush.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.flush.scheduler.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.index.interval.bytes'].hasValue() ? 1 : 0) - (c[?'log.index.size.max.bytes'].hasValue() ? 1 : 0) - (c[?'log.local.retention.bytes'].hasValue() ? 1 : 0) - (c[?'log.local.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.after.max.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.before.max.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.type'].hasValue() ? 1 : 0) - (c[?'log.preallocate'].hasValue() ? 1 : 0) - (c[?'log.remote.copy.lag.bytes'].hasValue() ? 1 : 0) - (c[?'log.remote.copy.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.retention.bytes'].hasValue() ? 1 : 0) - (c[?'log.retention.check.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.retention.hours'].hasValue() ? 1 : 0) - (c[?'log.retention.minutes'].hasValue() ? 1 : 0) - (c[?'log.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.roll.hours'].hasValue() ? 1 : 0) - (c[?'log.roll.jitter.hours'].hasValue() ? 1 : 0) - (c[?'log.roll.jitter.ms'].hasValue() ? 1 : 0) - (c[?'log.roll.ms'].hasValue() ? 1 : 0) - (c[?'log.segment.bytes'].hasValue() ? 1 : 0) - (c[?'log.segment.delete.delay.ms'].hasValue() ? 1 : 0) - (c[?'message.max.bytes'].hasValue() ? 1 : 0) - (c[?'retention.hours'].hasValue() ? 1 : 0) - (c[?'retention.minutes'].hasValue() ? 1 : 0) - (c[?'retentionBytes'].hasValue() ? 1 : 0) - (c[?'retentionMs'].hasValue() ? 1 : 0) - (c[?'segmentBytes'].hasValue() ? 1 : 0) - (c[?'segmentMs'].hasValue() ? 1 : 0)).all(n, n == 0 || oldSelf.hasValue() && has(oldSelf.value().config) && n <= [dyn(oldSelf.value().config)].map(c, size(c) - (c[?'cleanup.policy'].hasValue() ? 1 : 0) - (c[?'compression.gzip.level'].hasValue() ? 1 : 0) - (c[?'compression.lz4.level'].hasValue() ? 1 : 0) - (c[?'compression.type'].hasValue() ? 1 : 0) - (c[?'compression.zstd.level'].hasValue() ? 1 : 0) - (c[?'delete.retention.ms'].hasValue() ? 1 : 0) - (c[?'errors.deadletterqueue.group.enable'].hasValue() ? 1 : 0) - (c[?'file.delete.delay.ms'].hasValue() ? 1 : 0) - (c[?'flush.messages'].hasValue() ? 1 : 0) - (c[?'flush.ms'].hasValue() ? 1 : 0) - (c[?'follower.replication.throttled.replicas'].hasValue() ? 1 : 0) - (c[?'index.interval.bytes'].hasValue() ? 1 : 0) - (c[?'internal.segment.bytes'].hasValue() ? 1 : 0) - (c[?'leader.replication.throttled.replicas'].hasValue() ? 1 : 0) - (c[?'local.retention.bytes'].hasValue() ? 1 : 0) - (c[?'local.retention.ms'].hasValue() ? 1 : 0) - (c[?'max.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'max.decompressed.message.bytes'].hasValue() ? 1 : 0) - (c[?'max.message.bytes'].hasValue() ? 1 : 0) - (c[?'message.timestamp.after.max.ms'].hasValue() ? 1 : 0) - (c[?'message.timestamp.before.max.ms'].hasValue() ? 1 : 0) - (c[?'message.timestamp.type'].hasValue() ? 1 : 0) - (c[?'min.cleanable.dirty.ratio'].hasValue() ? 1 : 0) - (c[?'min.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'min.insync.replicas'].hasValue() ? 1 : 0) - (c[?'preallocate'].hasValue() ? 1 : 0) - (c[?'remote.copy.lag.bytes'].hasValue() ? 1 : 0) - (c[?'remote.copy.lag.ms'].hasValue() ? 1 : 0) - (c[?'remote.log.copy.disable'].hasValue() ? 1 : 0) - (c[?'remote.log.delete.on.disable'].hasValue() ? 1 : 0) - (c[?'remote.storage.enable'].hasValue() ? 1 : 0) - (c[?'retention.bytes'].hasValue() ? 1 : 0) - (c[?'retention.ms'].hasValue() ? 1 : 0) - (c[?'segment.bytes'].hasValue() ? 1 : 0) - (c[?'segment.index.bytes'].hasValue() ? 1 : 0) - (c[?'segment.jitter.ms'].hasValue() ? 1 : 0) - (c[?'segment.ms'].hasValue() ? 1 : 0) - (c[?'tidemark.ignore.timestamps.ahead.ms'].hasValue() ? 1 : 0) - (c[?'unclean.leader.election.enable'].hasValue() ? 1 : 0) - (c[?'cleanupPolicy'].hasValue() ? 1 : 0) - (c[?'log.cleaner.delete.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.cleaner.enable'].hasValue() ? 1 : 0) - (c[?'log.cleaner.max.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.cleaner.min.cleanable.ratio'].hasValue() ? 1 : 0) - (c[?'log.cleaner.min.compaction.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.cleanup.policy'].hasValue() ? 1 : 0) - (c[?'log.flush.interval.messages'].hasValue() ? 1 : 0) - (c[?'log.flush.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.flush.scheduler.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.index.interval.bytes'].hasValue() ? 1 : 0) - (c[?'log.index.size.max.bytes'].hasValue() ? 1 : 0) - (c[?'log.local.retention.bytes'].hasValue() ? 1 : 0) - (c[?'log.local.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.after.max.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.before.max.ms'].hasValue() ? 1 : 0) - (c[?'log.message.timestamp.type'].hasValue() ? 1 : 0) - (c[?'log.preallocate'].hasValue() ? 1 : 0) - (c[?'log.remote.copy.lag.bytes'].hasValue() ? 1 : 0) - (c[?'log.remote.copy.lag.ms'].hasValue() ? 1 : 0) - (c[?'log.retention.bytes'].hasValue() ? 1 : 0) - (c[?'log.retention.check.interval.ms'].hasValue() ? 1 : 0) - (c[?'log.retention.hours'].hasValue() ? 1 : 0) - (c[?'log.retention.minutes'].hasValue() ? 1 : 0) - (c[?'log.retention.ms'].hasValue() ? 1 : 0) - (c[?'log.roll.hours'].hasValue() ? 1 : 0) - (c[?'log.roll.jitter.hours'].hasValue() ? 1 : 0) - (c[?'log.roll.jitter.ms'].hasValue() ? 1 : 0) - (c[?'log.roll.ms'].hasValue() ? 1 : 0) - (c[?'log.segment.bytes'].hasValue() ? 1 : 0) - (c[?'log.segment.delete.delay.ms'].hasValue() ? 1 : 0) - (c[?'message.max.bytes'].hasValue() ? 1 : 0) - (c[?'retention.hours'].hasValue() ? 1 : 0) - (c[?'retention.minutes'].hasValue() ? 1 : 0) - (c[?'retentionBytes'].hasValue() ? 1 : 0) - (c[?'retentionMs'].hasValue() ? 1 : 0) - (c[?'segmentBytes'].hasValue() ? 1 : 0) - (c[?'segmentMs'].hasValue() ? 1 : 0))[0])"
+            - fieldPath: .trim.olderThan
+              messageExpression: "'%s must be below retention.ms, which is %s; lower it, or raise retention.ms'.format([self.trim.olderThan, self.config.retention__dot__ms])"
+              rule: "!has(self.trim) || !has(self.config) || !has(self.config.retention__dot__ms) || [(type(self.config.retention__dot__ms) in [int] ? double(self.config.retention__dot__ms) : [self.config.retention__dot__ms.find('^[0-9]+')].map(n, n == '' ? -1.0 : double(n) * {'': 1.0, 'ms': 1.0, 's': 1000.0, 'm': 60000.0, 'h': 3600000.0, 'd': 86400000.0, 'w': 604800000.0}[?self.config.retention__dot__ms.substring(size(n))].orValue(-1.0))[0])].all(limit, limit < 0.0 || (type(self.trim.olderThan) in [int] ? double(self.trim.olderThan) : [self.trim.olderThan.find('^[0-9]+')].map(n, n == '' ? -1.0 : double(n) * {'': 1.0, 'ms': 1.0, 's': 1000.0, 'm': 60000.0, 'h': 3600000.0, 'd': 86400000.0, 'w': 604800000.0}[?self.trim.olderThan.substring(size(n))].orValue(-1.0))[0]) < limit)"
+            - fieldPath: .trim
+              message: >-
+                needs cleanup.policy delete without compact; set cleanup.policy to delete, or
+                remove spec.trim
+              rule: "!has(self.trim) || !has(self.config) || !has(self.config.cleanup__dot__policy) || self.config.cleanup__dot__policy.contains('delete') && !self.config.cleanup__dot__policy.contains('compact')"
+            - fieldPath: .trim
+              message: >-
+                in spec.partitionConfig too, it needs cleanup.policy delete without compact;
+                set cleanup.policy to delete, or remove spec.trim
+              rule: "!has(self.trim) || !has(self.partitionConfig) || self.partitionConfig.all(p, !has(p.config) || !has(p.config.cleanup__dot__policy) || p.config.cleanup__dot__policy == 'delete')"
             - fieldPath: .config['flush.messages']
               message: allowed is a whole number from 1 to 9223372036854775807 (records)
               messageExpression: "'\"%s\": allowed is a whole number from 1 to 9223372036854775807 (records)'.format([self.config.flush__dot__messages])"
@@ -1684,8 +1753,8 @@ spec:
                 type: object
               conditions:
                 description: |-
-                  Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk, and, only while True, Reconciling,
-                  Stalled, Paused and Exposed.
+                  Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk; TrimActive with spec.trim and MaxAgeOk
+                  with spec.maxAge, which do not affect Ready; and, only while True, Reconciling, Stalled, Paused and Exposed.
                 items:
                   properties:
                     lastTransitionTime:
@@ -1787,6 +1856,20 @@ spec:
                 description: When settings last came into force.
                 format: date-time
                 type: string
+              maxAge:
+                description: "With spec.maxAge: the promise, and how long the settings in force let a record stay."
+                nullable: true
+                properties:
+                  declared:
+                    description: "spec.maxAge, for people: 24h."
+                    type: string
+                  worstCase:
+                    description: "The longest that a record can stay, for people: 8d 1h 6m. Absent where no bound is known."
+                    nullable: true
+                    type: string
+                required:
+                - declared
+                type: object
               note:
                 description: >-
                   On a Kafka cluster, a change that is being verified. A restart of the operator
@@ -2017,6 +2100,54 @@ spec:
                 description: Name of the topic in the engine.
                 nullable: true
                 type: string
+              trim:
+                description: "With spec.trim: the floor, and for whom older records are kept. The ceiling is retention and retentionSize."
+                nullable: true
+                properties:
+                  estimated:
+                    description: Whether bytes are estimates, as on a Kafka cluster.
+                    type: boolean
+                  keptBytes:
+                    default: 0
+                    description: |-
+                      Bytes of one replica that are older and kept. Updated together with the rest of the status; for live figures
+                      see the metrics.
+                    format: int64
+                    type: integer
+                  keptFor:
+                    description: >-
+                      The readers that they are kept for, the slowest first. Readers overlap, so
+                      their bytes do not add up.
+                    items:
+                      description: A reader for which records older than spec.trim.olderThan are kept.
+                      properties:
+                        bytes:
+                          description: Bytes of one replica that are kept for it.
+                          format: int64
+                          type: integer
+                        kind:
+                          description: Group, Required, Fetcher, Share or Declared.
+                          type: string
+                        name:
+                          description: Name of the group, or of the client that reads without one.
+                          type: string
+                      required:
+                      - bytes
+                      - kind
+                      - name
+                      type: object
+                    maxItems: 10
+                    type: array
+                  keptForOmitted:
+                    description: For how many more readers records are kept.
+                    format: int32
+                    type: integer
+                  olderThan:
+                    description: "spec.trim.olderThan in force, for people: 3d."
+                    type: string
+                required:
+                - olderThan
+                type: object
               unmanagedConfig:
                 additionalProperties:
                   type: string

@@ -1,0 +1,187 @@
+//! Trim, `maxAge` and compacted logs in `tidemark plan`, `topics`, `readers` and `import`.
+use std::path::Path;
+
+use insta::assert_snapshot;
+use serde_json::{Value, json};
+use tidemark_protocol::client::{Client, ClientRecord};
+
+use crate::snapshot::redacted;
+use crate::support::temp::TempDir;
+use crate::support::tidemark::{Tidemark, tidemark};
+
+const DAY_MS: i64 = 86_400_000;
+const FORMATS: [&str; 5] = ["table", "markdown", "github", "sarif", "junit"];
+
+/// A topic with ten segments of 100 records, from 10.5 to 1.5 days old, of which `billing` has read 250.
+async fn fill(engine: &Tidemark, topic: &str, mut desired: Value) {
+    desired["owner"] = json!({"uid": topic, "namespace": "default", "name": topic});
+    desired["config"]["retention.ms"] = json!((30 * DAY_MS).to_string());
+    desired["config"]["segment.ms"] = json!("3600000");
+    engine
+        .http("PUT", &format!("/v1/topics/{topic}"), Some(&desired.to_string()))
+        .json(200);
+    let mut client = Client::connect(engine.bootstrap(), "test").await.unwrap();
+    let now_ms = jiff::Timestamp::now().as_millisecond();
+    for days in (1..=10).rev() {
+        let records = (0..100).map(|number| ClientRecord {
+            key: Some(format!("{days:02}-{number:02}").into()),
+            ..ClientRecord::new(now_ms - days * DAY_MS - DAY_MS / 2, "an order")
+        });
+        client
+            .produce(topic, 0, &records.collect::<Vec<_>>())
+            .await
+            .unwrap();
+    }
+    client.commit("billing", topic, 0, 250).await.unwrap();
+}
+
+/// The exit code and the output of the plan of one Topic.
+fn plan(home: &Path, asked: [&str; 2], format: &str, name: &str, spec: &str) -> (i32, String) {
+    let text =
+        format!("apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: {name}}}\nspec:\n{spec}");
+    std::fs::write(home.join("topic.yaml"), text).unwrap();
+    let output = tidemark(["plan", "-f", "topic.yaml", "-o", format])
+        .args(asked)
+        .directory(home)
+        .output();
+    (
+        output.status.code().unwrap(),
+        String::from_utf8(output.stdout).unwrap(),
+    )
+}
+
+const TRIMMED: &str = "  config: {retention.ms: 30d, segment.ms: 1h}\n  trim:\n    olderThan: 5d\n";
+const TOO_LONG: &str = "  config: {retention.ms: 1d}\n  maxAge: 24h\n";
+const BLOCKED: &str = "  config: {retention.ms: 20h, segment.ms: 1h}\n  maxAge: 24h\n";
+const INHERITED: &str = "  trim: {olderThan: 8d}\n";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_format_shows_the_first_trim_and_a_broken_max_age() {
+    let home = TempDir::new("plan-trim");
+    let home = home.path();
+    let mut engine = Tidemark::engine(home, &[]);
+    fill(&engine, "orders", json!({})).await;
+    let control = engine.control().to_owned();
+    let running = ["--control", &control];
+    for (snapshot, name, spec, code) in [("trim", "orders", TRIMMED, 0), ("max_age", "visits", TOO_LONG, 2)] {
+        let outputs = FORMATS.map(|format| {
+            let (exit, printed) = plan(home, running, format, name, spec);
+            assert_eq!(exit, code, "{format}: {printed}");
+            format!("--- {format}\n{printed}")
+        });
+        assert_snapshot!(snapshot, redacted(&outputs.concat()));
+    }
+
+    let kept = "  config: {retention.ms: 20h, segment.ms: 2h}\n  maxAge: 24h\n";
+    let (code, printed) = plan(home, running, "table", "visits", kept);
+    assert!(
+        code == 0 && printed.contains("records stay at most 23h 6m"),
+        "{printed}"
+    );
+    let (code, printed) = plan(home, running, "table", "orders", BLOCKED);
+    let cure = "the change that keeps maxAge is blocked by group billing";
+    assert!(
+        code == 2 && printed.contains(cure) && printed.contains("onLoss: Allow"),
+        "{printed}"
+    );
+    let (code, printed) = plan(home, running, "table", "visits", INHERITED);
+    assert!(
+        code == 2 && printed.contains("must be below retention.ms, which is 7d"),
+        "{printed}"
+    );
+
+    let cases = [
+        ("orders", TRIMMED),
+        ("visits", TOO_LONG),
+        ("orders", BLOCKED),
+        ("visits", INHERITED),
+    ];
+    let essence = |asked| {
+        cases.map(|(name, spec)| {
+            let (code, printed) = plan(home, asked, "json", name, spec);
+            let verdict = serde_json::from_str::<Value>(&printed).unwrap()[0].take();
+            let fields = ["verdict", "reason", "changes", "trim", "maxAge", "warnings"];
+            json!([code, fields.map(|field| &verdict[field])])
+        })
+    };
+    let of_engine = essence(running);
+    assert!(engine.stop().success());
+    assert_eq!(essence(["--data", "data"]), of_engine);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn topics_proposes_a_trim_whose_lines_plan_takes_and_import_keeps() {
+    let home = TempDir::new("topics-trim");
+    let home = home.path();
+    let engine = Tidemark::engine(home, &[]);
+    fill(&engine, "orders", json!({})).await;
+    let declared = json!({"trim": {"olderThanMs": 20 * DAY_MS}, "maxAgeMs": 40 * DAY_MS});
+    fill(&engine, "trimmed", declared).await;
+    let running = ["--control", engine.control()];
+    let run = |line: &str| tidemark(line.split(' ')).args(running).directory(home).run();
+
+    let report: Value = serde_json::from_str(&run("topics --sort trim -o json")).unwrap();
+    let (proposed, trimmed) = (&report["topics"][0]["proposedTrim"], &report["topics"][1]);
+    assert_eq!(proposed["olderThanMs"], 3 * DAY_MS, "{report:#}");
+    assert_eq!(
+        json!([trimmed["trimOlderThanMs"], trimmed["proposedTrim"]]),
+        json!([20 * DAY_MS, null])
+    );
+    let lines = proposed["manifest"]
+        .as_str()
+        .unwrap()
+        .strip_prefix("spec:\n")
+        .unwrap();
+    let spec = format!("  config: {{retention.ms: 30d, segment.ms: 1h}}\n{lines}");
+    let planned: Value = serde_json::from_str(&plan(home, running, "json", "orders", &spec).1).unwrap();
+    let first = &planned[0]["trim"]["partitions"][0];
+    assert_eq!(
+        json!([first["startAfter"], first["bytes"]]),
+        json!([200, proposed["estimatedSavingBytes"]])
+    );
+    let table = run("topics");
+    for words in [
+        " after 3d\n",
+        "on, after 20d\n",
+        "    spec:\n      trim:\n        olderThan: 3d\n",
+    ] {
+        assert!(table.contains(words), "{words}: {table}");
+    }
+    assert!(!run("readers orders").contains("KEPT"));
+
+    run("import trimmed --out imported");
+    let imported = std::fs::read_to_string(home.join("imported/trimmed.yaml")).unwrap();
+    assert!(
+        imported.contains("  trim:\n    olderThan: 20d\n  maxAge: 40d\n"),
+        "{imported}"
+    );
+    assert!(run("plan -f imported").starts_with("trimmed: changes nothing\n"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn offsets_of_a_compacted_log_are_upper_bounds_of_its_records() {
+    let home = TempDir::new("plan-compacted");
+    let engine = Tidemark::engine(home.path(), &[]);
+    // The lag keeps the cleaner from merging the segments.
+    let config =
+        json!({"cleanup.policy": "compact,delete", "min.compaction.lag.ms": (20 * DAY_MS).to_string()});
+    fill(&engine, "state", json!({"config": config})).await;
+    let spec = "  config: {cleanup.policy: 'compact,delete', min.compaction.lag.ms: 20d, retention.ms: 5d, segment.ms: 1h}\n";
+    let (code, printed) = plan(
+        home.path(),
+        ["--control", engine.control()],
+        "table",
+        "state",
+        spec,
+    );
+    assert_eq!(code, 2, "{printed}");
+    for bound in [
+        "at most 600",
+        "at least 1, at most 350",
+        "numbers of records are upper bounds",
+    ] {
+        assert!(printed.contains(bound), "{bound}: {printed}");
+    }
+    let readers = tidemark(["readers", "--control", engine.control()]).run();
+    assert!(readers.contains("compacted: lag is an upper bound"), "{readers}");
+}
