@@ -1,20 +1,22 @@
 //! Speed of the partition log, in figures to read and not to assert: appends against plain page-cache writes
-//! on the same disk in the same run, opening after a clean stop, and a retention pass with nothing to delete.
+//! on the same disk in the same run, opening after a clean stop, a retention pass with nothing to delete, and a
+//! cleaning.
 //!
-//! `cargo bench --bench log [append|check|open|pass]…`; `TIDEMARK_BENCH_DIR` is where the files go (default:
-//! a temporary directory).
+//! `cargo bench --bench log [append|check|open|pass|clean]…`; `TIDEMARK_BENCH_DIR` is where the files go
+//! (default: a temporary directory), `TIDEMARK_BENCH_MB` how much is cleaned (default: 2000).
 #![allow(clippy::print_stdout, reason = "it prints its figures")]
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use parking_lot::Mutex;
-use tidemark_core::settings::TopicSettings;
+use tidemark_core::settings::{Overrides, TopicSettings};
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
+use tidemark_log::compaction::{Cleaning, CleaningLimits, DEFAULT_MAP_BYTES};
 use tidemark_log::error::LogError;
 use tidemark_log::fs::files::{DiskFiles, Files};
 use tidemark_log::fs::handles::HandleCache;
@@ -66,6 +68,9 @@ fn main() -> Result<()> {
     }
     if wanted("pass") {
         pass(directory.path())?;
+    }
+    if wanted("clean") {
+        clean(directory.path())?;
     }
     Ok(())
 }
@@ -338,5 +343,90 @@ fn pass(directory: &Path) -> Result<()> {
         );
     }
     std::fs::remove_dir_all(&parent)?;
+    Ok(())
+}
+
+/// A figure of `/proc/self/status` in MiB.
+fn memory_mib(name: &str) -> Result<f64> {
+    let status = std::fs::read_to_string("/proc/self/status")?;
+    let line = status.lines().find_map(|line| line.strip_prefix(name));
+    let kib = line
+        .and_then(|line| line.split_whitespace().next())
+        .context("no such figure")?;
+    Ok(kib.parse::<f64>()? / 1024.0)
+}
+
+/// One cleaning of a log with a million random keys for each 2 GB, in batches of 16 KiB before compression.
+fn clean(directory: &Path) -> Result<()> {
+    let megabytes: usize = std::env::var("TIDEMARK_BENCH_MB").map_or(Ok(2000), |text| text.parse())?;
+    let keys = megabytes * 500;
+    let compacted = Overrides::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
+    let settings = Arc::new(TopicSettings::resolve(&[&compacted])?);
+    let now_ms = SystemClock::new().wall_ms();
+    let mut random = fastrand::Rng::with_seed(1);
+    let text: String = (0..10_000)
+        .map(|_| format!("level=info order={} status=paid ", random.u32(..)))
+        .collect();
+    for (value_bytes, codec) in [
+        (100, Codec::None),
+        (1000, Codec::None),
+        (100, Codec::Lz4),
+        (100, Codec::Zstd),
+    ] {
+        let partition = directory.join("clean-0");
+        DiskFiles.create_dir(&partition)?;
+        let log = PartitionLog::open(open_log(&partition, &settings, &HandleCache::new(64)))?;
+        let per_batch = (16 << 10) / (value_bytes + 20);
+        let mut header = BatchHeader::parse(&batch_of(1, now_ms, per_batch))?;
+        header.attributes = codec.id();
+        let mut plain_bytes = 0;
+        while plain_bytes < megabytes * 1_000_000 {
+            let mut writer = RecordWriter::default();
+            for _ in 0..per_batch {
+                let key = format!("key-{:08}", random.usize(..keys));
+                let value = &text.as_bytes()[random.usize(..text.len() - value_bytes)..][..value_bytes];
+                writer.push(0, Some(key.as_bytes()), Some(value), 0, &[]);
+            }
+            let plain = writer.into_bytes();
+            plain_bytes += plain.len();
+            log.append(
+                &batch::encode(&header, &compression::compress(codec, &plain, None)?),
+                0,
+            )?;
+        }
+        log.idle_roll(i64::MAX)?;
+        log.flush()?;
+        // Resets the peak.
+        std::fs::write("/proc/self/clear_refs", "5")?;
+        let (start, before, resident) = (Instant::now(), cpu(), memory_mib("VmRSS:")?);
+        let outcome = log.clean(&Cleaning {
+            now_ms,
+            checkpoint: None,
+            map_bytes: DEFAULT_MAP_BYTES,
+            cancel: &AtomicBool::new(false),
+            guard: &CleaningLimits::NONE,
+        });
+        let (took, worked, peak) = (
+            start.elapsed(),
+            cpu().saturating_sub(before),
+            memory_mib("VmHWM:")?,
+        );
+        anyhow::ensure!(
+            outcome.result? == log.log_end(),
+            "the keys do not fit into the map"
+        );
+        println!(
+            "clean, {megabytes} MB, {keys} keys, {value_bytes} B values, {}: {:.0} MB/s, {:.2} s, {:.2} s of CPU, \
+             {} MB to {} MB on disk, peak memory {peak:.0} MiB ({resident:.0} MiB before)",
+            codec.name(),
+            plain_bytes as f64 / 1e6 / took.as_secs_f64(),
+            took.as_secs_f64(),
+            worked.as_secs_f64(),
+            outcome.read_bytes / 1_000_000,
+            outcome.written_bytes / 1_000_000,
+        );
+        drop(log);
+        std::fs::remove_dir_all(&partition)?;
+    }
     Ok(())
 }

@@ -13,6 +13,7 @@
 mod appending;
 mod bench;
 mod cases;
+mod compaction;
 mod faults;
 mod file_handling;
 mod gaps;

@@ -346,7 +346,11 @@ impl<'a> LogCleaner<'a> {
         }
         let fate = if header.is_control() && header.record_count > 0 {
             let marker = records::end_txn_marker(&batches.read(header)?);
-            if marker.map_err(|source| batches.damaged(source))?.is_some() {
+            // An abort whose index entry could not be written is repeated, and the later marker ends it.
+            let is_repeated = aborted
+                .of(&header)
+                .is_some_and(|txn| txn.last_offset > header.base_offset);
+            if marker.map_err(|source| batches.damaged(source))?.is_some() && !is_repeated {
                 let (fate, has_batches) = filter.marker(&header);
                 if has_batches && let Some(txn) = aborted.of(&header) {
                     cleaned.push_aborted(txn);

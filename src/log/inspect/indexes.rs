@@ -52,6 +52,8 @@ pub struct IndexCheck<E> {
     missing: bool,
     size_bytes: u64,
     problem: Option<String>,
+    /// An offset that an entry names beyond its batch, and the problem if no later batch reaches it.
+    ahead: Option<(i64, String)>,
 }
 
 /// Reads the index of the segment at `base_offset`.
@@ -98,6 +100,7 @@ pub(super) fn load<E: IndexEntry<N>, const N: usize>(
         missing,
         size_bytes: bytes.len() as u64,
         problem,
+        ahead: None,
     })
 }
 
@@ -112,9 +115,12 @@ impl<E: Copy> IndexCheck<E> {
     /// What came of it; to be called after the last batch.
     pub fn finish(self) -> IndexReport {
         let unseen = self.entries.len() - self.next;
-        let problem = self.problem.or_else(|| {
-            (unseen > 0).then(|| format!("the last {unseen} entries name no batch of the segment"))
-        });
+        let problem = self
+            .problem
+            .or(self.ahead.map(|(_, problem)| problem))
+            .or_else(|| {
+                (unseen > 0).then(|| format!("the last {unseen} entries name no batch of the segment"))
+            });
         let state = match (&problem, self.missing, self.padded) {
             (_, true, _) => IndexState::Missing,
             (Some(_), ..) => IndexState::Damaged,
@@ -133,6 +139,8 @@ impl<E: Copy> IndexCheck<E> {
 impl IndexCheck<OffsetPosition> {
     /// Takes in the next batch of the segment.
     pub fn batch(&mut self, batch: &BatchInFile) {
+        self.ahead
+            .take_if(|(offset, _)| *offset <= batch.header.last_offset());
         while let Some(OffsetPosition { offset, position }) =
             self.peek().filter(|entry| entry.position <= batch.position)
         {
@@ -142,9 +150,14 @@ impl IndexCheck<OffsetPosition> {
                     "offset {offset} names position {position}, where no batch starts"
                 ));
             } else if offset != last {
-                self.problem = Some(format!(
-                    "offset {offset} names position {position}, whose batch ends at {last}"
-                ));
+                let problem =
+                    format!("offset {offset} names position {position}, whose batch ends at {last}");
+                // Before Kafka 4.0, a cleaning indexed a run of batches by its last offset and first position.
+                if offset > last && self.ahead.is_none() {
+                    self.ahead = Some((offset, problem));
+                } else {
+                    self.problem = Some(problem);
+                }
             }
             self.next += 1;
         }

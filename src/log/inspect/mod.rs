@@ -12,6 +12,7 @@ use crate::error::{LogError, PathContext};
 use crate::fs::files::{FileKind, Files};
 use crate::fs::names::{DirectoryState, PartitionDirectoryName, SegmentFile, SegmentFileName};
 
+pub mod compaction;
 pub mod indexes;
 pub mod partition;
 pub mod plan;

@@ -1,4 +1,5 @@
 //! The report about one partition directory.
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde::Serialize;
@@ -8,6 +9,7 @@ use crate::error::{LogError, PathContext};
 use crate::fs::files::{FileKind, Files};
 use crate::fs::names::{FileState, PartitionDirectoryName, SegmentFile, SegmentFileName};
 use crate::fs::{checkpoints, names};
+use crate::inspect::compaction::CompactionReport;
 use crate::inspect::plan::{PlanReport, plan_report};
 use crate::inspect::segment::SegmentReport;
 use crate::inspect::{Depth, segment};
@@ -41,7 +43,10 @@ pub struct PartitionReport {
     pub size_bytes: u64,
     /// Epochs and where they began, oldest first.
     pub leader_epochs: Vec<EpochStart>,
-    /// Its segments, oldest first.
+    /// What compaction has done to it, if anything.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub compaction: Option<CompactionReport>,
+    /// Its segments, oldest first. A cleaned one whose swap is committed counts in place of those it replaces.
     pub segments: Vec<SegmentReport>,
     /// Files that are on their way out or in: `.deleted`, `.cleaned`, `.swap`, `.tmp`, and side files without
     /// a segment.
@@ -87,8 +92,7 @@ pub fn inspect(
         .and_then(|name| name.to_str())
         .and_then(PartitionDirectoryName::parse);
     let (topic, partition) = name.map(|name| (name.topic, name.partition)).unzip();
-    let entries = Entries::read(files, directory)?;
-    let segments = inspect_segments(files, directory, &entries.bases, depth, report)?;
+    let (entries, segments) = inspect_settled(files, directory, depth, report)?;
     let mut problems = overlaps(&segments);
 
     let mut tolerated = |what: &str, error: LogError| match error {
@@ -118,6 +122,7 @@ pub fn inspect(
     };
     let start_checkpoint = checkpointed(names::LOG_START_CHECKPOINT)?;
     let recovery_point = checkpointed(names::RECOVERY_POINT_CHECKPOINT)?;
+    let first_dirty = checkpointed(names::CLEANER_CHECKPOINT)?;
 
     let first_base = segments.first().map_or(0, |segment| segment.base_offset);
     let log_start = start_checkpoint.map_or(first_base, |start| start.max(first_base));
@@ -138,6 +143,7 @@ pub fn inspect(
         clean_shutdown: files.metadata(&parent.join(names::CLEAN_SHUTDOWN)).is_ok(),
         size_bytes: segments.iter().map(|segment| segment.size_bytes).sum(),
         leader_epochs: epochs.entries().to_vec(),
+        compaction: CompactionReport::of(&segments, first_dirty),
         segments,
         leftovers: entries.leftovers,
         foreign: entries.foreign,
@@ -146,18 +152,67 @@ pub fn inspect(
     })
 }
 
+/// How often a partition is read while passes or cleanings change its files.
+const MAX_ATTEMPTS: usize = 4;
+
+/// Reads the segments again if they look damaged or are gone and the directory has changed meanwhile.
+fn inspect_settled(
+    files: &dyn Files,
+    directory: &Path,
+    depth: Depth,
+    report: &dyn Fn((usize, usize)),
+) -> Result<(Entries, Vec<SegmentReport>), LogError> {
+    let mut entries = Entries::read(files, directory)?;
+    let mut segments = inspect_segments(files, directory, &entries, depth, report);
+    for _ in 1..MAX_ATTEMPTS {
+        let is_doubtful = match &segments {
+            Ok(segments) => {
+                !overlaps(segments).is_empty() || segments.iter().any(|one| !one.problems.is_empty())
+            }
+            Err(error) => error.is_not_found(),
+        };
+        if !is_doubtful {
+            break;
+        }
+        let now = Entries::read(files, directory)?;
+        if now == entries {
+            break;
+        }
+        entries = now;
+        segments = inspect_segments(files, directory, &entries, depth, report);
+    }
+    Ok((entries, segments?))
+}
+
 fn inspect_segments(
     files: &dyn Files,
     directory: &Path,
-    bases: &[i64],
+    entries: &Entries,
     depth: Depth,
     report: &dyn Fn((usize, usize)),
 ) -> Result<Vec<SegmentReport>, LogError> {
+    let swapped = entries.swaps.iter().filter(|swap| swap.file == SegmentFile::Log);
+    let swapped: BTreeSet<i64> = swapped.map(|swap| swap.offset).collect();
+    let bases: BTreeSet<i64> = entries.bases.iter().chain(&swapped).copied().collect();
     let mut segments = Vec::with_capacity(bases.len());
-    for base_offset in bases {
-        report((segments.len() + 1, bases.len()));
-        let active = bases.last() == Some(base_offset);
-        segments.push(segment::inspect(files, directory, *base_offset, active, depth)?);
+    let mut replaced_until = 0;
+    for (number, base_offset) in (1..).zip(bases.iter().copied()) {
+        report((number, bases.len()));
+        if base_offset < replaced_until {
+            continue;
+        }
+        let active = bases.last() == Some(&base_offset);
+        let mut found =
+            segment::inspect_swapped(files, directory, base_offset, active, depth, &entries.swaps)?;
+        if swapped.contains(&base_offset) {
+            // As at a start, the old segment counts rather than an empty or damaged replacement.
+            if (found.size_bytes == 0 || !found.problems.is_empty()) && entries.bases.contains(&base_offset) {
+                found = segment::inspect(files, directory, base_offset, active, depth)?;
+            } else {
+                replaced_until = found.next_offset;
+            }
+        }
+        segments.push(found);
     }
     Ok(segments)
 }
@@ -179,8 +234,11 @@ fn overlaps(segments: &[SegmentReport]) -> Vec<String> {
 }
 
 /// The directory's entries, sorted out.
+#[derive(PartialEq)]
 struct Entries {
     bases: Vec<i64>,
+    /// The `.swap` files that the next start puts in place.
+    swaps: Vec<SegmentFileName>,
     leftovers: Vec<String>,
     foreign: Vec<String>,
 }
@@ -190,6 +248,14 @@ impl Entries {
         let listed = files.list(directory).at("list", directory)?;
         let (mut bases, mut side_files, mut leftovers, mut foreign) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let in_state = |state| {
+            let regular = listed.iter().filter(|entry| entry.kind == FileKind::File);
+            let names = regular.filter_map(|entry| SegmentFileName::parse(&entry.name));
+            names.filter(move |name| name.state == state)
+        };
+        let void_from = in_state(FileState::Cleaned).map(|name| name.offset).min();
+        let swaps = in_state(FileState::Swap).filter(|swap| void_from.is_none_or(|from| swap.offset < from));
+        let swaps = swaps.collect();
         for entry in listed {
             let parsed = SegmentFileName::parse(&entry.name).filter(|_| entry.kind == FileKind::File);
             match parsed {
@@ -215,6 +281,7 @@ impl Entries {
         leftovers.extend(orphans.map(|(_, name)| name));
         Ok(Self {
             bases,
+            swaps,
             leftovers,
             foreign,
         })

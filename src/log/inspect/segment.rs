@@ -1,15 +1,16 @@
 //! The report about one segment.
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use tidemark_core::retention::WithoutFuture;
 
 use crate::error::{LogError, PathContext};
 use crate::fs::files::{FileHandle, Files, OpenMode};
-use crate::fs::names::{SegmentFile, segment_path};
+use crate::fs::names::{FileState, SegmentFile, SegmentFileName};
 use crate::index::offset_index::OffsetPosition;
 use crate::index::time_index::TimestampOffset;
 use crate::index::{time_index, txn_index};
+use crate::inspect::compaction::CleaningTraces;
 use crate::inspect::indexes::{IndexReport, IndexState};
 use crate::inspect::{Depth, indexes};
 use crate::record::batch::BatchHeader;
@@ -47,6 +48,9 @@ pub struct SegmentReport {
     pub aborted_transactions: usize,
     /// Whether a producer snapshot exists at its base.
     pub has_snapshot: bool,
+    /// What compaction has left in it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cleaned: Option<CleaningTraces>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<String>,
     /// Every batch, if they were asked for.
@@ -73,8 +77,12 @@ pub struct BatchReport {
     pub compression: String,
     /// `CreateTime` or `LogAppendTime`.
     pub timestamp_type: &'static str,
+    /// Timestamp of its first record; the delete horizon if it has one, and -1 in an empty batch.
     pub base_timestamp: i64,
     pub max_timestamp: i64,
+    /// From when a cleaning removes its tombstones or its marker.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delete_horizon_ms: Option<i64>,
     /// Producer, -1 if none.
     pub producer_id: i64,
     /// Producer's epoch, -1 if none.
@@ -110,6 +118,7 @@ impl From<&BatchInFile> for BatchReport {
             },
             base_timestamp: header.base_timestamp,
             max_timestamp: header.max_timestamp,
+            delete_horizon_ms: header.delete_horizon_ms(),
             producer_id: header.producer_id,
             producer_epoch: header.producer_epoch,
             base_sequence: header.base_sequence,
@@ -131,7 +140,31 @@ pub fn inspect(
     active: bool,
     depth: Depth,
 ) -> Result<SegmentReport, LogError> {
-    let path = |file| segment_path(directory, base_offset, file);
+    inspect_swapped(files, directory, base_offset, active, depth, &[])
+}
+
+/// As [`inspect`], with the files that are among `swaps` in place of the live ones.
+pub(super) fn inspect_swapped(
+    files: &dyn Files,
+    directory: &Path,
+    base_offset: i64,
+    active: bool,
+    depth: Depth,
+    swaps: &[SegmentFileName],
+) -> Result<SegmentReport, LogError> {
+    let path = |file| -> PathBuf {
+        let is_swapped = |file| {
+            swaps
+                .iter()
+                .any(|swap| (swap.offset, swap.file) == (base_offset, file))
+        };
+        let mut name = SegmentFileName::live(base_offset, file);
+        // The live indexes beside a swapped log are those of the old segment.
+        if is_swapped(file) || (is_swapped(SegmentFile::Log) && file != SegmentFile::Snapshot) {
+            name.state = FileState::Swap;
+        }
+        name.path(directory)
+    };
     let log = path(SegmentFile::Log);
     let file = files.open(&log, OpenMode::Read).at("open", &log)?;
     let info = file.info().at("access", &log)?;
@@ -183,6 +216,7 @@ pub fn inspect(
         time_index: time_report,
         aborted_transactions: aborted,
         has_snapshot: files.metadata(&path(SegmentFile::Snapshot)).is_ok(),
+        cleaned: walk.cleaned,
         problems,
         batches: walk.batches,
     })
@@ -198,6 +232,7 @@ struct Walk {
     record_count: i64,
     first_timestamp: Option<i64>,
     largest_timestamp: i64,
+    cleaned: Option<CleaningTraces>,
     problems: Vec<String>,
     batches: Option<Vec<BatchReport>>,
 }
@@ -211,6 +246,7 @@ impl Walk {
             record_count: 0,
             first_timestamp: None,
             largest_timestamp: -1,
+            cleaned: None,
             problems: Vec::new(),
             batches: depth.batches.then(Vec::new),
         }
@@ -280,6 +316,9 @@ impl Walk {
         self.record_count += i64::from(if header.magic >= 2 { header.record_count } else { 1 });
         self.first_timestamp.get_or_insert(header.max_timestamp);
         self.largest_timestamp = self.largest_timestamp.max(header.max_timestamp);
+        if let Some(traces) = CleaningTraces::of(header) {
+            self.cleaned = Some(self.cleaned.unwrap_or_default().with(traces));
+        }
         if let Some(batches) = &mut self.batches {
             batches.push(batch.into());
         }

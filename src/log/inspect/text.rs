@@ -3,6 +3,7 @@ use std::fmt::Write as _;
 
 use tidemark_core::units::about_bytes;
 
+use crate::inspect::compaction::CompactionReport;
 use crate::inspect::indexes::{IndexReport, IndexState};
 use crate::inspect::plan::{PlanReport, about_duration};
 use crate::inspect::segment::BatchReport;
@@ -61,6 +62,9 @@ fn render_partition(text: &mut String, report: &PartitionReport, now_ms: i64) {
         Some(point) => line!(text, "  {stop}, recovery point {point}"),
         None => line!(text, "  {stop}"),
     }
+    if let Some(compaction) = &report.compaction {
+        render_compaction(text, compaction);
+    }
     render_segments(text, report, now_ms);
     for (what, names) in [("left over", &report.leftovers), ("foreign", &report.foreign)] {
         if !names.is_empty() {
@@ -78,6 +82,39 @@ fn render_partition(text: &mut String, report: &PartitionReport, now_ms: i64) {
     if let Some(plan) = &report.plan {
         render_plan(text, plan);
     }
+}
+
+fn render_compaction(text: &mut String, report: &CompactionReport) {
+    let until = report
+        .first_dirty_offset
+        .map(|offset| format!(" below offset {offset}"));
+    let number = |count: u64| usize::try_from(count).unwrap_or(usize::MAX);
+    let mut facts = vec![format!(
+        "{} in {}",
+        count(number(report.records.unsigned_abs()), "record", "records"),
+        count(number(report.offsets.unsigned_abs()), "offset", "offsets")
+    )];
+    let traces = report.traces;
+    if traces.empty_batches > 0 {
+        facts.push(count(
+            number(traces.empty_batches),
+            "empty batch",
+            "empty batches",
+        ));
+    }
+    if let Some(horizon_ms) = traces.first_horizon_ms {
+        let batches = count(number(traces.horizon_batches), "batch", "batches");
+        facts.push(format!(
+            "{batches} with a delete horizon, the first at {}",
+            timestamp(horizon_ms)
+        ));
+    }
+    line!(
+        text,
+        "  compacted{}: {}",
+        until.unwrap_or_default(),
+        facts.join(", ")
+    );
 }
 
 fn render_segments(text: &mut String, report: &PartitionReport, now_ms: i64) {
@@ -150,6 +187,18 @@ fn render_batches(text: &mut String, batches: &[BatchReport]) {
         if batch.control {
             marks.push("control".to_owned());
         }
+        if let Some(horizon_ms) = batch.delete_horizon_ms {
+            marks.push(format!("delete horizon {}", timestamp(horizon_ms)));
+        }
+        if batch.record_count == 0 {
+            marks.push("empty".to_owned());
+        }
+        // The header of a cleaned batch may lack the timestamp of a first record.
+        let first = if batch.delete_horizon_ms.is_some() || batch.record_count == 0 {
+            String::new()
+        } else {
+            batch.base_timestamp.to_string()
+        };
         rows.push([
             batch.position.to_string(),
             batch.size_bytes.to_string(),
@@ -157,10 +206,7 @@ fn render_batches(text: &mut String, batches: &[BatchReport]) {
             batch.record_count.to_string(),
             batch.leader_epoch.to_string(),
             batch.compression.clone(),
-            format!(
-                "{}..{} {}",
-                batch.base_timestamp, batch.max_timestamp, batch.timestamp_type
-            ),
+            format!("{first}..{} {}", batch.max_timestamp, batch.timestamp_type),
             match batch.producer_id {
                 -1 => "-".to_owned(),
                 id => format!("{id}/{} seq {}", batch.producer_epoch, batch.base_sequence),

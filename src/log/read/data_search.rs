@@ -167,7 +167,7 @@ fn last_offset_within(
 }
 
 /// The timestamp of a batch's first record. The header has it, unless a delete horizon has taken its place.
-pub(crate) fn first_timestamp(file: &dyn FileHandle, batch: &BatchInFile) -> Option<i64> {
+fn first_timestamp(file: &dyn FileHandle, batch: &BatchInFile) -> Option<i64> {
     if batch.header.delete_horizon_ms().is_none() {
         return Some(batch.header.base_timestamp);
     }
@@ -180,7 +180,7 @@ pub(crate) fn first_timestamp(file: &dyn FileHandle, batch: &BatchInFile) -> Opt
 }
 
 /// Gives offset and timestamp of the records of a batch of magic 2 to `each`, until that breaks off.
-pub(crate) fn each_record(
+fn each_record(
     file: &dyn FileHandle,
     batch: &BatchInFile,
     mut each: impl FnMut(i64, i64) -> ControlFlow<()>,
