@@ -57,7 +57,9 @@ impl TrimRule {
     /// What trim takes if every counted reader has read the records below `read_to`, which is at most the last
     /// stable offset; `None` stands for no counted reader. The cost is logarithmic in the number of segments.
     pub fn plan(&self, view: &PassView<'_>, read_to: Option<i64>) -> SegmentTrim {
-        let Some(read_to) = read_to.filter(|read_to| *read_to > view.log_start) else {
+        // After `DeleteRecords` up to the end, the active segment has bytes and nothing to read.
+        let has_read = |read_to: &i64| *read_to > view.log_start || *read_to >= view.log_end;
+        let Some(read_to) = read_to.filter(has_read) else {
             return SegmentTrim::nothing(view);
         };
         let unread = Promises {

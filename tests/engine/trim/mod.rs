@@ -8,6 +8,7 @@ use tidemark_core::contract::{DeleteTopic, DeletionPolicy, ObservedTrim, Outcome
 use tidemark_core::reason::Reason;
 use tidemark_operator::backend::storage::Storage as _;
 
+use crate::doors::delete_records;
 use crate::open_transaction::leave_in_the_middle;
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T, eventually};
 
@@ -223,6 +224,8 @@ async fn a_group_whose_offsets_expire_stops_counting_unless_it_is_required() {
     assert_eq!(after_pass(&scene).await, (20, Reason::KeptForReader));
     scene.clock.advance_ms(2 * DAY);
     eventually("the offsets of billing to expire", async || {
+        // Offsets are checked for expiry every ten minutes.
+        scene.clock.advance_ms(MINUTE / 2);
         match after_pass(&scene).await {
             (100, Reason::Trimming) => Ok(()),
             other => Err(format!("{other:?}")),
@@ -276,4 +279,15 @@ async fn invalid_values_are_rejected_with_field_and_bound() {
         assert!(error.contains(expected), "{error}");
     }
     assert_eq!(scene.control.observe("t").await.unwrap(), None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleted_records_in_the_active_segment_are_kept_for_nobody() {
+    let mut scene = Scene::new().await;
+    scene.apply("t", &at_once(trimmed())).await;
+    scene.segment("t", 0, 10, T - 6 * DAY).await;
+    scene.kafka.commit("billing", "t", 0, 10).await.unwrap();
+    assert_eq!(delete_records(&mut scene, "t", 10).await, (0, 10));
+    assert_eq!(after_pass(&scene).await, (10, Reason::Trimming));
+    assert_eq!(scene.observe("t").await.partitions[0].size_bytes, 0);
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidemark_core::contract::{EventKind, ObservedTrim, TrimPolicy};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{CountedReader, Rules};
+use tidemark_core::retention::{CountedReader, Rules, SegmentProfile};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::trim::{DELETION_REASON, PositionWindow, TrimObstacle};
 use tidemark_log::partition::PartitionLog;
@@ -54,8 +54,45 @@ struct TrimObservation {
     /// Partitions on which a segment may go.
     due: Vec<i32>,
     has_reader: bool,
-    /// Whether a partition has a segment older than `olderThan`, or a reader's position is unknown.
+    /// Whether the first segment of a partition is older than `olderThan` and unread.
+    is_kept: bool,
+    /// Whether a partition is in any other state than that or young.
     needs_survey: bool,
+}
+
+impl TrimObservation {
+    /// The reason of `TrimActive` where it is plain: most passes then need not ask what is kept for whom.
+    fn plain_reason(&self) -> Option<Reason> {
+        let reason = if self.is_kept {
+            Reason::KeptForReader
+        } else {
+            Reason::Trimming
+        };
+        (self.has_reader && !self.needs_survey).then_some(reason)
+    }
+}
+
+/// The age of a partition's first segment. Trim takes segments from the front, so it decides whether any goes.
+#[derive(Debug, Clone, Copy)]
+enum FirstSegment {
+    Young,
+    /// Older than `olderThan`, and it ends before this offset.
+    Old(i64),
+    /// It has timestamps of the future, which may be ignored.
+    Undecided,
+}
+
+impl FirstSegment {
+    fn of(profile: &SegmentProfile, log_end: i64, old_before_ms: i64) -> Self {
+        match (profile.get(0), profile.get(1)) {
+            (Some(first), None) if first.size_bytes == 0 => Self::Young,
+            (Some(first), _) if first.without_future.is_some() => Self::Undecided,
+            (Some(first), next) if first.time_ms() < old_before_ms => {
+                Self::Old(next.map_or(log_end, |next| next.base_offset))
+            }
+            _ => Self::Young,
+        }
+    }
 }
 
 impl TrimProgress {
@@ -101,6 +138,10 @@ impl TrimmedTopics {
 impl RetentionPasses {
     /// Observes the topics whose `trim` is new, so that their wait does not begin only with the next pass.
     pub fn begin_trims(&self) {
+        // Beside a pass, an older list of topics could bring back the windows of an earlier edit.
+        let Some(_running) = self.state.running.try_lock() else {
+            return;
+        };
         let topics = self.catalog.snapshot();
         for topic in topics.iter().filter(|topic| topic.record.trim.is_some()) {
             let progress = self.state.trims.get(topic);
@@ -180,11 +221,10 @@ impl RetentionPasses {
             is_success &= self.trim_partitions(topic, &observation.due, now_ms, found);
             self.pending.wake(&topic.record.name);
         }
-        // Most passes find nothing old, and so nothing that is kept for a reader.
-        let is_quiet = is_success && observation.has_reader && !observation.needs_survey;
+        let plain = observation.plain_reason().filter(|_| is_success);
         let mut progress = progress.lock();
-        let was_quiet = matches!(progress.reported, Some((Reason::Trimming, _))) && !progress.is_status_stale;
-        if !(is_quiet && was_quiet)
+        let reported = progress.reported.as_ref().map(|(reason, _)| *reason);
+        if (plain.is_none() || plain != reported || progress.is_status_stale)
             && let Some(trim) = self.survey(topic, readers)
         {
             is_success &= trim.is_active();
@@ -257,20 +297,22 @@ impl RetentionPasses {
         let mut observation = TrimObservation::default();
         for ((partition, log), window) in (0..).zip(&topic.partitions).zip(&mut progress.windows) {
             let Ok(log) = log else { continue };
-            // Trim takes segments from the front, so the first one tells whether any may be old.
-            let (bounds, may_be_old) = log.with_profile(|profile, bounds| {
-                let first = profile
-                    .get(0)
-                    .filter(|first| first.size_bytes > 0 || profile.len() > 1);
-                let may_be_old = first
-                    .is_some_and(|first| first.time_ms() < old_before_ms || first.without_future.is_some());
-                (*bounds, may_be_old)
+            let (bounds, first) = log.with_profile(|profile, bounds| {
+                (*bounds, FirstSegment::of(profile, bounds.log_end, old_before_ms))
             });
             let least = least_position(readers, partition, &bounds);
             window.observe(at_ms, least.offset.filter(|_| is_complete), headroom_ms);
             observation.has_reader |= least.offset.is_some();
-            observation.needs_survey |= may_be_old || least.has_unknown;
-            if let Some(now_ms) = now_ms.filter(|_| may_be_old)
+            observation.needs_survey |= least.has_unknown;
+            match first {
+                FirstSegment::Young => continue,
+                FirstSegment::Old(end) if least.offset.is_some_and(|offset| offset < end) => {
+                    observation.is_kept = true;
+                    continue;
+                }
+                FirstSegment::Old(_) | FirstSegment::Undecided => observation.needs_survey = true,
+            }
+            if let Some(now_ms) = now_ms
                 && let Some(read_to) = window.least(at_ms, headroom_ms)
             {
                 let request = TrimRequest {
