@@ -389,6 +389,12 @@ impl Budget {
         self.producer_buffers.try_charge(bytes)
     }
 
+    /// Whether a producer may have a larger buffer: half of the budget is for those who have none.
+    pub fn has_spare_producer_buffers(&self) -> bool {
+        let pool = &self.producer_buffers;
+        pool.semaphore.available_permits() > pool.kib as usize / 2
+    }
+
     /// A charge for a request of `bytes` that waits, unless the budget is exhausted.
     pub fn park(&self, bytes: usize) -> Option<Charge> {
         if bytes <= FREE_FRAME_BYTES {

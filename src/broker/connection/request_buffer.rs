@@ -27,6 +27,10 @@ const ALLOCATE_AT_ONCE: usize = 1 << 20;
 /// What the buffer of a producer has beyond one request, so that one system call reads several small ones.
 const READ_AHEAD: usize = 240 << 10;
 
+/// The same for a producer that has half of that waiting. What is read at once is written at once, and the page
+/// cache takes 1 MiB for two thirds of what it takes in writes of 128 KiB.
+const LONG_READ_AHEAD: usize = 1_000 << 10;
+
 #[derive(Debug, Default)]
 pub(crate) struct RequestBuffer {
     bytes: BytesMut,
@@ -110,13 +114,21 @@ impl RequestBuffer {
 
     /// After a Produce request of `length` bytes: allocates for more of them, if the budget allows.
     pub fn reuse_for(&mut self, length: usize, budget: &Budget) {
-        let size = length + READ_AHEAD;
-        if self.reused.is_none()
-            && (SMALL..=LARGE_FRAME_BYTES).contains(&length)
-            && let Some(charge) = budget.producer_buffer(size)
-        {
-            self.reallocate(size);
-            self.reused = Some((size, charge));
+        let larger = match self.reused {
+            _ if !(SMALL..=LARGE_FRAME_BYTES).contains(&length) => return,
+            None => length + READ_AHEAD,
+            Some((size, _))
+                if size < LONG_READ_AHEAD
+                    && self.len() > READ_AHEAD / 2
+                    && budget.has_spare_producer_buffers() =>
+            {
+                length + LONG_READ_AHEAD
+            }
+            Some(_) => return,
+        };
+        if let Some(charge) = budget.producer_buffer(larger) {
+            self.reallocate(larger);
+            self.reused = Some((larger, charge));
         }
     }
 

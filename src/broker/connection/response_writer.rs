@@ -35,8 +35,8 @@ const COPY_BUFFER: usize = 256 << 10;
 /// Slices sent before this task yields to other connections.
 const SLICES_PER_TURN: usize = 16;
 
-/// The most bytes of deferred responses: about sixteen that acknowledge one batch each.
-const DEFERRED_BYTES: usize = 1 << 10;
+/// The most bytes of deferred responses: about sixty that acknowledge one batch each.
+const DEFERRED_BYTES: usize = 4 << 10;
 
 /// A part of a response.
 #[derive(Debug)]

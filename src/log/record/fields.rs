@@ -78,7 +78,7 @@ impl<'a> FieldReader<'a> {
         self.take(N)?.try_into().ok()
     }
 
-    #[inline]
+    #[inline(always)]
     fn unsigned(&mut self, most: usize) -> Option<u64> {
         // Nearly all have one or two bytes.
         let (value, rest) = match self.0 {
@@ -103,20 +103,20 @@ impl<'a> FieldReader<'a> {
         None
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn varint(&mut self) -> Option<i32> {
         let raw = u32::try_from(self.unsigned(5)? & u64::from(u32::MAX)).ok()?;
         Some((raw >> 1) as i32 ^ -((raw & 1) as i32))
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn varlong(&mut self) -> Option<i64> {
         let raw = self.unsigned(10)?;
         Some((raw >> 1) as i64 ^ -((raw & 1) as i64))
     }
 
     /// A varint length (negative for null) and that many bytes: outer `None` for broken, inner for null.
-    #[inline]
+    #[inline(always)]
     pub fn bytes(&mut self) -> Option<Option<&'a [u8]>> {
         match usize::try_from(self.varint()?) {
             Ok(length) => self.take(length).map(Some),
