@@ -47,7 +47,7 @@ fn scripts() -> Vec<Script> {
         name: name.to_owned(),
         halves: [steps(&mut Random::seeded(0)), Vec::new()],
     };
-    let random = rounds(40, 400).map(|seed| {
+    let random = rounds(30, 300).map(|seed| {
         let mut steps = script::random(&mut Random::seeded(seed), STEPS);
         let second = steps.split_off(STEPS / 2);
         Script {

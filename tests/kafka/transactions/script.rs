@@ -23,7 +23,8 @@ pub enum Claim {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BatchKind {
     Transactional,
-    /// With the sequence numbers of the batch before.
+    /// Sent twice, as after a lost response. A batch of an earlier transaction is never repeated: Kafka would
+    /// then reject the next one, whose sequence number is right.
     Repeated,
     /// With a gap in the sequence numbers.
     Skipping,
@@ -203,7 +204,12 @@ fn transaction(random: &mut Random) -> Vec<Action> {
     let mut actions = vec![Action::AddPartitions(partitions.to_vec())];
     for _ in 0..random.below(4) {
         let partition = random.pick(partitions);
-        actions.push(produce(random, partition, BatchKind::Transactional));
+        let kind = if random.one_in(8) {
+            BatchKind::Repeated
+        } else {
+            BatchKind::Transactional
+        };
+        actions.push(produce(random, partition, kind));
     }
     if random.one_in(2) {
         actions.extend([Action::AddOffsets, commit_in_transaction(random)]);

@@ -28,6 +28,10 @@ const RECORDS_PER_BATCH: i32 = 2;
 /// Of every record. It is recent, because a producer expires a day after its last timestamp.
 static TIMESTAMP: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_millisecond());
 
+/// Kafka verifies concurrent writes in one request, and chooses between INVALID_TXN_STATE and
+/// TRANSACTION_ABORTABLE for all of them by the version of the first. So writes take turns.
+static VERIFICATION: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
 /// What a client remembers.
 #[derive(Debug, Clone, Default)]
 struct Producer {
@@ -227,7 +231,6 @@ impl Session {
             .copied()
             .unwrap_or(0);
         let sequence = match kind {
-            BatchKind::Repeated => (next - RECORDS_PER_BATCH).max(0),
             BatchKind::Skipping if next > 0 => next + 1,
             _ => next,
         };
@@ -250,6 +253,10 @@ impl Session {
             .with_acks(-1)
             .with_timeout_ms(240_000)
             .with_topic_data(vec![data]);
+        let _turn = VERIFICATION.lock().await;
+        if kind == BatchKind::Repeated {
+            self.client.call(step.version, &request).await.unwrap();
+        }
         let response = self.client.call(step.version, &request).await.unwrap();
         let result = &response.responses[0].partition_responses[0];
         if result.error_code == 0 && kind != BatchKind::Plain {
@@ -290,6 +297,7 @@ impl Session {
             .with_producer_id(id)
             .with_producer_epoch(epoch)
             .with_topics(vec![topic]);
+        let _turn = VERIFICATION.lock().await;
         let response = self.client.call(step.version, &request).await.unwrap();
         format!("error {}", response.topics[0].partitions[0].error_code)
     }
