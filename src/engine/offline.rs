@@ -3,6 +3,8 @@
 //! Segments are read with [`tidemark_log::inspect`], positions come from a copy of the state store, and the
 //! verdict is the one that a running engine makes. A directory that an engine holds is refused: it is the one
 //! to ask.
+mod first_trim;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
@@ -32,7 +34,7 @@ use tidemark_log::store::{Store, StoreError, Table};
 use uuid::Uuid;
 
 use crate::guard::compaction::{CompactionCheck, CompactionFacts, DataTimes};
-use crate::guard::{declare, planned};
+use crate::guard::{declare, planned, trim_spec};
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectoryError;
 use crate::state::log_starts::DurableLogStarts;
@@ -168,12 +170,20 @@ impl AtRest {
             Err(rejection) => return Ok(planned::rejected(rejection)?),
         };
         let target = declare::target(desired)?;
-        let Some(record) = record else {
-            let record = TopicRecord::new(topic, Uuid::nil(), review.partitions, Layers::default(), 0);
-            return Ok(review.planned(declare::would_be_created(&record)));
-        };
-        let proposed = target.layers(&record.layers.engine_defaults);
+        let defaults = record.map(|record| record.layers.engine_defaults.clone());
+        let proposed = target.layers(&defaults.unwrap_or_default());
+        trim_spec::check(desired, &proposed)?;
         let now_ms = self.clock.wall_ms();
+        let max_age = |verdict: &Verdict| {
+            let in_force = record.map(TopicRecord::baseline);
+            trim_spec::planned_max_age(topic, desired, in_force, &proposed, verdict, self.check_interval)
+        };
+        let Some(record) = record else {
+            let record = TopicRecord::new(topic, Uuid::nil(), review.partitions, proposed.clone(), 0);
+            let mut verdict = declare::would_be_created(&record);
+            (verdict.trim, verdict.max_age) = (first_trim::of_new_topic(desired, now_ms), max_age(&verdict));
+            return Ok(review.planned(verdict));
+        };
         let period = CheckPeriod {
             now_ms,
             headroom_ms: desired
@@ -223,6 +233,8 @@ impl AtRest {
         }
         record.describe(&mut verdict);
         verdict.changes = record.layers.changes_to(&proposed);
+        verdict.trim = first_trim::of(desired, &proposed, &reports, &readers, period);
+        verdict.max_age = max_age(&verdict);
         let clamping = ReadersPolicy {
             on_loss: OnLoss::Clamp,
             ..desired.readers.clone()
@@ -251,6 +263,8 @@ impl AtRest {
                 .map(|(partition, config)| PartitionConfig { partition, config })
                 .collect(),
             readers: record.readers.clone(),
+            trim: record.trim,
+            max_age_ms: record.max_age_ms,
             access: record.access.clone(),
             deletion_policy: record.deletion_policy,
             ..DesiredTopic::default()
