@@ -47,6 +47,7 @@ mod scene;
 mod segments;
 mod slow_disk;
 mod state_missing;
+mod transactions;
 mod trim;
 mod truthful;
 mod unsupported;

@@ -18,6 +18,7 @@ mod oracle;
 mod partition;
 mod properties;
 mod scenarios;
+mod transactions;
 mod trim;
 mod world;
 

@@ -4,7 +4,6 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::ApiVersionsRequest;
 use tidemark_protocol::client::Client;
 
-use crate::apis::text;
 use crate::broker::ServedTopic;
 use crate::limits::Limits;
 use crate::test_broker::TestBroker;
