@@ -118,7 +118,11 @@ impl TrimWorld {
                 self.positions[group] = self.random.pick(&[back, back, back, odd[0], odd[1], odd[2]]);
                 self.moved_back = true;
             }
-            48..50 => self.positions[group] = PositionState::Expired(Some(self.log.end)),
+            48..50 => {
+                self.positions[group] = PositionState::Expired(Some(self.log.end));
+                // A required group now counts from the log start.
+                self.moved_back |= self.unread_from(group).is_some();
+            }
             50..70 => {
                 let ms = self.random.between(1, 40);
                 self.advance(ms);
