@@ -4,6 +4,8 @@ kind: KafkaCluster
 metadata:
   name: prod
 spec:
+  # The annotation tidemark.dev/trim-older-than deletes records only with this, and with Delete in user.yaml.
+  # mode: Manage
   strimzi: {kafka: prod, namespace: kafka, listener: tls, user: tidemark}
   readers:
     ignored: [{group: "console-consumer-*"}]

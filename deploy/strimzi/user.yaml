@@ -17,3 +17,7 @@ spec:
       # Read is for the timestamp of a reader's next record. Without it more changes are held.
       - resource: {type: topic, name: "*"}
         operations: [Describe, DescribeConfigs, Read]
+      # Only for the annotation tidemark.dev/trim-older-than, and only for the topics that have it: Delete also
+      # allows deleting the topic.
+      # - resource: {type: topic, name: orders}
+      #   operations: [Delete]

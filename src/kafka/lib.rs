@@ -2,6 +2,7 @@
 //!
 //! Two things are weaker here than on the engine, because no disk and no lock are at hand: the would-be log
 //! start is an upper bound, and check and change are not atomic.
+pub mod ages;
 pub mod apply;
 mod check;
 pub mod client;
@@ -11,6 +12,7 @@ pub mod fake_client;
 pub mod observe;
 pub mod planned;
 pub mod survey;
+pub mod trim;
 
 pub use apply::rollback::lost_since;
 pub use check::bounds::{

@@ -373,6 +373,17 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
     async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
         self.inner.delete_topic(id).await
     }
+
+    async fn last_stable_offsets(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Answers<TopicPartition, i64> {
+        self.inner.last_stable_offsets(partitions).await
+    }
+
+    async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
+        self.inner.delete_records(below).await
+    }
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use tidemark_core::contract::{DeletionPolicy, Owner, PendingChange, ReadersPolicy, Verdict};
+use tidemark_core::contract::{DeletionPolicy, Owner, PendingChange, ReadersPolicy, TrimPolicy, Verdict};
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
@@ -23,6 +23,12 @@ pub struct ManagedTopic {
     pub retained_for: Option<Owner>,
     /// The guard's settings.
     pub readers: ReadersPolicy,
+    /// `spec.trim`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trim: Option<TrimPolicy>,
+    /// `spec.maxAge`, ms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_age_ms: Option<i64>,
     /// What becomes of the data when the resource is deleted.
     pub deletion_policy: DeletionPolicy,
     /// Whether a pending change stays pending when no reader blocks it.

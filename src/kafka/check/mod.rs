@@ -10,6 +10,7 @@ pub(crate) mod error;
 pub(crate) mod growth;
 pub(crate) mod lowering;
 pub(crate) mod missing_proof;
+pub(crate) mod next_batches;
 pub(crate) mod partition;
 pub(crate) mod partition_logs;
 pub(crate) mod plan;

@@ -51,9 +51,9 @@ const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub const CHECK_INTERVAL: &str = "log.retention.check.interval.ms";
 
 /// Kafka's default of `log.retention.check.interval.ms`, for a broker whose own settings are denied.
-const CHECK_INTERVAL_MS: i64 = 300_000;
+pub(crate) const CHECK_INTERVAL_MS: i64 = 300_000;
 /// Added to the check interval for clocks that differ.
-const CLOCKS_MS: i64 = 60_000;
+pub(crate) const CLOCKS_MS: i64 = 60_000;
 
 /// The deciding keys that have a default on the broker, each with the value that deletes least.
 const UNLIMITED: [(&str, &str); 7] = [
@@ -272,7 +272,7 @@ impl SettingsChange {
 }
 
 /// The values after these edits. A key that loses its override has what the broker has for all topics.
-fn edited(settings: &[Setting], edits: &[ConfigEdit]) -> Overrides {
+pub(crate) fn edited(settings: &[Setting], edits: &[ConfigEdit]) -> Overrides {
     let mut after = values(settings.to_vec());
     for edit in edits {
         let inherited = || {
@@ -290,14 +290,14 @@ fn edited(settings: &[Setting], edits: &[ConfigEdit]) -> Overrides {
     after
 }
 
-fn values(settings: Vec<Setting>) -> Overrides {
+pub(crate) fn values(settings: Vec<Setting>) -> Overrides {
     let known = settings
         .into_iter()
         .filter_map(|setting| Some((setting.name, setting.value?)));
     known.collect()
 }
 
-fn number(values: &Overrides, key: &str) -> Option<i64> {
+pub(crate) fn number(values: &Overrides, key: &str) -> Option<i64> {
     values.get(key)?.trim().parse().ok()
 }
 

@@ -1,6 +1,7 @@
 //! Why a cluster gave no answer.
 use kafka_protocol::protocol::StrBytes;
 use thiserror::Error;
+use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text::escaped;
 use tidemark_protocol::error_code;
 use tidemark_protocol::error_code::ErrorCode;
@@ -117,6 +118,29 @@ impl ClusterError {
                     | ErrorCode::GroupAuthorizationFailed
             )
         )
+    }
+
+    /// The reason of a condition. What a broker only cannot do now counts as a cluster that does not answer: it is
+    /// tried again.
+    pub fn reason(&self) -> Reason {
+        match self {
+            ClusterError::Authentication { .. } => Reason::NotAuthorized,
+            ClusterError::Unsupported { .. } => Reason::Unsupported,
+            error if error.is_denied() => Reason::NotAuthorized,
+            error => match error.code() {
+                Some(
+                    ErrorCode::PolicyViolation
+                    | ErrorCode::InvalidConfig
+                    | ErrorCode::InvalidRequest
+                    | ErrorCode::InvalidPartitions
+                    | ErrorCode::InvalidReplicationFactor
+                    | ErrorCode::InvalidTopicException
+                    | ErrorCode::TopicDeletionDisabled
+                    | ErrorCode::UnsupportedVersion,
+                ) => Reason::Unsupported,
+                _ => Reason::ClusterUnreachable,
+            },
+        }
     }
 
     /// The same error; a denial gets the command that grants `acl`.

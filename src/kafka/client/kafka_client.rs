@@ -30,7 +30,7 @@ use crate::observe::memory::LogMemory;
 
 /// Groups, partitions, and topics or brokers in one request.
 const MAX_GROUPS: usize = 250;
-const MAX_PARTITIONS: usize = 50_000;
+pub(super) const MAX_PARTITIONS: usize = 50_000;
 const MAX_RESOURCES: usize = 1_000;
 
 /// The size of a response for several groups, bytes; beyond it, fewer are requested at once.
@@ -501,6 +501,17 @@ impl ClusterClient for KafkaClient {
     async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
         self.routing.delete_topic(id).await
     }
+
+    async fn last_stable_offsets(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Answers<TopicPartition, i64> {
+        self.routing.last_stable_offsets(partitions).await
+    }
+
+    async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
+        self.routing.delete_records(below).await
+    }
 }
 
 /// One group cannot be split, and has the usual limit.
@@ -519,7 +530,7 @@ fn key(topic: &Arc<str>, partition: i32) -> TopicPartition {
     }
 }
 
-fn list_offsets_request(
+pub(super) fn list_offsets_request(
     keys: &[TopicPartition],
     wanted: &BTreeMap<TopicPartition, OffsetAt>,
 ) -> m::ListOffsetsRequest {

@@ -1,7 +1,8 @@
 //! What is asked of an Apache Kafka cluster, and of which broker.
 //!
 //! [`ClusterClient`] is the only way to a cluster; nothing above it knows connections, versions or messages.
-//! Brokers: Apache Kafka 2.8 to 4.4. No call joins a group, commits a position or deletes records.
+//! Brokers: Apache Kafka 2.8 to 4.4. No call joins a group or commits a position, and only
+//! [`ClusterClient::delete_records`] deletes records.
 mod acl;
 mod address;
 mod broker;
@@ -20,6 +21,7 @@ mod offsets;
 mod options;
 mod properties;
 mod race;
+mod record_deletion;
 mod requests;
 mod routing;
 mod sasl;
@@ -55,6 +57,7 @@ pub use settings::{DEFAULTS_IN_OTHER_UNITS, Setting};
 pub use tidemark_net::secret::Secret;
 pub use tidemark_net::tls::client::{ClientCertificate, tls_connector};
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
+use tidemark_protocol::error_code::ErrorCode;
 pub use topics::{BrokerEndpoint, ClusterDescription, PartitionMetadata, ReplicaOnDisk, TopicMetadata};
 pub use traffic::Traffic;
 use uuid::Uuid;
@@ -228,4 +231,28 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
 
     /// Deletes the topic with this id, whatever its name is by now.
     fn delete_topic(&self, id: Uuid) -> impl Future<Output = Result<(), ClusterError>> + Send;
+
+    /// The last stable offset of each partition: the first offset of its oldest open transaction, or the high
+    /// watermark.
+    fn last_stable_offsets(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> impl Future<Output = Answers<TopicPartition, i64>> + Send {
+        std::future::ready(unsupported(partitions.iter()))
+    }
+
+    /// Deletes the records below each offset, with one request for each leader. An offset that is not above the
+    /// log start deletes nothing; a negative one is an error and is not sent. Nothing is sent twice, because
+    /// the request names a topic and not its id. Needs Delete on the topic.
+    fn delete_records(
+        &self,
+        below: &BTreeMap<TopicPartition, i64>,
+    ) -> impl Future<Output = Answers<TopicPartition, ()>> + Send {
+        std::future::ready(unsupported(below.keys()))
+    }
+}
+
+fn unsupported<'a, V>(partitions: impl Iterator<Item = &'a TopicPartition>) -> Answers<TopicPartition, V> {
+    let refused = |partition: &TopicPartition| (partition.clone(), Err(ErrorCode::UnsupportedVersion.into()));
+    partitions.map(refused).collect()
 }

@@ -18,6 +18,15 @@ pub struct TopicPartition {
     pub partition: i32,
 }
 
+impl TopicPartition {
+    pub(crate) fn new(topic: &Arc<str>, partition: i32) -> Self {
+        Self {
+            topic: Arc::clone(topic),
+            partition,
+        }
+    }
+}
+
 impl fmt::Display for TopicPartition {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}-{}", self.topic, self.partition)

@@ -166,6 +166,7 @@ requests! {
     "IncrementalAlterConfigs" IncrementalAlterConfigsRequest 0 1 INCREMENTAL_ALTER_CONFIGS,
     "CreatePartitions" CreatePartitionsRequest 1 3 CREATE_PARTITIONS,
     "DeleteTopics" DeleteTopicsRequest 6 6 DELETE_TOPICS,
+    "DeleteRecords" DeleteRecordsRequest 1 2 DELETE_RECORDS,
     "FindCoordinator" FindCoordinatorRequest 2 4 FIND_COORDINATOR,
     "SaslHandshake" SaslHandshakeRequest 1 1 SASL_HANDSHAKE,
     "SaslAuthenticate" SaslAuthenticateRequest 1 2 SASL_AUTHENTICATE,

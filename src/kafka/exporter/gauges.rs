@@ -9,7 +9,7 @@ type ReaderFigure = fn(&TopicSurvey, &PositionSurvey) -> Option<f64>;
 /// A figure of a topic; `None` where it is unknown, or there is none.
 type TopicFigure = fn(&TopicSurvey) -> Option<f64>;
 
-const READER_GAUGES: [(&str, &str, ReaderFigure); 4] = [
+const READER_GAUGES: [(&str, &str, ReaderFigure); 5] = [
     (
         "tidemark_reader_lag_records",
         "Records that a reader has not read",
@@ -43,6 +43,11 @@ const READER_GAUGES: [(&str, &str, ReaderFigure); 4] = [
             None => Some(f64::INFINITY),
         },
     ),
+    (
+        "tidemark_reader_kept_bytes",
+        "Bytes older than trim.olderThan that are kept for a reader, estimated",
+        |_, one| Some(one.kept_bytes? as f64),
+    ),
 ];
 
 const TOPIC_GAUGES: [(&str, &str, TopicFigure); 4] = [
@@ -68,14 +73,14 @@ const TOPIC_GAUGES: [(&str, &str, TopicFigure); 4] = [
     ),
 ];
 
-fn seconds(ms: i64) -> f64 {
+pub(super) fn seconds(ms: i64) -> f64 {
     ms as f64 / 1000.0
 }
 
 /// The gauges of the surveys of several clusters.
 #[derive(Debug)]
 pub struct SurveyGauges {
-    readers: [Series<f64>; 4],
+    readers: [Series<f64>; 5],
     unknown: Series<f64>,
     topics: [Series<f64>; 4],
 }

@@ -18,6 +18,7 @@ use tidemark_core::telemetry::series::{Labels, Series};
 
 use super::gauges::SurveyGauges;
 use super::lag::{ReaderLag, as_survey};
+use super::lifetimes::{LifetimeFigures, LifetimeSeries};
 use crate::client::Traffic;
 use crate::observe::state::ClusterState;
 use crate::observe::verdict_counts::VerdictCounts;
@@ -45,6 +46,7 @@ struct PolledFigures {
     losses: LossTracker,
     lowered: BTreeMap<Arc<str>, u64>,
     rolled_back: BTreeMap<Option<bool>, u64>,
+    lifetimes: Vec<LifetimeFigures>,
 }
 
 #[derive(Debug, Default)]
@@ -122,6 +124,12 @@ impl ClusterMetrics {
         let mut polled = self.polled.lock();
         (polled.is_up, polled.is_complete) = (false, false);
         polled.survey = Survey::default();
+    }
+
+    /// Replaces the figures of trim and of the age of records. They stay when a poll fails, so that an alert on
+    /// them does not end with an outage.
+    pub fn set_lifetimes(&self, lifetimes: Vec<LifetimeFigures>) {
+        self.polled.lock().lifetimes = lifetimes;
     }
 
     /// Another client lowered the retention of a topic.
@@ -244,10 +252,13 @@ impl Collector for ClustersCollector {
             "Series omitted by the cardinality limit, by metric",
         );
         let mut gauges = SurveyGauges::default();
+        let mut lifetimes = LifetimeSeries::default();
         for cluster in &clusters {
-            gauges.add(&cluster.cluster, &cluster.polled.lock().survey);
+            let polled = cluster.polled.lock();
+            gauges.add(&cluster.cluster, &polled.survey);
+            lifetimes.add(&cluster.cluster, &polled.lifetimes);
         }
-        for series in gauges.all() {
+        for series in gauges.all().chain(lifetimes.gauges).chain([lifetimes.oldest]) {
             left_out.push(vec![("name", series.name.to_owned())], series.left_out);
             series.write(&mut encoder)?;
         }
@@ -266,7 +277,7 @@ impl Collector for ClustersCollector {
             up.push(cluster.labels(&[]), i64::from(polled.is_up));
             complete.push(cluster.labels(&[]), i64::from(polled.is_complete));
         }
-        for series in counters {
+        for series in counters.into_iter().chain([lifetimes.trimmed]) {
             left_out.push(vec![("name", series.name.to_owned())], series.left_out);
             series.write_counters(&mut encoder)?;
         }

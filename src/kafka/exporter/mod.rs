@@ -4,6 +4,7 @@
 //! readers are those of the last poll, or none once a poll has failed; counters stay.
 mod gauges;
 pub(crate) mod lag;
+pub mod lifetimes;
 pub mod metrics;
 
 use std::sync::Arc;
@@ -14,8 +15,10 @@ use tidemark_core::telemetry::clock::Clock;
 use tokio_util::sync::CancellationToken;
 
 use super::client::{ClusterClient, ClusterError};
+use crate::ages::AgeWatch;
 use crate::apply::steps::edits;
 use crate::check::plan::{CheckedChange, check};
+use crate::exporter::lifetimes::LifetimeFigures;
 use crate::exporter::metrics::{ClusterMetrics, MOST_FETCHES};
 use crate::observe::state::ClusterState;
 use crate::survey::limits::Lowered;
@@ -28,6 +31,7 @@ pub struct Exporter<C> {
     clock: Arc<dyn Clock>,
     metrics: Arc<ClusterMetrics>,
     surveyor: Surveyor,
+    ages: AgeWatch,
     policy: ReadersPolicy,
     /// The last problem of the cluster, so that it is logged once.
     last_problem: String,
@@ -41,6 +45,7 @@ impl<C: ClusterClient> Exporter<C> {
             clock,
             metrics,
             surveyor: Surveyor::new(SurveyDepth::Topics, MOST_FETCHES),
+            ages: AgeWatch::default(),
             policy: ReadersPolicy::default(),
             last_problem: "not polled yet".to_owned(),
         }
@@ -102,8 +107,21 @@ impl<C: ClusterClient> Exporter<C> {
         }
         for lowered in self.surveyor.lowered() {
             self.check_lowered(&state, lowered, now_ms).await;
+            self.ages.outdate(&lowered.topic);
         }
+        self.measure_ages(&state).await;
         Ok(survey.all_problems().join("; "))
+    }
+
+    async fn measure_ages(&self, state: &ClusterState) {
+        let topics = state
+            .topics
+            .keys()
+            .map(|topic| (Arc::clone(topic), false))
+            .collect();
+        self.ages.poll(&self.client, state, &topics, &*self.clock).await;
+        let figures = topics.keys().map(|topic| LifetimeFigures::new(topic, &self.ages));
+        self.metrics.set_lifetimes(figures.collect());
     }
 
     /// Logs the effect on the readers of a topic whose limits were lowered, while there may be time to

@@ -2,6 +2,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures::future::join_all;
 use tidemark_core::contract::{
     EffectiveConfig, EffectiveValue, Health, InForce, ObservedPartition, ObservedTopic, ReaderKind,
     ReadersSummary, SlowestReader, ValueSource, Volume,
@@ -38,7 +39,7 @@ pub async fn observed(
     let resource = [ConfigResource::Topic(topic.to_string())];
     let settings = client.settings(broker, &resource, &[]).await?.pop();
     let settings = settings.unwrap_or_else(|| Err(no_leader()))?;
-    let sizes = sizes(client, topic, metadata).await;
+    let sizes = leader_sizes(client, std::iter::once((topic, metadata))).await;
     let partitions = metadata.partitions.keys().map(|partition| {
         let key = TopicPartition {
             topic: Arc::clone(topic),
@@ -53,7 +54,7 @@ pub async fn observed(
             log_start,
             high_watermark,
             log_end: high_watermark,
-            size_bytes: sizes.get(partition).copied().unwrap_or(0),
+            size_bytes: sizes.get(&key).copied().unwrap_or(0),
             segments: 0,
             oldest_segment_ms: -1,
             retention_blocked: None,
@@ -125,33 +126,30 @@ fn unmanaged(settings: &[Setting], managed: &ManagedTopic) -> Overrides {
     overrides
 }
 
-/// Bytes of each partition on its leader, where that may be asked.
-async fn sizes(
+/// Bytes of each partition of these topics on its leader, where that may be asked: one request a broker.
+pub(crate) async fn leader_sizes<'a>(
     client: &impl ClusterClient,
-    topic: &Arc<str>,
-    metadata: &TopicMetadata,
-) -> BTreeMap<i32, i64> {
-    let mut led: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
-    for (partition, found) in &metadata.partitions {
-        if let Ok(leader) = found.leader {
-            led.entry(leader).or_default().push(*partition);
+    topics: impl Iterator<Item = (&'a Arc<str>, &'a TopicMetadata)>,
+) -> BTreeMap<TopicPartition, i64> {
+    let mut led: BTreeMap<i32, BTreeMap<Arc<str>, Vec<i32>>> = BTreeMap::new();
+    for (topic, metadata) in topics {
+        for (partition, found) in &metadata.partitions {
+            if let Ok(leader) = found.leader {
+                let topics = led.entry(leader).or_default();
+                topics.entry(Arc::clone(topic)).or_default().push(*partition);
+            }
         }
     }
-    let mut sizes = BTreeMap::new();
-    for (broker, partitions) in led {
-        let asked = BTreeMap::from([(Arc::clone(topic), partitions)]);
-        let directories: Answers<String, Vec<_>> = client
-            .log_directories(broker, Some(&asked))
-            .await
-            .unwrap_or_default();
-        let replicas = directories
-            .into_values()
-            .flatten()
-            .flatten()
-            .filter(|replica| !replica.future);
-        sizes.extend(replicas.map(|replica| (replica.partition.partition, replica.bytes)));
+    let mut requests = Vec::new();
+    for (broker, topics) in &led {
+        requests.push(client.log_directories(*broker, Some(topics)));
     }
-    sizes
+    let directories = join_all(requests).await.into_iter().flatten();
+    let replicas = directories.flat_map(Answers::into_values).flatten().flatten();
+    replicas
+        .filter(|replica| !replica.future)
+        .map(|replica| (replica.partition, replica.bytes))
+        .collect()
 }
 
 /// Who reads a topic, as of `state`.

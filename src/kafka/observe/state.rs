@@ -95,6 +95,11 @@ impl ClusterState {
             .collect()
     }
 
+    /// The topic, if it was found.
+    pub(crate) fn metadata(&self, topic: &str) -> Option<&TopicMetadata> {
+        self.topics.get(topic)?.as_ref().ok()
+    }
+
     /// Who reads a topic: groups with a position or an assignment on it, and declared readers.
     pub fn readers(&self, topic: &Arc<str>) -> Vec<Reader> {
         let Some(Ok(metadata)) = self.topics.get(topic) else {

@@ -7,6 +7,7 @@ use super::api;
 use crate::resource::desired;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::kafka_topic::{self, StrimziTopic};
+use crate::resource::lifetime_annotations::{MAX_AGE_ANNOTATION, TRIM_ANNOTATION};
 
 /// Errors of one KafkaTopic that are named.
 const MAX_ERRORS: usize = 5;
@@ -36,7 +37,8 @@ pub(super) fn read(object: &DynamicObject, cluster: &KafkaCluster) -> Result<Str
     Ok(read)
 }
 
-/// As [`read`], without the settings: a KafkaTopic with an invalid one can be deleted like any other.
+/// As [`read`], without the settings, trim and `maxAge`: a KafkaTopic with an invalid one can be deleted like
+/// any other.
 pub(super) fn read_for_deletion(
     object: &DynamicObject,
     cluster: &KafkaCluster,
@@ -44,6 +46,9 @@ pub(super) fn read_for_deletion(
     let mut object = object.clone();
     if let Some(spec) = object.data.get_mut("spec").and_then(|spec| spec.as_object_mut()) {
         spec.retain(|field, _| field == "topicName");
+    }
+    for name in [TRIM_ANNOTATION, MAX_AGE_ANNOTATION] {
+        object.annotations_mut().remove(name);
     }
     read(&object, cluster)
 }

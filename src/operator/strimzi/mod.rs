@@ -5,6 +5,7 @@
 //! gets a [hold](crate::resource::hold). The leader's `releaser` ends holds and reports.
 pub mod api;
 mod check;
+mod lifetimes;
 mod raises;
 pub(crate) mod releaser;
 mod review;

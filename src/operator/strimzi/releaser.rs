@@ -13,12 +13,13 @@ use tidemark_core::contract::{EngineEvent, EventKind, ReadersPolicy, Verdict};
 use tidemark_core::telemetry::clock::Clock;
 
 use super::check;
-use super::{api, review};
+use super::{api, lifetimes, review};
+use crate::backend::kafka::{AnnotatedTopic, LifetimeReport};
 use crate::events::{self, TopicEvent};
 use crate::metrics::OperatorMetrics;
 use crate::resource::hold::{self, Annotations, HELD, Pause, VERDICT};
 use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::kafka_topic::{PAUSE_ANNOTATION, StrimziTopic};
+use crate::resource::kafka_topic::{PAUSE_ANNOTATION, StrimziHandling, StrimziTopic};
 use crate::source::kafka_clusters::Place;
 use crate::source::kafka_clusters::live_topics::LiveTopics;
 use crate::source::publisher::EventPublisher;
@@ -54,7 +55,11 @@ struct ReportedHold {
 pub(crate) struct ListedKafkaTopics {
     /// The policy of each topic.
     pub readers: BTreeMap<String, ReadersPolicy>,
+    /// The topics with `trim` or `maxAge`.
+    pub annotated: BTreeMap<String, AnnotatedTopic>,
     held: Vec<(DynamicObject, StrimziTopic)>,
+    /// Those that have a state of trim or `maxAge`, or need one; each with its topic if it declares either.
+    reported: Vec<(DynamicObject, Option<String>)>,
 }
 
 impl HoldReleaser {
@@ -90,13 +95,28 @@ impl HoldReleaser {
         // Of duplicates Strimzi applies the oldest.
         objects.sort_by_key(|object| std::cmp::Reverse(object.creation_timestamp()));
         let (mut listed, mut resources) = (ListedKafkaTopics::default(), BTreeMap::new());
+        let mut namesakes: HashMap<String, usize> = HashMap::new();
+        for handling in objects
+            .iter()
+            .map(|object| StrimziHandling::of(&api::json(object)))
+        {
+            *namesakes.entry(handling.topic_name).or_default() += usize::from(handling.is_managed);
+        }
         for object in objects {
-            let Some(read) = check::read(&object, cluster)
+            let read = check::read(&object, cluster)
                 .ok()
-                .filter(|read| read.handling.is_managed)
-            else {
-                continue;
-            };
+                .filter(|read| read.handling.is_managed);
+            let annotated = read.as_ref().and_then(|read| {
+                let topic = &read.handling.topic_name;
+                let is_shared = namesakes.get(topic).is_some_and(|count| *count > 1);
+                Some((topic.clone(), lifetimes::declared(&object, read, is_shared)?))
+            });
+            if annotated.is_some() || lifetimes::has_status(&object) {
+                let topic = annotated.as_ref().map(|(topic, _)| topic.clone());
+                listed.reported.push((object.clone(), topic));
+            }
+            listed.annotated.extend(annotated);
+            let Some(read) = read else { continue };
             let topic = read.handling.topic_name.clone();
             resources.insert(topic.clone(), reference(&object));
             listed.readers.insert(topic, read.desired.readers.clone());
@@ -140,6 +160,33 @@ impl HoldReleaser {
             .await;
     }
 
+    /// Writes the state of trim and `maxAge` on each KafkaTopic where it differs, with an event for a new reason.
+    pub(crate) async fn report_lifetimes(&self, listed: &ListedKafkaTopics, place: &Place) {
+        let Place::Cluster(served) = place else { return };
+        let mut writes = Vec::new();
+        for (object, topic) in &listed.reported {
+            let report = topic
+                .as_ref()
+                .map(|topic| served.reconciler.storage().lifetime_report(topic));
+            writes.push(self.report_lifetime(object, report.unwrap_or_default()));
+        }
+        futures::stream::iter(writes)
+            .buffer_unordered(MAX_CONCURRENT_HOLDS)
+            .count()
+            .await;
+    }
+
+    async fn report_lifetime(&self, object: &DynamicObject, report: LifetimeReport) {
+        let edits = lifetimes::status_edits(object, &report);
+        let annotations = edits.iter().map(|edit| (edit.name.to_owned(), json!(edit.value)));
+        if edits.is_empty() || self.patch(object, annotations.collect()).await.is_none() {
+            return;
+        }
+        for event in edits.into_iter().filter_map(|edit| edit.event) {
+            self.publish(&reference(object), &event).await;
+        }
+    }
+
     async fn check(&self, live: &LiveTopics<'_>, object: &DynamicObject, read: &StrimziTopic) {
         let verdict = live
             .change(read)
@@ -180,8 +227,12 @@ impl HoldReleaser {
     async fn annotate(&self, object: &DynamicObject, annotations: &Annotations) -> Option<DynamicObject> {
         let ours =
             [PAUSE_ANNOTATION, HELD, VERDICT].map(|name| (name.to_owned(), json!(annotations.get(name))));
-        let metadata =
-            json!({"resourceVersion": object.resource_version(), "annotations": Value::from_iter(ours)});
+        self.patch(object, Value::from_iter(ours)).await
+    }
+
+    /// Merges annotations into the version that was listed.
+    async fn patch(&self, object: &DynamicObject, annotations: Value) -> Option<DynamicObject> {
+        let metadata = json!({"resourceVersion": object.resource_version(), "annotations": annotations});
         let parameters = PatchParams {
             field_manager: Some(MANAGER.to_owned()),
             ..PatchParams::default()

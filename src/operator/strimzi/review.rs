@@ -9,16 +9,19 @@ use crate::resource::hold::{self, Annotations, HELD, Pause, VERDICT};
 use crate::resource::kafka_topic::{
     CLUSTER_LABEL, MANAGED_ANNOTATION, PAUSE_ANNOTATION, READERS_ANNOTATION, StrimziHandling,
 };
+use crate::resource::lifetime_annotations::{MAX_AGE_ANNOTATION, TRIM_ANNOTATION};
 use crate::resource::strimzi::is_managed;
 use crate::resource::strimzi_spec::{KafkaTopicScope, StrimziEffect};
 use crate::resource::waiver::WAIVER_ANNOTATION;
 
 /// The annotations on which an admission depends. The match condition in `deploy/strimzi/strimzi-webhook.yaml` has
 /// the same.
-const REVIEWED_ANNOTATIONS: [&str; 5] = [
+const REVIEWED_ANNOTATIONS: [&str; 7] = [
     PAUSE_ANNOTATION,
     MANAGED_ANNOTATION,
     READERS_ANNOTATION,
+    TRIM_ANNOTATION,
+    MAX_AGE_ANNOTATION,
     WAIVER_ANNOTATION,
     HELD,
 ];

@@ -43,5 +43,6 @@ webhooks:
         expression: >-
           request.operation != 'UPDATE' || object.?spec != oldObject.?spec
           || object.metadata.?labels[?'strimzi.io/cluster'] != oldObject.metadata.?labels[?'strimzi.io/cluster']
-          || ['strimzi.io/pause-reconciliation', 'strimzi.io/managed', 'tidemark.dev/readers', 'tidemark.dev/accept-loss', 'tidemark.dev/held']
+          || ['strimzi.io/pause-reconciliation', 'strimzi.io/managed', 'tidemark.dev/readers', 'tidemark.dev/accept-loss', 'tidemark.dev/held',
+          'tidemark.dev/trim-older-than', 'tidemark.dev/max-age']
           .exists(name, object.metadata.?annotations[?name] != oldObject.metadata.?annotations[?name])

@@ -294,6 +294,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     fn applied(&self, topic: &str, managed: &mut ManagedTopic, note: &Note) {
         managed.last_applied_ms = Some(self.clock.wall_ms());
         self.writers.expect(topic, &note.after);
+        self.lifetimes.outdate(topic);
     }
 
     /// The verdict on a change that is not made, because the cluster is only observed.

@@ -5,7 +5,6 @@ use tidemark_kafka::PlanError;
 use tidemark_kafka::apply::change::ChangeError;
 use tidemark_kafka::apply::managed::NotDurable;
 use tidemark_kafka::client::ClusterError;
-use tidemark_protocol::error_code::ErrorCode;
 
 use crate::backend::storage::StorageError;
 
@@ -22,32 +21,9 @@ pub fn refused_for(reason: Reason, detail: impl Into<String>) -> StorageError {
     }))
 }
 
-/// Why a call has no answer. What a broker only cannot do now counts as a cluster that does not answer: it is
-/// tried again.
-pub fn reason(error: &ClusterError) -> Reason {
-    match error {
-        ClusterError::Authentication { .. } => Reason::NotAuthorized,
-        ClusterError::Unsupported { .. } => Reason::Unsupported,
-        error if error.is_denied() => Reason::NotAuthorized,
-        error => match error.code() {
-            Some(
-                ErrorCode::PolicyViolation
-                | ErrorCode::InvalidConfig
-                | ErrorCode::InvalidRequest
-                | ErrorCode::InvalidPartitions
-                | ErrorCode::InvalidReplicationFactor
-                | ErrorCode::InvalidTopicException
-                | ErrorCode::TopicDeletionDisabled
-                | ErrorCode::UnsupportedVersion,
-            ) => Reason::Unsupported,
-            _ => Reason::ClusterUnreachable,
-        },
-    }
-}
-
 impl From<ClusterError> for StorageError {
     fn from(error: ClusterError) -> Self {
-        match reason(&error) {
+        match error.reason() {
             Reason::ClusterUnreachable => Self::ClusterUnreachable(error.to_string()),
             reason => refused_for(reason, error.to_string()),
         }
@@ -75,7 +51,7 @@ impl From<NotDurable> for StorageError {
 impl From<PlanError> for StorageError {
     fn from(error: PlanError) -> Self {
         match &error {
-            PlanError::Cluster(cause) | PlanError::Topic(_, cause) => match reason(cause) {
+            PlanError::Cluster(cause) | PlanError::Topic(_, cause) => match cause.reason() {
                 Reason::ClusterUnreachable => Self::ClusterUnreachable(error.to_string()),
                 reason => refused_for(reason, error.to_string()),
             },

@@ -43,7 +43,7 @@ type PollOfAll = (Instant, Result<Arc<ClusterState>, StorageError>);
 pub(super) struct ClusterView {
     /// Where topics without a Topic are shown too: the readers that count on those.
     undeclared: Option<ReadersPolicy>,
-    is_read_only: bool,
+    pub is_read_only: bool,
     all_topics: Mutex<Option<PollOfAll>>,
     surveys: Mutex<(Surveyor, Option<Arc<SurveyedPoll>>)>,
 }
@@ -178,7 +178,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// When the cluster does not answer, or is another one than before.
     pub async fn refresh(&self) -> Result<(), StorageError> {
         self.states.forget().await;
-        self.state(None).await.map(drop)
+        let (state, topics) = (self.state(None).await?, self.polled_topics());
+        // For the figures: no round is sent.
+        drop(Box::pin(self.observe_lifetimes(&topics, &state)).await);
+        self.report_lifetimes(&topics, &state);
+        Ok(())
     }
 
     /// The last poll of the topics that are shown.
@@ -255,8 +259,19 @@ impl<C: ClusterClient> ClusterStorage<C> {
         for (topic, ManagedTopic { owner, pending, .. }) in self.topics.all() {
             if owner.is_some() {
                 let pending = pending.map(|pending| (pending.verdict.reason, pending.config));
-                declared.insert(topic, TopicDeclaration { owner, pending });
+                declared.insert(
+                    topic,
+                    TopicDeclaration {
+                        owner,
+                        pending,
+                        ..TopicDeclaration::default()
+                    },
+                );
             }
+        }
+        for (topic, declaration) in &mut declared {
+            let report = self.lifetime_report(topic);
+            (declaration.trim, declaration.max_age) = (report.trim, report.max_age);
         }
         declared
     }
@@ -271,9 +286,12 @@ impl<C: ClusterClient> ClusterStorage<C> {
             return Ok(Arc::clone(last));
         }
         let policy = |topic: &str| self.shown_managed(topic).readers;
-        let survey = surveyor
+        let mut survey = surveyor
             .survey(&self.client, &state, policy, self.clock.wall_ms())
             .await?;
+        self.lifetimes
+            .trimmer
+            .complete(&mut survey, &state, &self.trimmed_topics(&managed));
         let cluster = Arc::new(ClusterSurvey {
             cluster_id: state.cluster.id.clone(),
             brokers: state.cluster.brokers.len(),
@@ -339,9 +357,10 @@ impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
             if managed.owner.is_some() {
                 return self.observe(topic).await;
             }
-            Ok(Some(
-                observed(&self.client, &state, (&Arc::from(topic), metadata), &managed).await?,
-            ))
+            let mut observed =
+                observed(&self.client, &state, (&Arc::from(topic), metadata), &managed).await?;
+            self.add_lifetime(&mut observed, &managed, &state).await;
+            Ok(Some(observed))
         })
     }
 

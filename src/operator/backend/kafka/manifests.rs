@@ -59,6 +59,8 @@ impl ManifestVersion<'_> {
         ManagedTopic {
             owner: self.desired.owner.clone(),
             readers: self.readers(),
+            trim: self.desired.trim,
+            max_age_ms: self.desired.max_age_ms,
             deletion_policy: self.desired.deletion_policy,
             owned_keys: self.desired.config.keys().cloned().collect(),
             ..ManagedTopic::default()

@@ -12,6 +12,7 @@ mod drift;
 mod errors;
 mod events;
 mod inspect;
+mod lifetimes;
 mod locks;
 pub mod manifests;
 mod mode;
@@ -54,6 +55,8 @@ use self::decide::DeclaredSettings;
 use self::defaults::BrokerDefaults;
 use self::errors::refused_for;
 use self::events::ClusterEvents;
+use self::lifetimes::Lifetimes;
+pub use self::lifetimes::{AnnotatedTopic, LifetimeReport};
 use self::locks::TopicLocks;
 use self::mode::ManagingMode;
 use self::other_writers::{OtherWriters, Rival};
@@ -87,6 +90,7 @@ pub struct ClusterStorage<C> {
     last_poll: Mutex<HashMap<String, PolledTopic>>,
     writers: OtherWriters,
     defaults: BrokerDefaults,
+    lifetimes: Lifetimes,
     metrics: Arc<ClusterMetrics>,
     /// Only where the metrics are served.
     readers: Option<tokio::sync::Mutex<ReaderEvents>>,
@@ -112,6 +116,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             last_poll: Mutex::default(),
             writers: OtherWriters::default(),
             defaults: BrokerDefaults::default(),
+            lifetimes: Lifetimes::default(),
             metrics: Arc::default(),
             readers: None,
             headroom_alert: Duration::from_secs(3_600),
@@ -160,7 +165,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     }
 
     /// These topics, and no others, are polled although no Topic owns them: they have metrics and events, and
-    /// are never changed.
+    /// their settings are never changed.
     pub fn set_watched(&self, readers_by_topic: BTreeMap<String, ReadersPolicy>) {
         *self.watched.lock() = readers_by_topic;
     }
@@ -231,6 +236,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
         managed.owner.clone_from(&desired.owner);
         managed.retained_for = None;
         managed.readers = desired.readers.clone();
+        (managed.trim, managed.max_age_ms) = (desired.trim, desired.max_age_ms);
+        if let Some(owner) = &desired.owner {
+            self.lifetimes
+                .confirm(topic, owner, (!desired.paused).then_some(desired));
+        }
         managed.deletion_policy = desired.deletion_policy;
         managed.paused = desired.paused;
         managed.read_to_end_since_ms = None;
@@ -250,6 +260,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
         let managed = self.topics.get(topic);
         let mut observed = Box::pin(observed(&self.client, &state, (topic, metadata), &managed)).await?;
         self.note_observed(topic, &observed.readers);
+        self.add_lifetime(&mut observed, &managed, &state).await;
         if let (None, Some(rival)) = (&observed.pending, self.rival(topic)) {
             // Also while the settings happen to be as declared. The reconciler answers it with an apply.
             observed.pending = Some(PendingChange {
@@ -281,6 +292,10 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
 
     fn set_paused(&self, topic: &str, paused: bool) {
         self.writers.set_paused(topic, paused);
+    }
+
+    fn confirm_trim(&self, topic: &str, owner: &Owner, desired: Option<&DesiredTopic>) {
+        self.lifetimes.confirm(topic, owner, desired);
     }
 
     fn take_verdict(&self, topic: &str) -> Option<Verdict> {

@@ -1,5 +1,5 @@
 //! Polls a cluster. Repairs come first, because a retention pass may begin at any moment; then pending changes
-//! are resumed, and readers measured.
+//! are resumed, readers measured, and topics trimmed.
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -95,7 +95,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         !self.is_away.load(Ordering::Relaxed)
     }
 
-    /// Takes back what others lowered behind a reader, resumes pending changes, and has those Topics reconciled
+    /// Takes back what others lowered behind a reader, resumes pending changes, trims, and has those Topics reconciled
     /// whose settings or readers differ from the last poll; all of them when the cluster stops or begins to
     /// answer.
     ///
@@ -130,6 +130,9 @@ impl<C: ClusterClient> ClusterStorage<C> {
         side_by_side(resumed).await;
         self.locks.prune();
         Box::pin(self.measure_readers(&poll.topics, &poll.state)).await;
+        // Last: all that comes before works with the log starts of this poll.
+        Box::pin(self.trim(&poll.topics, &poll.overrides, &poll.state)).await;
+        self.report_lifetimes(&poll.topics, &poll.state);
         Ok(Arc::clone(&poll.state))
     }
 

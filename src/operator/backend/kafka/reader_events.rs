@@ -5,12 +5,14 @@ use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::survey::{ReaderLoss, Survey};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
+use tidemark_core::trim::REQUIRE_ADVICE;
 use tidemark_core::units::about_duration_ms;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::exporter::metrics::MOST_FETCHES;
 use tidemark_kafka::survey::{SurveyDepth, Surveyor};
+use tidemark_kafka::trim::ExpiringReader;
 
 use super::ClusterStorage;
 
@@ -63,6 +65,15 @@ impl<C: ClusterClient> ClusterStorage<C> {
         survey
             .losses
             .retain(|loss| guarded.contains_key(loss.topic.as_str()));
+        let alert_ms = millis(self.headroom_alert);
+        let mut close = close_to_a_loss(&survey, alert_ms);
+        let trimmed = self.trimmed_topics(topics.iter().map(|(topic, managed)| (topic, managed)));
+        let expiring = self.lifetimes.trimmer.complete(&mut survey, state, &trimmed);
+        close.extend(
+            expiring
+                .iter()
+                .filter_map(|reader| close_to_expiry(reader, alert_ms)),
+        );
         self.metrics.surveyed(&survey);
         let emit = |kind, topic: &str, message| {
             if let Some(managed) = guarded.get(topic) {
@@ -72,7 +83,6 @@ impl<C: ClusterClient> ClusterStorage<C> {
         for (topic, message) in loss_messages(&survey.losses) {
             emit(EventKind::RecordsLost, topic, message);
         }
-        let close = close_to_a_loss(&survey, millis(self.headroom_alert));
         for (reader, message) in &close {
             if !readers.close.contains(reader) {
                 emit(EventKind::HeadroomLow, &reader.0, message.clone());
@@ -127,4 +137,19 @@ fn close_to_a_loss(survey: &Survey, alert_ms: i64) -> BTreeMap<TopicAndReader, S
         }
     }
     close
+}
+
+/// A group that trim may stop counting in less than `alert_ms`, or than a quarter of the most it could have.
+fn close_to_expiry(reader: &ExpiringReader, alert_ms: i64) -> Option<(TopicAndReader, String)> {
+    let when = match reader.headroom_ms {
+        left_ms if left_ms >= alert_ms.min(reader.longest_ms / 4) => return None,
+        ..=0 => "as soon as its offsets expire".to_owned(),
+        left_ms => format!("in {}, if its offsets expire", about_duration_ms(left_ms)),
+    };
+    let (topic, name) = (&reader.topic, text::name(&reader.group));
+    let message = format!("group {name} may lose records of topic {topic} to trim {when}; {REQUIRE_ADVICE}");
+    Some((
+        (topic.to_string(), ReaderKind::Group, reader.group.clone()),
+        message,
+    ))
 }

@@ -284,6 +284,8 @@ fn recalled(topic: &Topic, us: &Owner) -> ManagedTopic {
     ManagedTopic {
         owner: Some(us.clone()),
         readers: desired.readers,
+        trim: desired.trim,
+        max_age_ms: desired.max_age_ms,
         deletion_policy: desired.deletion_policy,
         paused: topic.is_paused(),
         owned_keys: status.owned_keys,

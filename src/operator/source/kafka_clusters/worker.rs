@@ -1,4 +1,5 @@
 //! Serves one KafkaCluster: reads its Secrets, polls the cluster, writes the status.
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use parking_lot::Mutex;
 use tidemark_core::contract::{EngineEvent, EventKind, NotApplied};
 use tidemark_core::keys::Unit;
 use tidemark_core::reason::Reason;
+use tidemark_core::trim::TrimObstacle;
 use tidemark_kafka::apply::managed::ManagedTopics;
 use tidemark_kafka::client::{BrokerEndpoint, ClusterClient, KafkaClient};
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
@@ -114,9 +116,9 @@ impl Worker {
                     let polled = self.poll(&cluster, guarded.as_ref(), &stop).await;
                     if let Some(guarded) = &guarded {
                         let place = polled.as_ref().ok().and(self.served.clone());
-                        self.holds
-                            .release(guarded, &place.map_or(Place::Unknown, Place::Cluster))
-                            .await;
+                        let place = place.map_or(Place::Unknown, Place::Cluster);
+                        self.holds.release(guarded, &place).await;
+                        self.holds.report_lifetimes(guarded, &place).await;
                     }
                     self.report(&cluster, polled).await;
                 }
@@ -199,9 +201,23 @@ impl Worker {
         guarded: Option<&ListedKafkaTopics>,
         storage: &ClusterStorage<KafkaClient>,
     ) {
-        if let Some(guarded) = guarded {
-            storage.set_watched(guarded.readers.clone());
+        match guarded {
+            Some(guarded) => {
+                storage.set_watched(guarded.readers.clone());
+                storage.set_annotated(guarded.annotated.clone());
+            }
+            None => storage.doubt_annotated(&TrimObstacle::new(
+                Reason::Progressing,
+                "the KafkaTopics cannot be listed",
+            )),
         }
+        // A Topic that is deleted, or no longer admitted, may not be reconciled on this cluster again.
+        let uids: HashSet<String> = self
+            .own_topics(cluster)
+            .iter()
+            .filter_map(|topic| topic.uid())
+            .collect();
+        storage.end_trim_unless(|uid| uids.contains(uid));
         let manages = cluster.spec.mode == Some(ClusterMode::Manage);
         self.kafka_topics_denied = None;
         if manages {

@@ -1,0 +1,282 @@
+//! How old the records of each topic are, and how long its settings let them stay: the facts behind `maxAge`.
+//! They are read once per check interval, in requests for each broker. Nothing here deletes.
+mod settings;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+pub(crate) use settings::LifetimeSettings;
+use tidemark_core::contract::{ObservedMaxAge, Verdict};
+use tidemark_core::max_age::{BlockedSettings, LongestStay, MaxAgeCheck, PartitionTimestamps};
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+use tidemark_core::telemetry::clock::{Clock, millis};
+use tidemark_core::telemetry::text;
+use tidemark_protocol::error_code::ErrorCode;
+use uuid::Uuid;
+
+use crate::check::next_batches::next_batches;
+use crate::check::settings::CHECK_INTERVAL_MS;
+use crate::check::unread::NextBatch;
+use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
+use crate::observe::state::{ClusterState, leader_changed};
+
+/// How soon a topic with `maxAge` is read again after an error, ms.
+const RETRY_INTERVAL_MS: i64 = 30_000;
+
+/// What a resource declares about the age of its records.
+#[derive(Debug, Clone, Copy)]
+pub struct DeclaredMaxAge<'a> {
+    pub topic: &'a str,
+    pub max_age_ms: i64,
+    pub trim_older_than_ms: Option<i64>,
+    /// The settings that it declares and that are not in force, with the verdict on them.
+    pub blocked: Option<(&'a Overrides, &'a Verdict)>,
+}
+
+/// The last reading of each topic.
+#[derive(Debug, Default)]
+pub struct AgeWatch(Mutex<BTreeMap<Arc<str>, TopicAges>>);
+
+#[derive(Debug)]
+struct TopicAges {
+    id: Uuid,
+    /// Whether the largest timestamps were read too.
+    has_max_age: bool,
+    /// By the wall clock. Ages count from then: retention may have taken the records since.
+    read_ms: i64,
+    /// By the monotonic clock.
+    due_ms: i64,
+    settings: Result<LifetimeSettings, ClusterError>,
+    timestamps: Vec<PartitionTimestamps>,
+    /// Why a timestamp is missing.
+    failure: Option<ClusterError>,
+}
+
+impl AgeWatch {
+    /// Reads those of `topics` that are due, and forgets all others. The value is whether it has `maxAge`.
+    pub async fn poll(
+        &self,
+        client: &impl ClusterClient,
+        state: &ClusterState,
+        topics: &BTreeMap<Arc<str>, bool>,
+        clock: &dyn Clock,
+    ) {
+        self.0.lock().retain(|topic, _| topics.contains_key(topic));
+        self.read_due(client, state, topics, clock).await;
+    }
+
+    /// The same, without forgetting any.
+    pub async fn read_due(
+        &self,
+        client: &impl ClusterClient,
+        state: &ClusterState,
+        topics: &BTreeMap<Arc<str>, bool>,
+        clock: &dyn Clock,
+    ) {
+        let (read_ms, now_ms) = (clock.wall_ms(), millis(clock.monotonic()));
+        let mut due = topics.clone();
+        due.retain(|topic, has_max_age| {
+            let Some(metadata) = state.metadata(topic) else {
+                return false;
+            };
+            self.0.lock().get(topic).is_none_or(|known| {
+                known.id != metadata.id || known.has_max_age != *has_max_age || known.due_ms <= now_ms
+            })
+        });
+        if due.is_empty() {
+            return;
+        }
+        let names: Vec<Arc<str>> = due.keys().cloned().collect();
+        let settings = LifetimeSettings::read(client, state, &names, &[]).await;
+        let timestamps = read_timestamps(client, state, &due).await;
+        for (topic, settings) in settings {
+            let Some(metadata) = state.metadata(&topic) else {
+                continue;
+            };
+            let mut ages = TopicAges {
+                id: metadata.id,
+                has_max_age: due.get(&topic) == Some(&true),
+                read_ms,
+                due_ms: now_ms,
+                settings,
+                timestamps: Vec::new(),
+                failure: None,
+            };
+            for partition in metadata.partitions.keys() {
+                match timestamps.get(&TopicPartition::new(&topic, *partition)) {
+                    Some(Ok(found)) => ages.timestamps.push(*found),
+                    Some(Err(error)) => ages.failure = Some(error.clone()),
+                    None => {}
+                }
+            }
+            ages.due_ms = now_ms.saturating_add(ages.interval_ms());
+            self.0.lock().insert(topic, ages);
+        }
+    }
+
+    /// The settings of a topic have changed: it is read again at once.
+    pub fn outdate(&self, topic: &str) {
+        if let Some(ages) = self.0.lock().get_mut(topic) {
+            ages.due_ms = i64::MIN;
+        }
+    }
+
+    /// Each partition that has a record with a timestamp, with that of its first one, ms.
+    pub fn first_records(&self, topic: &str) -> Vec<(i32, i64)> {
+        let topics = self.0.lock();
+        let timestamps = topics.get(topic).into_iter().flat_map(|ages| &ages.timestamps);
+        timestamps
+            .filter_map(|found| Some((found.partition, found.first_ms?)))
+            .collect()
+    }
+
+    /// `None` unless every broker with a replica has reported its settings.
+    pub fn worst_case(&self, topic: &str) -> Option<LongestStay> {
+        let topics = self.0.lock();
+        let settings = topics.get(topic)?.settings.as_ref().ok();
+        LongestStay::of(&settings.filter(|settings| settings.silent.is_none())?.brokers)
+    }
+
+    /// The condition `MaxAgeOk` by the last reading.
+    pub fn max_age(&self, declared: DeclaredMaxAge<'_>) -> ObservedMaxAge {
+        let topics = self.0.lock();
+        let Some(ages) = topics.get(declared.topic).filter(|ages| ages.has_max_age) else {
+            return declared.unchecked(Reason::Progressing, "the topic has not been read yet");
+        };
+        let settings = ages.settings.as_ref();
+        declared.decide(settings, &ages.timestamps, ages.failure.as_ref(), ages.read_ms)
+    }
+}
+
+impl TopicAges {
+    fn interval_ms(&self) -> i64 {
+        let settings = self.settings.as_ref().ok();
+        let interval_ms = settings.map_or(CHECK_INTERVAL_MS, LifetimeSettings::check_interval_ms);
+        let is_whole = self.failure.is_none() && settings.is_some_and(|settings| settings.silent.is_none());
+        if self.has_max_age && !is_whole {
+            return interval_ms.min(RETRY_INTERVAL_MS);
+        }
+        interval_ms
+    }
+}
+
+impl DeclaredMaxAge<'_> {
+    /// What is known to break the promise is reported; that it is kept, only where nothing is missing.
+    pub(crate) fn decide(
+        self,
+        settings: Result<&LifetimeSettings, &ClusterError>,
+        timestamps: &[PartitionTimestamps],
+        failure: Option<&ClusterError>,
+        now_ms: i64,
+    ) -> ObservedMaxAge {
+        let known = settings.ok();
+        let reader = self
+            .blocked
+            .and_then(|(_, verdict)| verdict.readers_at_risk.first());
+        let blocked = self.blocked.filter(|_| reader.is_some());
+        let declared = blocked
+            .zip(known)
+            .map(|((config, _), known)| known.with_overrides(config));
+        let reader = reader.map(|reader| format!("{} {}", reader.kind.noun(), text::name(&reader.name)));
+        let check = MaxAgeCheck {
+            topic: self.topic,
+            max_age_ms: self.max_age_ms,
+            settings: known.map_or(&[], |known| &known.brokers),
+            trim_older_than_ms: self.trim_older_than_ms,
+            blocked: declared.as_deref().map(|settings| BlockedSettings {
+                settings,
+                reader: reader.as_deref(),
+            }),
+        };
+        let missing = match (settings.map(|settings| &settings.silent), failure) {
+            (Err(error), _) => Some(("the settings of the topic".to_owned(), error)),
+            (Ok(Some((broker, error))), _) => Some((format!("the settings of broker {broker}"), error)),
+            (Ok(None), Some(error)) => Some(("the timestamps of a partition".to_owned(), error)),
+            (Ok(None), None) => None,
+        };
+        match (check.observed(timestamps, now_ms), missing) {
+            (Some(found), missing) if missing.is_none() || !found.is_ok() => found,
+            (_, Some((what, error))) => {
+                self.unchecked(error.reason(), &format!("{what} cannot be read: {error}"))
+            }
+            (_, None) => self.unchecked(Reason::Progressing, "no settings are known"),
+        }
+    }
+
+    fn unchecked(self, reason: Reason, cause: &str) -> ObservedMaxAge {
+        ObservedMaxAge {
+            max_age_ms: self.max_age_ms,
+            reason,
+            message: format!("{}: maxAge is not checked: {cause}", self.topic),
+            worst_case_ms: None,
+            oldest_record_ms: None,
+        }
+    }
+}
+
+/// The first timestamp of each partition that has records, and the largest where the topic has `maxAge`.
+async fn read_timestamps(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    topics: &BTreeMap<Arc<str>, bool>,
+) -> Answers<TopicPartition, PartitionTimestamps> {
+    let (mut found, mut first, mut largest) = (Answers::new(), BTreeMap::new(), BTreeMap::new());
+    for (topic, has_max_age) in topics {
+        for partition in state
+            .metadata(topic)
+            .into_iter()
+            .flat_map(|found| found.partitions.keys())
+        {
+            let key = TopicPartition::new(topic, *partition);
+            match state
+                .logs
+                .get(&key)
+                .cloned()
+                .unwrap_or_else(|| Err(leader_changed()))
+            {
+                Ok(log) if log.log_start >= log.high_watermark => {}
+                Ok(_) => {
+                    largest.extend(has_max_age.then(|| (key.clone(), OffsetAt::MaxTimestamp)));
+                    first.insert(key, OffsetAt::Time(1));
+                }
+                Err(error) => _ = found.insert(key, Err(error)),
+            }
+        }
+    }
+    let (first, mut largest) = futures::join!(client.list_offsets(&first), client.list_offsets(&largest));
+    // Kafka searches one segment only, and after `DeleteRecords` that may lie below the log start.
+    let missed = first.iter().filter(|(_, listed)| matches!(listed, Ok(None)));
+    let missed = missed.filter_map(|(key, _)| {
+        let log = state.logs.get(key)?.as_ref().ok()?;
+        Some((key.clone(), log.log_start..log.high_watermark))
+    });
+    let missed: Vec<_> = missed.collect();
+    let mut fetched = next_batches(client, missed).await;
+    for (key, listed) in first {
+        let first_ms = match fetched.remove(&key) {
+            None => listed.map(|listed| listed?.timestamp_ms),
+            Some(Ok(NextBatch::Data { max_timestamp, .. })) => {
+                Ok((max_timestamp >= 0).then_some(max_timestamp))
+            }
+            // Its first records have been deleted since the poll.
+            Some(Err(error)) if error.code() != Some(ErrorCode::OffsetOutOfRange) => Err(error),
+            Some(_) => Ok(None),
+        };
+        let largest_ms = match largest.remove(&key) {
+            // Kafka 2.8 cannot be asked for it.
+            None | Some(Err(ClusterError::Unsupported { .. })) => Ok(None),
+            Some(listed) => listed.map(|listed| listed?.timestamp_ms),
+        };
+        let timestamps = first_ms.and_then(|first_ms| {
+            Ok(PartitionTimestamps {
+                partition: key.partition,
+                first_ms,
+                largest_ms: largest_ms?,
+            })
+        });
+        found.insert(key, timestamps);
+    }
+    found
+}

@@ -1,0 +1,112 @@
+//! The series of trim and of the age of records. A figure that is unknown has none.
+use std::sync::Arc;
+
+use tidemark_core::max_age::LongestStay;
+use tidemark_core::telemetry::series::Series;
+
+use super::gauges::seconds;
+use crate::ages::AgeWatch;
+use crate::trim::TrimCounters;
+
+/// How long the records of one topic stay.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LifetimeFigures {
+    pub topic: Arc<str>,
+    /// Each partition that has a record with a timestamp, with that of its first one, ms.
+    pub first_records: Vec<(i32, i64)>,
+    pub worst_case: Option<LongestStay>,
+    /// `spec.maxAge`, ms.
+    pub max_age_ms: Option<i64>,
+    /// `spec.trim.olderThan`, ms.
+    pub older_than_ms: Option<i64>,
+    /// Present with `spec.trim`.
+    pub trim: Option<TrimCounters>,
+}
+
+impl LifetimeFigures {
+    /// Those of a topic that declares nothing.
+    pub fn new(topic: &Arc<str>, ages: &AgeWatch) -> Self {
+        Self {
+            topic: Arc::clone(topic),
+            first_records: ages.first_records(topic),
+            older_than_ms: None,
+            worst_case: ages.worst_case(topic),
+            max_age_ms: None,
+            trim: None,
+        }
+    }
+}
+
+/// A figure of a topic; `None` where it is unknown, or there is none.
+type LifetimeFigure = fn(&LifetimeFigures) -> Option<f64>;
+
+const GAUGES: [(&str, &str, LifetimeFigure); 4] = [
+    (
+        "tidemark_trim_older_than_seconds",
+        "The declared trim.olderThan",
+        |topic| topic.older_than_ms.map(seconds),
+    ),
+    (
+        "tidemark_retention_worst_case_seconds",
+        "How long a record can stay under the settings in force; absent without a bound",
+        |topic| topic.worst_case?.ms().map(seconds),
+    ),
+    ("tidemark_max_age_seconds", "The declared maxAge", |topic| {
+        topic.max_age_ms.map(seconds)
+    }),
+    (
+        "tidemark_trim_last_success_timestamp_seconds",
+        "When trim last ran while active and without an error; before that, when this process first polled it",
+        |topic| Some(seconds(topic.trim?.healthy_at_ms)),
+    ),
+];
+
+/// The series of several clusters.
+#[derive(Debug)]
+pub(super) struct LifetimeSeries {
+    pub gauges: [Series<f64>; 4],
+    pub oldest: Series<f64>,
+    pub trimmed: Series<u64>,
+}
+
+impl Default for LifetimeSeries {
+    fn default() -> Self {
+        Self {
+            gauges: GAUGES.map(|(name, help, _)| Series::new(name, help)),
+            oldest: Series::new(
+                "tidemark_oldest_record_timestamp_seconds",
+                "Timestamp of the first record of a partition",
+            ),
+            trimmed: Series::new("tidemark_trimmed_records", "Records that trim has deleted"),
+        }
+    }
+}
+
+impl LifetimeSeries {
+    /// Adds those of one cluster, topics with `maxAge` first: there may be more than fit.
+    pub fn add(&mut self, cluster: &str, topics: &[LifetimeFigures]) {
+        let mut topics: Vec<&LifetimeFigures> = topics.iter().collect();
+        topics.sort_by_key(|topic| topic.max_age_ms.is_none());
+        for topic in topics {
+            let labels = || {
+                vec![
+                    ("cluster", cluster.to_owned()),
+                    ("topic", topic.topic.to_string()),
+                ]
+            };
+            for (series, (.., figure)) in self.gauges.iter_mut().zip(GAUGES) {
+                if let Some(value) = figure(topic) {
+                    series.push(labels(), value);
+                }
+            }
+            for (partition, first_ms) in &topic.first_records {
+                let mut labels = labels();
+                labels.push(("partition", partition.to_string()));
+                self.oldest.push(labels, seconds(*first_ms));
+            }
+            if let Some(trim) = topic.trim {
+                self.trimmed.push(labels(), trim.records);
+            }
+        }
+    }
+}

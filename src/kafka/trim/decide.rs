@@ -1,0 +1,120 @@
+//! What trim deletes of one partition: a pure function of the leader's answers.
+use crate::check::unread::NextBatch;
+use crate::client::ListedOffset;
+
+/// The limits of a topic at one moment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TrimLimits {
+    /// Records with a lower timestamp are older than `olderThan`, ms.
+    pub young_from_ms: i64,
+    /// `retention.ms` keeps a segment with this timestamp until the headroom has passed; `None` without a limit.
+    pub kept_from_ms: Option<i64>,
+    /// Whether part of the log may be in remote storage, which the largest timestamp does not cover.
+    pub tiered: bool,
+}
+
+/// What is known of a partition, in the order in which it was read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TrimFacts {
+    /// Every counted reader has read the records below this offset.
+    pub read_to: i64,
+    pub log_start: i64,
+    pub high_watermark: i64,
+    pub last_stable: i64,
+    /// The answer of `ListOffsets` for [`TrimLimits::young_from_ms`].
+    pub first_young: Option<ListedOffset>,
+    /// The largest timestamp, ms, where there was no such answer.
+    pub largest_ms: Option<i64>,
+    /// The batch at [`Self::position`], once it is fetched.
+    pub next: Option<NextBatch>,
+}
+
+/// What to do with a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TrimStep {
+    /// Its first record is young or unread.
+    Nothing,
+    /// Fetch the batch at [`TrimFacts::position`], and decide again.
+    Peek,
+    DeleteBelow(i64),
+    LeaveAlone(TrimDoubt),
+}
+
+/// Why records that may be old and read stay.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TrimDoubt {
+    /// The leader finds no young record, and does not confirm that there is none.
+    AgeUnknown,
+    /// A segment that would go may be all that keeps an unread one from expiring.
+    ShieldsUnread,
+}
+
+impl TrimDoubt {
+    /// Follows "partition 3 is left alone: ".
+    pub fn cause(self) -> &'static str {
+        match self {
+            Self::AgeUnknown => "its leader cannot tell which of its records are old",
+            Self::ShieldsUnread => "retention.ms could then delete an unread record",
+        }
+    }
+}
+
+impl TrimFacts {
+    /// The first offset that is unread, or in an open transaction.
+    pub fn position(&self) -> i64 {
+        self.read_to.min(self.end()).max(self.log_start)
+    }
+
+    fn end(&self) -> i64 {
+        self.last_stable.min(self.high_watermark)
+    }
+
+    /// The offset below which every record is old; `None` where that is unknown.
+    ///
+    /// Kafka searches only the first segment with a young timestamp, and answers −1 as well where its young
+    /// records lie below the log start. So −1 counts only if the largest timestamp confirms it. That was read
+    /// after the last stable offset, and so covers every record below it.
+    pub fn floor(&self, limits: TrimLimits) -> Option<i64> {
+        let is_all_old = !limits.tiered && self.largest_ms.is_some_and(|ms| ms < limits.young_from_ms);
+        let floor = self
+            .first_young
+            .map(|young| young.offset)
+            .or(is_all_old.then(|| self.end()))?;
+        Some(floor.min(self.end()).max(self.log_start))
+    }
+
+    pub fn decide(&self, limits: TrimLimits) -> TrimStep {
+        let position = self.position();
+        if position <= self.log_start {
+            return TrimStep::Nothing;
+        }
+        let Some(floor) = self.floor(limits) else {
+            return TrimStep::LeaveAlone(TrimDoubt::AgeUnknown);
+        };
+        let below = position.min(floor);
+        if below <= self.log_start {
+            return TrimStep::Nothing;
+        }
+        let Some(kept_from_ms) = limits.kept_from_ms.filter(|_| position < self.high_watermark) else {
+            return TrimStep::DeleteBelow(below);
+        };
+        // The first young record stays, and is younger than all that go: the time rule stops where it did.
+        let is_shield = |young: ListedOffset| {
+            young.offset <= position && young.timestamp_ms.is_some_and(|ms| ms >= kept_from_ms)
+        };
+        if self.first_young.is_some_and(is_shield) {
+            return TrimStep::DeleteBelow(below);
+        }
+        match self.next {
+            None => TrimStep::Peek,
+            Some(NextBatch::Nothing) => TrimStep::DeleteBelow(below),
+            Some(NextBatch::Data { max_timestamp, .. }) if max_timestamp >= kept_from_ms.max(0) => {
+                TrimStep::DeleteBelow(below)
+            }
+            Some(_) => TrimStep::LeaveAlone(TrimDoubt::ShieldsUnread),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

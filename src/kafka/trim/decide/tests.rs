@@ -1,0 +1,93 @@
+use super::*;
+
+const LIMITS: TrimLimits = TrimLimits {
+    young_from_ms: 1_000,
+    kept_from_ms: Some(500),
+    tiered: false,
+};
+
+/// Offsets 10 to 99, young from 60 on.
+fn log(read_to: i64) -> TrimFacts {
+    TrimFacts {
+        read_to,
+        log_start: 10,
+        high_watermark: 100,
+        last_stable: 100,
+        first_young: Some(ListedOffset {
+            offset: 60,
+            timestamp_ms: Some(1_000),
+            leader_epoch: None,
+        }),
+        largest_ms: None,
+        next: None,
+    }
+}
+
+fn next(max_timestamp: i64) -> Option<NextBatch> {
+    Some(NextBatch::Data {
+        max_timestamp,
+        bytes: 1,
+    })
+}
+
+#[test]
+fn the_lesser_of_position_and_floor_goes_without_a_fetch_where_the_floor_is_less() {
+    for (read_to, step) in [
+        (-1, TrimStep::Nothing),
+        (10, TrimStep::Nothing),
+        (59, TrimStep::Peek),
+        (60, TrimStep::DeleteBelow(60)),
+        (100, TrimStep::DeleteBelow(60)),
+    ] {
+        assert_eq!(log(read_to).decide(LIMITS), step, "{read_to}");
+    }
+}
+
+#[test]
+fn the_next_batch_must_outlast_the_headroom() {
+    let shields = TrimStep::LeaveAlone(TrimDoubt::ShieldsUnread);
+    for (next, step) in [
+        (next(500), TrimStep::DeleteBelow(25)),
+        (next(499), shields),
+        (next(-1), shields),
+        (Some(NextBatch::Unknown), shields),
+        (Some(NextBatch::Nothing), TrimStep::DeleteBelow(25)),
+    ] {
+        assert_eq!(TrimFacts { next, ..log(25) }.decide(LIMITS), step, "{next:?}");
+    }
+    let unlimited = TrimLimits {
+        kept_from_ms: None,
+        ..LIMITS
+    };
+    assert_eq!(log(25).decide(unlimited), TrimStep::DeleteBelow(25));
+}
+
+#[test]
+fn no_young_record_counts_only_with_an_old_largest_timestamp() {
+    let unknown = TrimStep::LeaveAlone(TrimDoubt::AgeUnknown);
+    let facts = |largest_ms| TrimFacts {
+        first_young: None,
+        largest_ms,
+        ..log(100)
+    };
+    assert_eq!(facts(Some(999)).decide(LIMITS), TrimStep::DeleteBelow(100));
+    assert_eq!(facts(Some(1_000)).decide(LIMITS), unknown);
+    assert_eq!(facts(None).decide(LIMITS), unknown);
+    assert_eq!(
+        facts(Some(999)).decide(TrimLimits {
+            tiered: true,
+            ..LIMITS
+        }),
+        unknown
+    );
+}
+
+#[test]
+fn an_open_transaction_stays() {
+    let facts = TrimFacts {
+        last_stable: 40,
+        next: next(900),
+        ..log(100)
+    };
+    assert_eq!(facts.decide(LIMITS), TrimStep::DeleteBelow(40));
+}

@@ -1,0 +1,128 @@
+//! Reads what [`TrimFacts::decide`] needs of many partitions, in requests for each broker.
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::decide::{TrimFacts, TrimLimits, TrimStep};
+use crate::check::next_batches::next_batches;
+use crate::check::unread::NextBatch;
+use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
+use crate::observe::observed::leader_sizes;
+use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
+
+/// So few offsets at the end of a log may all be transaction markers, which no reader commits past.
+const MAX_MARKERS: i64 = 64;
+
+/// A partition that has records.
+#[derive(Debug, Clone, Copy)]
+pub struct TrimCandidate {
+    pub log: LogOffsets,
+    /// Every counted reader has read the records below this offset.
+    pub read_to: i64,
+    pub limits: TrimLimits,
+}
+
+/// What was found of it.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct ExaminedPartition {
+    pub step: TrimStep,
+    /// The records below this offset are older than `olderThan`.
+    pub floor: i64,
+    /// The size of the leader's log over its offsets; 0 where that is not reported.
+    pub record_bytes: f64,
+}
+
+pub async fn examine(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    candidates: &BTreeMap<TopicPartition, TrimCandidate>,
+) -> Answers<TopicPartition, ExaminedPartition> {
+    if candidates.is_empty() {
+        return Answers::new();
+    }
+    let topics: BTreeSet<&Arc<str>> = candidates.keys().map(|key| &key.topic).collect();
+    let topics: Vec<_> = topics
+        .into_iter()
+        .filter_map(|topic| Some((topic, state.metadata(topic)?)))
+        .collect();
+    let (mut facts, sizes) = futures::join!(
+        read_facts(client, candidates),
+        leader_sizes(client, topics.into_iter())
+    );
+    let unread = facts.iter().filter_map(|(key, facts)| {
+        let facts = facts.as_ref().ok()?;
+        needs_next(facts, candidates.get(key)?.limits)
+            .then(|| (key.clone(), facts.position()..facts.high_watermark))
+    });
+    let unread: Vec<_> = unread.collect();
+    for (key, next) in next_batches(client, unread).await {
+        match (facts.get_mut(&key), next) {
+            (Some(Ok(facts)), Ok(next)) => facts.next = Some(next),
+            (Some(facts), Err(error)) => *facts = Err(error),
+            _ => {}
+        }
+    }
+    let examined = |(key, facts): (TopicPartition, Result<TrimFacts, ClusterError>)| {
+        let (limits, bytes) = (
+            candidates.get(&key)?.limits,
+            sizes.get(&key).copied().unwrap_or(0),
+        );
+        Some((key, facts.map(|facts| conclude(&facts, limits, bytes))))
+    };
+    facts.into_iter().filter_map(examined).collect()
+}
+
+fn needs_next(facts: &TrimFacts, limits: TrimLimits) -> bool {
+    let position = facts.position();
+    let is_behind = facts.floor(limits).is_some_and(|floor| position < floor);
+    facts.decide(limits) == TrimStep::Peek || (is_behind && facts.high_watermark - position <= MAX_MARKERS)
+}
+
+fn conclude(facts: &TrimFacts, limits: TrimLimits, bytes: i64) -> ExaminedPartition {
+    let mut floor = facts.floor(limits).unwrap_or(facts.log_start);
+    if facts.next == Some(NextBatch::Nothing) {
+        floor = floor.min(facts.position());
+    }
+    ExaminedPartition {
+        step: facts.decide(limits),
+        floor,
+        record_bytes: bytes as f64 / (facts.high_watermark - facts.log_start).max(1) as f64,
+    }
+}
+
+/// The requests follow each other: each answer must cover the records that the one before it names.
+async fn read_facts(
+    client: &impl ClusterClient,
+    candidates: &BTreeMap<TopicPartition, TrimCandidate>,
+) -> Answers<TopicPartition, TrimFacts> {
+    let keys: BTreeSet<TopicPartition> = candidates.keys().cloned().collect();
+    let mut stable = client.last_stable_offsets(&keys).await;
+    let times: BTreeMap<TopicPartition, OffsetAt> = candidates
+        .iter()
+        .map(|(key, candidate)| (key.clone(), OffsetAt::Time(candidate.limits.young_from_ms.max(0))))
+        .collect();
+    let mut young = client.list_offsets(&times).await;
+    let doubted: BTreeMap<TopicPartition, OffsetAt> = young
+        .iter()
+        .filter(|(_, listed)| matches!(listed, Ok(None)))
+        .map(|(key, _)| (key.clone(), OffsetAt::MaxTimestamp))
+        .collect();
+    let mut largest = client.list_offsets(&doubted).await;
+    let mut facts = |key: &TopicPartition, candidate: &TrimCandidate| {
+        Ok(TrimFacts {
+            read_to: candidate.read_to,
+            log_start: candidate.log.log_start,
+            high_watermark: candidate.log.high_watermark,
+            last_stable: stable.remove(key).ok_or_else(leader_changed)??,
+            first_young: young.remove(key).ok_or_else(leader_changed)??,
+            largest_ms: match largest.remove(key) {
+                // Kafka 2.8 cannot be asked for it.
+                None | Some(Err(ClusterError::Unsupported { .. })) => None,
+                Some(listed) => listed?.and_then(|listed| listed.timestamp_ms),
+            },
+            next: None,
+        })
+    };
+    let all = candidates.iter();
+    all.map(|(key, candidate)| (key.clone(), facts(key, candidate)))
+        .collect()
+}

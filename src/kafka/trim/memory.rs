@@ -1,0 +1,263 @@
+//! What is remembered of a trimmed topic from poll to poll. None of it is stored: after a start, trim waits for
+//! one headroom.
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use tidemark_core::contract::{ObservedTrim, ReaderKind, ReadersPolicy, TrimPolicy};
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::PositionState;
+use tidemark_core::trim::{PartitionFinding, PositionWindow, TrimObstacle, trim_state};
+use uuid::Uuid;
+
+use super::TrimCounters;
+use super::decide::TrimStep;
+use super::examine::ExaminedPartition;
+use super::topic::{TrimReaders, TrimmedTopic};
+use crate::ages::LifetimeSettings;
+use crate::check::settings::CHECK_INTERVAL_MS;
+use crate::client::ClusterError;
+
+/// One moment by both clocks, ms.
+#[derive(Debug, Clone, Copy)]
+pub struct TrimTime {
+    pub wall_ms: i64,
+    pub monotonic_ms: i64,
+}
+
+#[derive(Debug)]
+pub struct TrimMemory {
+    /// What the rest was observed under.
+    basis: (Uuid, TrimPolicy, ReadersPolicy),
+    /// As of the last round; `None` before the first.
+    pub settings: Option<Result<LifetimeSettings, ClusterError>>,
+    pub partitions: BTreeMap<i32, PartitionMemory>,
+    /// Of the groups that are not required, by partition.
+    moves: HashMap<Arc<str>, Vec<GroupMove>>,
+    /// Polls that have been observed.
+    polls: u64,
+    /// When the next round is due, by the monotonic clock.
+    due_ms: i64,
+    /// Whether the last round met an obstacle that a poll can see end.
+    was_obstructed: bool,
+    /// The first partition that the last round could not trim, and why.
+    pub failure: Option<(i32, ClusterError)>,
+    /// Rounds in a row that ended with a failure.
+    pub failed_rounds: u32,
+    waiting_until_ms: Option<i64>,
+    last_success_ms: Option<i64>,
+    pub counters: TrimCounters,
+}
+
+#[derive(Debug, Default)]
+pub struct PartitionMemory {
+    window: PositionWindow,
+    /// The least position of the last poll.
+    least: i64,
+    pub examined: Option<ExaminedPartition>,
+    /// The log start that trim has set.
+    pub trimmed_to: i64,
+}
+
+/// The position of a group on a partition, and when it was last seen to move, ms.
+#[derive(Debug, Clone, Copy, Default)]
+struct GroupMove {
+    position: Option<PositionState>,
+    moved_ms: Option<i64>,
+}
+
+impl TrimMemory {
+    pub fn new(id: Uuid, declared: &TrimmedTopic, counters: TrimCounters) -> Self {
+        Self {
+            basis: (id, declared.policy, declared.readers.clone()),
+            settings: None,
+            partitions: BTreeMap::new(),
+            moves: HashMap::new(),
+            polls: 0,
+            due_ms: i64::MIN,
+            was_obstructed: false,
+            failure: None,
+            failed_rounds: 0,
+            waiting_until_ms: None,
+            last_success_ms: None,
+            counters,
+        }
+    }
+
+    pub fn id(&self) -> Uuid {
+        self.basis.0
+    }
+
+    /// Whether it is about this topic as it is declared.
+    pub fn is_about(&self, id: Uuid, declared: &TrimmedTopic) -> bool {
+        self.basis.0 == id && self.basis.1 == declared.policy && self.basis.2 == declared.readers
+    }
+
+    pub fn known_settings(&self) -> Option<&LifetimeSettings> {
+        self.settings.as_ref()?.as_ref().ok()
+    }
+
+    pub fn is_due(&self, is_obstructed: bool, now: TrimTime) -> bool {
+        self.due_ms <= now.monotonic_ms || (self.was_obstructed && !is_obstructed)
+    }
+
+    pub fn make_due(&mut self) {
+        self.due_ms = i64::MIN;
+    }
+
+    /// Notes the positions of a poll. One that may lack a reader, or a log, can only lower what counts.
+    pub fn observe(&mut self, readers: &TrimReaders<'_>, now: TrimTime) {
+        // While the headroom is unknown nothing expires.
+        let settings = self.known_settings();
+        let headroom_ms = settings.map_or(i64::MAX, |settings| readers.declared.headroom_ms(settings));
+        let is_complete = readers.incomplete().is_none();
+        for (partition, log) in readers.logs() {
+            let memory = self.partitions.entry(partition).or_default();
+            memory.least = match log {
+                Ok(log) if is_complete => readers.least(partition, log.high_watermark),
+                _ if readers.counted.is_empty() => memory.least,
+                _ => readers.least(partition, i64::MAX).min(memory.least),
+            };
+            memory
+                .window
+                .observe(now.monotonic_ms, Some(memory.least), headroom_ms);
+        }
+        self.observe_moves(readers, is_complete, now.wall_ms);
+        self.polls += 1;
+    }
+
+    fn observe_moves(&mut self, readers: &TrimReaders<'_>, is_complete: bool, now_ms: i64) {
+        let mut before = std::mem::take(&mut self.moves);
+        let groups = readers.counted.iter().filter(|counted| !counted.required);
+        for group in groups
+            .map(|counted| &counted.reader)
+            .filter(|reader| reader.kind == ReaderKind::Group)
+        {
+            let mut moves = before.remove(&group.name).unwrap_or_default();
+            moves.resize(group.positions.len(), GroupMove::default());
+            for (known, position) in moves.iter_mut().zip(&group.positions) {
+                let last = known.position.replace(position.state);
+                if matches!(position.state, PositionState::At(_))
+                    && last.is_some_and(|last| last != position.state)
+                {
+                    known.moved_ms = Some(now_ms);
+                }
+            }
+            self.moves.insert(Arc::clone(&group.name), moves);
+        }
+        if !is_complete {
+            self.moves.extend(before);
+        }
+    }
+
+    /// When the offset of a group can expire at the earliest, ms; `None` where it was not seen to move.
+    pub fn expires_at_ms(&self, group: &str, partition: i32) -> Option<i64> {
+        let moved_ms = self
+            .moves
+            .get(group)?
+            .get(usize::try_from(partition).ok()?)?
+            .moved_ms?;
+        Some(moved_ms.saturating_add(self.known_settings()?.offsets_retention_ms?))
+    }
+
+    /// The position that counts on a partition; `None` for one headroom after the first poll. That poll never
+    /// counts by itself: it may have begun before an edit.
+    pub fn read_to(&self, partition: i32, headroom_ms: i64, now: TrimTime) -> Option<i64> {
+        let window = &self.partitions.get(&partition)?.window;
+        window
+            .least(now.monotonic_ms, headroom_ms)
+            .filter(|_| self.polls > 1)
+    }
+
+    /// Begins a round, and sets the time of the next.
+    pub fn begin_round(&mut self, declared: &TrimmedTopic, is_obstructed: bool, now: TrimTime) {
+        let settings = self.known_settings();
+        let interval_ms = settings.map_or(CHECK_INTERVAL_MS, LifetimeSettings::check_interval_ms);
+        let headroom_ms = settings.map_or(0, |settings| declared.headroom_ms(settings));
+        let windows = self.partitions.values().map(|partition| &partition.window);
+        let wait_ms = windows
+            .map(|window| window.wait_ms(now.monotonic_ms, headroom_ms))
+            .min();
+        let wait_ms = wait_ms.filter(|ms| *ms > 0 || self.polls <= 1);
+        let is_whole =
+            settings.is_some_and(|settings| settings.silent.is_none() || !settings.inherits_retention);
+        let pause_ms = if is_whole {
+            wait_ms.unwrap_or(interval_ms).min(interval_ms)
+        } else {
+            0
+        };
+        self.due_ms = now.monotonic_ms.saturating_add(pause_ms);
+        self.waiting_until_ms =
+            wait_ms.map(|ms| self.waiting_until_ms.unwrap_or(now.wall_ms.saturating_add(ms)));
+        self.was_obstructed = is_obstructed;
+    }
+
+    /// Ends a round that met no obstacle. What may pass is tried again with the next poll. `active_at_ms` is
+    /// the time, if trim is active.
+    pub fn end_round(&mut self, failure: Option<(i32, ClusterError)>, active_at_ms: Option<i64>) {
+        match &failure {
+            None => {
+                (self.failed_rounds, self.last_success_ms) = (0, active_at_ms.or(self.last_success_ms));
+                self.counters.healthy_at_ms = active_at_ms.unwrap_or(self.counters.healthy_at_ms);
+            }
+            Some((_, error)) => {
+                self.failed_rounds = self.failed_rounds.saturating_add(1);
+                if error.reason() == Reason::ClusterUnreachable {
+                    self.make_due();
+                }
+            }
+        }
+        self.failure = failure;
+    }
+
+    pub fn findings(&self, readers: &TrimReaders<'_>) -> Vec<PartitionFinding> {
+        let finding = |(partition, log): (i32, Result<_, _>)| {
+            let examined = self
+                .partitions
+                .get(&partition)
+                .and_then(|known| known.examined.as_ref());
+            Some(readers.finding(partition, log.ok()?, examined))
+        };
+        readers.logs().into_iter().filter_map(finding).collect()
+    }
+
+    /// The condition `TrimActive`.
+    pub fn report(&self, readers: &TrimReaders<'_>, obstacle: Option<TrimObstacle>) -> ObservedTrim {
+        let declared = readers.declared;
+        let obstacle = obstacle.or_else(|| match &self.settings {
+            Some(settings) => declared.refused_by(settings.as_ref()),
+            None => Some(not_begun()),
+        });
+        let mut report = trim_state(declared.policy, obstacle.as_ref(), &self.findings(readers));
+        (report.waiting_until_ms, report.last_success_ms) = (self.waiting_until_ms, self.last_success_ms);
+        // A leader that moves fails one round.
+        let is_lasting =
+            |error: &ClusterError| self.failed_rounds > 1 || error.reason() != Reason::ClusterUnreachable;
+        let failure = self
+            .failure
+            .as_ref()
+            .filter(|(_, error)| obstacle.is_none() && is_lasting(error));
+        if let Some((partition, error)) = failure {
+            report.reason = error.reason();
+            report.message = format!("partition {partition} is not trimmed: {error}");
+        }
+        let doubt = self
+            .partitions
+            .iter()
+            .find_map(|(partition, known)| match known.examined?.step {
+                TrimStep::LeaveAlone(doubt) => Some((partition, doubt.cause())),
+                _ => None,
+            });
+        if let Some((partition, cause)) = doubt.filter(|_| report.is_active()) {
+            report.message = format!("{}; partition {partition} is left alone: {cause}", report.message);
+        }
+        report
+    }
+}
+
+/// The obstacle of a topic that has had no round.
+pub fn not_begun() -> TrimObstacle {
+    TrimObstacle::new(
+        Reason::Progressing,
+        "trim begins with the next poll of the cluster",
+    )
+}

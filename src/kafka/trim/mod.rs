@@ -1,0 +1,384 @@
+//! Trim on a Kafka cluster: `DeleteRecords` for what is older than `olderThan` and read by every counted reader.
+//! The brokers keep the ceiling, so nothing is deleted early while this does not run.
+//!
+//! Every poll notes the positions. Once per check interval a topic has a round: `examine` reads its partitions,
+//! `decide`, which is pure, names an offset for each, and [`Trimmer::delete`] sends them. Whatever is unknown or
+//! in doubt deletes nothing.
+mod clock;
+mod decide;
+mod examine;
+mod memory;
+pub mod preview;
+mod surveyed;
+mod topic;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+pub use surveyed::ExpiringReader;
+use tidemark_core::contract::ObservedTrim;
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::clock::{Clock, millis};
+use tidemark_core::trim::{TrimObstacle, trim_state};
+pub use topic::TrimmedTopic;
+
+use self::clock::ClockWatch;
+use self::decide::TrimStep;
+use self::examine::{ExaminedPartition, TrimCandidate, examine};
+use self::memory::{TrimMemory, TrimTime, not_begun};
+use self::topic::TrimReaders;
+use crate::ages::LifetimeSettings;
+use crate::client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
+use crate::observe::state::{ClusterState, leader_changed};
+
+/// The topics with `trim`, by name.
+pub type TrimmedTopics = BTreeMap<Arc<str>, TrimmedTopic>;
+
+/// What trim has done on a topic since the process started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TrimCounters {
+    /// Offsets that it has deleted.
+    pub records: u64,
+    /// Its last success, ms; before one, when it was first polled.
+    pub healthy_at_ms: i64,
+}
+
+/// The deletions that a poll has decided on.
+#[derive(Debug, Default)]
+pub struct TrimRound(BTreeMap<Arc<str>, TopicRound>);
+
+#[derive(Debug, Default)]
+struct TopicRound {
+    /// By partition.
+    deletions: BTreeMap<i32, Range<i64>>,
+    /// The first partition that failed.
+    failure: Option<(i32, ClusterError)>,
+    /// The partitions that have no position that counts yet: nothing of them is deleted.
+    waiting: BTreeSet<i32>,
+    /// Whether every partition with old records has readers, and their positions are known.
+    is_active: bool,
+}
+
+impl TrimRound {
+    /// Its topics: those that were due and have no obstacle.
+    pub fn topics(&self) -> Vec<Arc<str>> {
+        self.0.keys().cloned().collect()
+    }
+}
+
+impl TopicRound {
+    fn fail(&mut self, partition: i32, error: ClusterError) {
+        self.failure.get_or_insert((partition, error));
+    }
+}
+
+/// Trims the topics of one cluster.
+#[derive(Debug, Default)]
+pub struct Trimmer {
+    topics: Mutex<BTreeMap<Arc<str>, TrimMemory>>,
+    clock: Mutex<ClockWatch>,
+}
+
+impl Trimmer {
+    /// Notes the positions of a poll that was just made, and decides on the topics that are due. It deletes
+    /// nothing, and forgets every topic that is not `declared`.
+    pub async fn prepare(
+        &self,
+        client: &impl ClusterClient,
+        state: &ClusterState,
+        declared: &TrimmedTopics,
+        clock: &dyn Clock,
+    ) -> TrimRound {
+        let now = TrimTime {
+            wall_ms: clock.wall_ms(),
+            monotonic_ms: millis(clock.monotonic()),
+        };
+        self.clock.lock().observe(now);
+        self.topics.lock().retain(|topic, _| declared.contains_key(topic));
+        let mut polled = Vec::new();
+        let mut due = Vec::new();
+        for (topic, declared) in declared {
+            let readers = TrimReaders::new(state, topic, declared);
+            if self.is_due(&readers, now) {
+                due.push(Arc::clone(topic));
+            }
+            polled.push(readers);
+        }
+        let mut settings = LifetimeSettings::read(client, state, &due, &[]).await;
+        let (mut round, mut candidates) = (TrimRound::default(), BTreeMap::new());
+        for readers in &polled {
+            let is_obstructed = self.obstacle(readers).is_some();
+            let mut topics = self.topics.lock();
+            let Some(memory) = topics.get_mut(readers.topic) else {
+                continue;
+            };
+            let Some(settings) = settings.remove(readers.topic) else {
+                memory.observe(readers, now);
+                continue;
+            };
+            let is_refused = readers.declared.refused_by(settings.as_ref()).is_some();
+            memory.settings = Some(settings);
+            memory.observe(readers, now);
+            memory.begin_round(readers.declared, is_obstructed, now);
+            let of_topic = add_candidates(&mut candidates, memory, readers, now);
+            if !is_obstructed && !is_refused {
+                round.0.insert(Arc::clone(readers.topic), of_topic);
+            }
+        }
+        let examined = examine(client, state, &candidates).await;
+        self.note_examined(&mut round, &candidates, examined);
+        let topics = self.topics.lock();
+        for readers in &polled {
+            if let (Some(round), Some(memory)) = (round.0.get_mut(readers.topic), topics.get(readers.topic)) {
+                round.is_active =
+                    trim_state(readers.declared.policy, None, &memory.findings(readers)).is_active();
+            }
+        }
+        round
+    }
+
+    /// Starts over with a topic that is new, edited or created again, and answers whether it has a round now.
+    fn is_due(&self, readers: &TrimReaders<'_>, now: TrimTime) -> bool {
+        let Some(metadata) = readers.state.metadata(readers.topic) else {
+            return false;
+        };
+        let is_obstructed = self.obstacle(readers).is_some();
+        let mut topics = self.topics.lock();
+        match topics.get(readers.topic) {
+            Some(known) if known.is_about(metadata.id, readers.declared) => known.is_due(is_obstructed, now),
+            former => {
+                let first = TrimCounters {
+                    records: 0,
+                    healthy_at_ms: now.wall_ms,
+                };
+                let counters = former.map_or(first, |former| former.counters);
+                topics.insert(
+                    Arc::clone(readers.topic),
+                    TrimMemory::new(metadata.id, readers.declared, counters),
+                );
+                true
+            }
+        }
+    }
+
+    /// What stands in the way, as far as a poll shows.
+    fn obstacle(&self, readers: &TrimReaders<'_>) -> Option<TrimObstacle> {
+        let clock = || {
+            let cause = "the wall clock jumped ahead; trim goes on when it is back, or after an hour";
+            self.clock
+                .lock()
+                .is_in_doubt()
+                .then(|| TrimObstacle::new(Reason::ClockInDoubt, cause))
+        };
+        let declared = readers.declared.obstacle.clone();
+        declared
+            .or_else(|| readers.mistaken())
+            .or_else(clock)
+            .or_else(|| readers.incomplete())
+    }
+
+    fn note_examined(
+        &self,
+        round: &mut TrimRound,
+        candidates: &BTreeMap<TopicPartition, TrimCandidate>,
+        examined: Answers<TopicPartition, ExaminedPartition>,
+    ) {
+        let mut topics = self.topics.lock();
+        for (key, examined) in examined {
+            let known = topics
+                .get_mut(&key.topic)
+                .and_then(|topic| topic.partitions.get_mut(&key.partition));
+            if let (Some(known), Ok(examined)) = (known, &examined) {
+                known.examined = Some(*examined);
+            }
+            let (Some(round), Some(candidate)) = (round.0.get_mut(&key.topic), candidates.get(&key)) else {
+                continue;
+            };
+            match examined.map(|examined| examined.step) {
+                Ok(TrimStep::DeleteBelow(offset)) if !round.waiting.contains(&key.partition) => {
+                    round
+                        .deletions
+                        .insert(key.partition, candidate.log.log_start..offset);
+                }
+                Ok(_) => {}
+                Err(error) => round.fail(key.partition, error),
+            }
+        }
+    }
+
+    /// Sends the deletions of a round that was prepared on `state`. Topic ids and leaders must be the same, and
+    /// `is_allowed` has the last word on each topic.
+    pub async fn delete(
+        &self,
+        client: &impl ClusterClient,
+        state: &ClusterState,
+        TrimRound(mut round): TrimRound,
+        is_allowed: impl Fn(&str) -> bool,
+        clock: &dyn Clock,
+    ) {
+        if round.is_empty() {
+            return;
+        }
+        let names: BTreeSet<Arc<str>> = round.keys().cloned().collect();
+        let present = client.metadata(Some(&names)).await;
+        round.retain(|topic, _| {
+            let is_allowed = is_allowed(topic);
+            if !is_allowed {
+                self.outdate(topic);
+            }
+            is_allowed
+        });
+        let mut below = BTreeMap::new();
+        for (topic, round) in &mut round {
+            let present = match &present {
+                Ok(present) => present
+                    .get(topic)
+                    .cloned()
+                    .unwrap_or_else(|| Err(leader_changed())),
+                Err(error) => Err(error.clone()),
+            };
+            let confirmed = confirmed(round, state.metadata(topic), present);
+            below.extend(
+                confirmed
+                    .into_iter()
+                    .map(|(partition, to)| (TopicPartition::new(topic, partition), to)),
+            );
+        }
+        let deleted = client.delete_records(&below).await;
+        self.conclude(round, deleted, clock.wall_ms());
+    }
+
+    fn conclude(
+        &self,
+        mut round: BTreeMap<Arc<str>, TopicRound>,
+        deleted: Answers<TopicPartition, ()>,
+        now_ms: i64,
+    ) {
+        let mut topics = self.topics.lock();
+        for (key, deleted) in deleted {
+            let (Some(round), Some(memory)) = (round.get_mut(&key.topic), topics.get_mut(&key.topic)) else {
+                continue;
+            };
+            match (deleted, round.deletions.get(&key.partition)) {
+                (Ok(()), Some(offsets)) => {
+                    memory.counters.records += offsets.end.abs_diff(offsets.start);
+                    memory.partitions.entry(key.partition).or_default().trimmed_to = offsets.end;
+                    let (topic, partition) = (&*key.topic, key.partition);
+                    tracing::debug!(
+                        topic,
+                        partition,
+                        from = offsets.start,
+                        to = offsets.end,
+                        "trims records"
+                    );
+                }
+                (Ok(()), None) => {}
+                (Err(error), _) => round.fail(key.partition, error),
+            }
+        }
+        for (topic, round) in round {
+            if let Some(memory) = topics.get_mut(&topic) {
+                memory.end_round(round.failure, round.is_active.then_some(now_ms));
+            }
+        }
+    }
+
+    /// The topic has a round with the next poll, for example because its settings have changed.
+    pub fn outdate(&self, topic: &str) {
+        if let Some(memory) = self.topics.lock().get_mut(topic) {
+            memory.make_due();
+        }
+    }
+
+    /// The condition `TrimActive` with its figures, by the positions of `state` and by the last round.
+    pub fn report(&self, state: &ClusterState, topic: &Arc<str>, declared: &TrimmedTopic) -> ObservedTrim {
+        let readers = TrimReaders::new(state, topic, declared);
+        let obstacle = self.obstacle(&readers);
+        let topics = self.topics.lock();
+        let id = state.metadata(topic).map(|metadata| metadata.id);
+        let memory = topics
+            .get(topic)
+            .filter(|memory| id.is_some_and(|id| memory.is_about(id, declared)));
+        match memory {
+            Some(memory) => memory.report(&readers, obstacle),
+            None => trim_state(declared.policy, Some(&obstacle.unwrap_or_else(not_begun)), &[]),
+        }
+    }
+
+    /// `None` for a topic that was not polled with `trim`.
+    pub fn counters(&self, topic: &str) -> Option<TrimCounters> {
+        Some(self.topics.lock().get(topic)?.counters)
+    }
+}
+
+/// Adds the partitions of a topic that have records. Those without a position that counts are examined at the
+/// present one, for the figures.
+fn add_candidates(
+    candidates: &mut BTreeMap<TopicPartition, TrimCandidate>,
+    memory: &mut TrimMemory,
+    readers: &TrimReaders<'_>,
+    now: TrimTime,
+) -> TopicRound {
+    let mut round = TopicRound::default();
+    let Some(settings) = memory.known_settings() else {
+        return round;
+    };
+    let limits = readers.declared.limits(settings, now.wall_ms);
+    let headroom_ms = readers.declared.headroom_ms(settings);
+    for (partition, log) in readers.logs() {
+        let log = match log {
+            Ok(log) if log.log_start < log.high_watermark => log,
+            Ok(_) => {
+                memory.partitions.entry(partition).or_default().examined = None;
+                continue;
+            }
+            Err(error) => {
+                round.fail(partition, error);
+                continue;
+            }
+        };
+        let read_to = memory.read_to(partition, headroom_ms, now).unwrap_or_else(|| {
+            round.waiting.insert(partition);
+            readers.least(partition, log.high_watermark)
+        });
+        candidates.insert(
+            TopicPartition::new(readers.topic, partition),
+            TrimCandidate { log, read_to, limits },
+        );
+    }
+    round
+}
+
+/// The offset to send for each partition that is as it was polled. A topic with nothing to delete gets offset 0
+/// for one partition, which deletes nothing and shows whether the permission is there.
+fn confirmed(
+    round: &mut TopicRound,
+    polled: Option<&TopicMetadata>,
+    present: Result<TopicMetadata, ClusterError>,
+) -> Vec<(i32, i64)> {
+    let mut wanted: Vec<(i32, i64)> = round
+        .deletions
+        .iter()
+        .map(|(partition, to)| (*partition, to.end))
+        .collect();
+    if wanted.is_empty() {
+        wanted.push((0, 0));
+    }
+    let term = |topic: &TopicMetadata, partition: i32| {
+        let found = topic.partitions.get(&partition)?;
+        Some((topic.id, *found.leader.as_ref().ok()?, found.leader_epoch))
+    };
+    wanted.retain(|(partition, _)| {
+        let polled = polled.and_then(|polled| term(polled, *partition));
+        let error = match &present {
+            Ok(present) if polled.is_some() && term(present, *partition) == polled => return true,
+            Ok(_) => leader_changed(),
+            Err(error) => error.clone(),
+        };
+        round.fail(*partition, error);
+        false
+    });
+    wanted
+}

@@ -1,0 +1,142 @@
+//! What a plan says of `trim` and `maxAge`: the first trim, and the worst case. Nothing is changed.
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tidemark_core::contract::{DesiredTopic, EffectiveValue, ObservedTrim, Outcome, ValueSource, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::trim::trim_state;
+use tidemark_protocol::admin::ConfigEdit;
+use tidemark_protocol::error_code::ErrorCode;
+
+use super::TrimCounters;
+use super::examine::{TrimCandidate, examine};
+use super::memory::TrimMemory;
+use super::topic::{TrimReaders, TrimmedTopic};
+use crate::ages::{DeclaredMaxAge, LifetimeSettings};
+use crate::client::{ClusterClient, ClusterError, TopicPartition};
+use crate::observe::declared::declared_readers;
+use crate::observe::state::ClusterState;
+
+/// Plans on one poll of a cluster.
+#[derive(Debug)]
+pub struct LifetimePlanner<'a, C> {
+    pub client: &'a C,
+    pub state: &'a ClusterState,
+    /// The time of the plan, ms.
+    pub now_ms: i64,
+}
+
+impl<C: ClusterClient> LifetimePlanner<'_, C> {
+    /// Adds both to the `verdict` on `edits` of a topic, which need not exist; a blocked change is planned on the
+    /// settings in force. A `trim` that the settings of a broker forbid is refused. Without `trim` and `maxAge`
+    /// nothing is sent.
+    ///
+    /// # Errors
+    /// When no broker returns the settings of a topic that exists.
+    pub async fn complete(
+        &self,
+        verdict: &mut Verdict,
+        (topic, edits): (&Arc<str>, &[ConfigEdit]),
+        desired: &DesiredTopic,
+    ) -> Result<(), ClusterError> {
+        if desired.trim.is_none() && desired.max_age_ms.is_none() {
+            return Ok(());
+        }
+        let exists = self.state.metadata(topic).is_some();
+        let is_blocked = matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped);
+        let edits = if exists && is_blocked { &[] } else { edits };
+        let mut settings =
+            LifetimeSettings::read(self.client, self.state, std::slice::from_ref(topic), edits).await;
+        let settings = match settings
+            .remove(topic)
+            .unwrap_or_else(|| Err(ErrorCode::BrokerNotAvailable.into()))
+        {
+            Err(error) if exists => return Err(error),
+            settings => settings,
+        };
+        verdict.max_age = desired.max_age_ms.map(|max_age_ms| {
+            let declared = DeclaredMaxAge {
+                topic,
+                max_age_ms,
+                trim_older_than_ms: desired.trim.map(|trim| trim.older_than_ms),
+                blocked: is_blocked.then_some((&desired.config, &*verdict)),
+            };
+            Box::new(declared.decide(settings.as_ref(), &[], None, self.now_ms))
+        });
+        let Some(policy) = desired.trim else { return Ok(()) };
+        let known = settings.as_ref().ok();
+        let retention_ms = known.and_then(LifetimeSettings::retention_ms);
+        for (key, value) in known
+            .filter(|_| !exists)
+            .into_iter()
+            .flat_map(|known| known.sizes.clone())
+        {
+            let source = if desired.config.contains_key(&key) {
+                ValueSource::Topic
+            } else {
+                ValueSource::EngineDefault
+            };
+            verdict
+                .in_force
+                .config
+                .insert(key, EffectiveValue { value, source });
+        }
+        let declared = TrimmedTopic::new(policy, desired.readers.clone());
+        let trim = match declared.refused_by(settings.as_ref()) {
+            Some(refusal) if refusal.reason == Reason::Invalid && !is_blocked => {
+                verdict.refuse(Reason::Invalid, format!("{topic}: {}", refusal.cause));
+                return Ok(());
+            }
+            Some(refusal) => trim_state(policy, Some(&refusal), &[]),
+            None => Box::pin(self.first_trim(topic, &declared, settings.ok())).await,
+        };
+        verdict.trim = Some(Box::new(ObservedTrim { retention_ms, ..trim }));
+        Ok(())
+    }
+
+    async fn first_trim(
+        &self,
+        topic: &Arc<str>,
+        declared: &TrimmedTopic,
+        settings: Option<LifetimeSettings>,
+    ) -> ObservedTrim {
+        let (Some(metadata), Some(settings)) = (self.state.metadata(topic), settings) else {
+            return trim_state(declared.policy, None, &[]);
+        };
+        // The poll has the readers that were declared before this change, if any.
+        let wanted = [(Arc::clone(topic), declared.readers.declared.clone())].into();
+        let located = declared_readers(self.client, self.state, &wanted, self.now_ms).await;
+        let readers = TrimReaders::with_declared(self.state, topic, declared, located.get(topic));
+        let limits = declared.limits(&settings, self.now_ms);
+        let (mut candidates, mut failure) = (BTreeMap::new(), None);
+        for (partition, log) in readers.logs() {
+            match log {
+                Ok(log) if log.log_start < log.high_watermark => {
+                    let read_to = readers.least(partition, log.high_watermark);
+                    candidates.insert(
+                        TopicPartition::new(topic, partition),
+                        TrimCandidate { log, read_to, limits },
+                    );
+                }
+                Ok(_) => {}
+                Err(error) => failure = Some((partition, error)),
+            }
+        }
+        let counters = TrimCounters {
+            records: 0,
+            healthy_at_ms: self.now_ms,
+        };
+        let mut memory = TrimMemory::new(metadata.id, declared, counters);
+        memory.settings = Some(Ok(settings));
+        for (key, examined) in examine(self.client, self.state, &candidates).await {
+            match examined {
+                Ok(examined) => memory.partitions.entry(key.partition).or_default().examined = Some(examined),
+                Err(error) => failure = Some((key.partition, error)),
+            }
+        }
+        memory.failure = failure;
+        // One failure is reported here: no second round follows.
+        memory.failed_rounds = u32::MAX;
+        memory.report(&readers, readers.mistaken().or_else(|| readers.incomplete()))
+    }
+}

@@ -1,0 +1,259 @@
+//! A topic with `trim` as one poll shows it: its readers, what stands in the way, and what is kept for whom.
+use std::sync::Arc;
+
+use tidemark_core::contract::{PartitionTrim, ReaderKind, ReadersPolicy, TrimPolicy};
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::{CountedReader, Reader, counted_readers};
+use tidemark_core::telemetry::text;
+use tidemark_core::trim::{self, PartitionFinding, ReaderFinding, TrimObstacle};
+use tidemark_log::fs::checkpoints::format_id;
+
+use super::decide::{TrimLimits, TrimStep};
+use super::examine::ExaminedPartition;
+use crate::ages::LifetimeSettings;
+use crate::client::{ClusterError, TopicPartition};
+use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
+
+/// What a resource declares, and what its manager knows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TrimmedTopic {
+    pub policy: TrimPolicy,
+    pub readers: ReadersPolicy,
+    /// Why nothing may be deleted, such as a pause.
+    pub obstacle: Option<TrimObstacle>,
+    /// The id that the resource has recorded for its topic.
+    pub recorded_id: Option<String>,
+    /// A `retention.ms` that another operator is about to apply.
+    pub coming_retention_ms: Option<i64>,
+}
+
+impl TrimmedTopic {
+    /// One without an obstacle.
+    pub fn new(policy: TrimPolicy, readers: ReadersPolicy) -> Self {
+        Self {
+            policy,
+            readers,
+            obstacle: None,
+            recorded_id: None,
+            coming_retention_ms: None,
+        }
+    }
+
+    pub(super) fn headroom_ms(&self, settings: &LifetimeSettings) -> i64 {
+        self.readers
+            .headroom_ms
+            .unwrap_or_else(|| settings.headroom_ms())
+            .max(0)
+    }
+
+    pub(super) fn limits(&self, settings: &LifetimeSettings, now_ms: i64) -> TrimLimits {
+        let coming = self.coming_retention_ms.filter(|ms| *ms >= 0);
+        let retention_ms = settings.retention_ms().into_iter().chain(coming).min();
+        let later_ms = now_ms.saturating_add(self.headroom_ms(settings));
+        TrimLimits {
+            young_from_ms: now_ms.saturating_sub(self.policy.older_than_ms),
+            kept_from_ms: retention_ms.map(|ms| later_ms.saturating_sub(ms)),
+            tiered: settings.brokers.iter().any(|broker| broker.tiered),
+        }
+    }
+
+    /// Why these settings, or the lack of them, allow no trim.
+    pub(super) fn refused_by(
+        &self,
+        settings: Result<&LifetimeSettings, &ClusterError>,
+    ) -> Option<TrimObstacle> {
+        let unknown = |whose: &str, error: &ClusterError| {
+            let cause = format!("the settings of {whose} cannot be read: {error}");
+            Some(TrimObstacle::new(error.reason(), cause))
+        };
+        let settings = match settings {
+            Ok(settings) => settings,
+            Err(error) => return unknown("the topic", error),
+        };
+        let mut brokers = settings.brokers.iter();
+        let invalid = brokers.find_map(|broker| {
+            trim::validate(
+                self.policy,
+                Some(broker.retention_ms),
+                Some(broker.cleanup_policy),
+            )
+            .err()
+        });
+        if let Some(invalid) = invalid {
+            return Some(TrimObstacle::new(Reason::Invalid, invalid.to_string()));
+        }
+        let (broker, error) = settings.silent.as_ref().filter(|_| settings.inherits_retention)?;
+        unknown(
+            &format!("broker {broker}, whose default of retention.ms applies,"),
+            error,
+        )
+    }
+}
+
+/// The readers and logs of a topic in one poll.
+#[derive(Debug)]
+pub(super) struct TrimReaders<'a> {
+    pub topic: &'a Arc<str>,
+    pub state: &'a ClusterState,
+    pub declared: &'a TrimmedTopic,
+    pub counted: Vec<CountedReader>,
+    /// Why the declared readers are not among them.
+    not_located: Option<&'a ClusterError>,
+}
+
+impl<'a> TrimReaders<'a> {
+    pub fn new(state: &'a ClusterState, topic: &'a Arc<str>, declared: &'a TrimmedTopic) -> Self {
+        Self::with_declared(state, topic, declared, state.declared.get(topic))
+    }
+
+    /// With declared readers that were `located` apart from the poll.
+    pub fn with_declared(
+        state: &'a ClusterState,
+        topic: &'a Arc<str>,
+        declared: &'a TrimmedTopic,
+        located: Option<&'a Result<Vec<Reader>, ClusterError>>,
+    ) -> Self {
+        let partitions = state.metadata(topic).map_or(0, |found| found.partitions.len());
+        let mut readers = state.groups.readers(topic, partitions);
+        readers.extend(located.into_iter().flatten().flatten().cloned());
+        Self {
+            topic,
+            state,
+            declared,
+            counted: counted_readers(readers, &declared.readers),
+            not_located: located.and_then(|located| located.as_ref().err()),
+        }
+    }
+
+    /// Each partition with its log, or why that is unknown.
+    pub fn logs(&self) -> Vec<(i32, Result<LogOffsets, ClusterError>)> {
+        let partitions = self
+            .state
+            .metadata(self.topic)
+            .into_iter()
+            .flat_map(|found| found.partitions.keys());
+        let log = |partition: i32| {
+            self.state
+                .logs
+                .get(&TopicPartition::new(self.topic, partition))
+                .cloned()
+        };
+        partitions
+            .map(|partition| {
+                (
+                    *partition,
+                    log(*partition).unwrap_or_else(|| Err(leader_changed())),
+                )
+            })
+            .collect()
+    }
+
+    /// The least position on a partition whose log ends at `end`. An unknown one is 0, and so is none at all.
+    pub fn least(&self, partition: i32, end: i64) -> i64 {
+        let positions = self
+            .counted
+            .iter()
+            .filter_map(|reader| reader.counted_position(partition, end));
+        positions
+            .map(|position| position.next_offset(0))
+            .min()
+            .unwrap_or(0)
+    }
+
+    /// Why the topic may be another one than the resource means.
+    pub fn mistaken(&self) -> Option<TrimObstacle> {
+        let id = match self.state.topics.get(self.topic) {
+            Some(Ok(metadata)) => metadata.id,
+            Some(Err(error)) => {
+                return Some(TrimObstacle::new(
+                    error.reason(),
+                    format!("the topic cannot be described: {error}"),
+                ));
+            }
+            None => {
+                return Some(TrimObstacle::new(
+                    Reason::Progressing,
+                    "the topic has not been polled yet",
+                ));
+            }
+        };
+        if id.is_nil() {
+            let cause = "the cluster has no topic ids, so another topic of this name could be trimmed";
+            return Some(TrimObstacle::new(Reason::Unsupported, cause));
+        }
+        let (id, recorded) = (format_id(id), self.declared.recorded_id.as_ref()?);
+        (id != *recorded).then(|| {
+            let cause = format!(
+                "the topic has the id {id}, and its resource has recorded {}",
+                text::name(recorded)
+            );
+            TrimObstacle::new(Reason::IdentityMismatch, cause)
+        })
+    }
+
+    /// Why a reader may be missing.
+    pub fn incomplete(&self) -> Option<TrimObstacle> {
+        let incomplete = |cause: String| Some(TrimObstacle::new(Reason::ReadersIncomplete, cause));
+        if let Some(why) = self.state.groups.incomplete.first() {
+            return incomplete(format!("readers may be missing: {why}"));
+        }
+        let is_located = |name: &str| {
+            let mut readers = self.counted.iter().map(|counted| &counted.reader);
+            readers.any(|reader| reader.kind == ReaderKind::Declared && *reader.name == *name)
+        };
+        let missing = self
+            .declared
+            .readers
+            .declared
+            .iter()
+            .find(|reader| !is_located(&reader.name))?;
+        let why = self
+            .not_located
+            .map_or_else(|| "it has not been polled yet".to_owned(), ToString::to_string);
+        incomplete(format!(
+            "the position of declared reader {} is unknown: {why}",
+            text::name(&missing.name)
+        ))
+    }
+
+    /// What is kept for whom on a partition, by the present positions and by what was last `examined` of it.
+    pub fn finding(
+        &self,
+        partition: i32,
+        log: LogOffsets,
+        examined: Option<&ExaminedPartition>,
+    ) -> PartitionFinding {
+        let LogOffsets {
+            log_start,
+            high_watermark,
+        } = log;
+        let floor = examined.map_or(log_start, |found| found.floor.min(high_watermark).max(log_start));
+        // Where sizes are hidden, a record counts as one byte.
+        let record_bytes = examined.map_or(1.0, |found| found.record_bytes.max(1.0));
+        let bytes = |from: i64, to: i64| (to.saturating_sub(from).max(0) as f64 * record_bytes) as i64;
+        let readers = self.counted.iter().filter_map(|counted| {
+            let position = counted.counted_position(partition, high_watermark)?;
+            Some(ReaderFinding {
+                kind: counted.reader.kind,
+                name: counted.reader.name.to_string(),
+                kept_bytes: bytes(position.next_offset(log_start), floor),
+                unknown: position.why_unknown().filter(|_| log_start < high_watermark),
+            })
+        });
+        let start_after = match examined.map(|found| found.step) {
+            Some(TrimStep::LeaveAlone(_)) => log_start,
+            _ => self.least(partition, high_watermark).clamp(log_start, floor),
+        };
+        PartitionFinding {
+            trim: PartitionTrim {
+                partition,
+                log_start,
+                start_after,
+                bytes: bytes(log_start, start_after),
+                floor_offset: floor,
+                kept_bytes: bytes(start_after, floor),
+            },
+            readers: readers.collect(),
+        }
+    }
+}

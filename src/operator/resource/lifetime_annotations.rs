@@ -1,0 +1,62 @@
+//! `spec.trim.olderThan` and `spec.maxAge` of a Topic as annotations of a KafkaTopic.
+use tidemark_core::contract::TrimPolicy;
+use tidemark_core::settings::Overrides;
+use tidemark_core::spec_rules::TRIM_NEEDS_DELETE;
+use tidemark_core::suggestions;
+
+use super::desired::{self, Path, Violation, Violations};
+use super::document::Node;
+use super::topic::{ConfigValue, TopicSpec, Trim};
+
+/// Ours: `spec.trim.olderThan` of a Topic.
+pub const TRIM_ANNOTATION: &str = "tidemark.dev/trim-older-than";
+/// Ours: `spec.maxAge` of a Topic.
+pub const MAX_AGE_ANNOTATION: &str = "tidemark.dev/max-age";
+/// Written by the operator: reason and message of the condition `TrimActive`.
+pub const TRIM_STATUS_ANNOTATION: &str = "tidemark.dev/trim-status";
+/// Written by the operator: reason and message of the condition `MaxAgeOk`.
+pub const MAX_AGE_STATUS_ANNOTATION: &str = "tidemark.dev/max-age-status";
+
+/// Puts both annotations of `node` into `spec`, and checks them against `config`.
+pub(super) fn read(
+    node: &Node,
+    spec: &mut TopicSpec,
+    config: &Overrides,
+    violations: &mut Violations,
+) -> (Option<TrimPolicy>, Option<i64>) {
+    let path = Path::of(&["metadata", "annotations"]);
+    for annotation in node
+        .at(&["metadata", "annotations"])
+        .into_iter()
+        .flat_map(Node::fields)
+    {
+        let name = annotation.name.replace("tidemark.io/", "tidemark.dev/");
+        let Some(meant) = suggestions::meant(&name, [TRIM_ANNOTATION, MAX_AGE_ANNOTATION]) else {
+            continue;
+        };
+        let invalid = |message: String| Violation::of(path.key(&annotation.name), message);
+        match annotation.node.as_text().map(ConfigValue::from) {
+            _ if annotation.name != meant => {
+                violations.add(|| invalid(format!("is not known; did you mean {meant}?")))
+            }
+            None => violations.add(|| invalid("must be text, such as 3d; put a number in quotes".to_owned())),
+            Some(older_than) if meant == TRIM_ANNOTATION => spec.trim = Some(Trim { older_than }),
+            max_age => spec.max_age = max_age,
+        }
+    }
+    let mut of_spec = Violations::default();
+    let declared = desired::trim_and_max_age(spec, config, &[], &mut of_spec);
+    for mut violation in of_spec.listed {
+        let is_max_age = violation.path == Path::of(&["spec", "maxAge"]);
+        violation.path = path.key(if is_max_age {
+            MAX_AGE_ANNOTATION
+        } else {
+            TRIM_ANNOTATION
+        });
+        if violation.message == TRIM_NEEDS_DELETE {
+            violation.message = TRIM_NEEDS_DELETE.replace("spec.trim", "the annotation");
+        }
+        violations.add(|| violation);
+    }
+    declared
+}

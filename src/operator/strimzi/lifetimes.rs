@@ -1,0 +1,110 @@
+//! Trim and `maxAge` of a KafkaTopic: what it declares, and how their state is written back. Strimzi owns its
+//! status, so the two conditions are annotations.
+use kube::ResourceExt as _;
+use kube::api::DynamicObject;
+use tidemark_core::reason::Reason;
+use tidemark_core::trim::TrimObstacle;
+
+use crate::backend::kafka::{AnnotatedTopic, LifetimeReport};
+use crate::events::TopicEvent;
+use crate::resource::hold::Pause;
+use crate::resource::kafka_topic::StrimziTopic;
+use crate::resource::lifetime_annotations::{MAX_AGE_STATUS_ANNOTATION, TRIM_STATUS_ANNOTATION};
+use crate::resource::topic::PAUSED_ANNOTATION;
+
+/// The annotation of each condition of a [`LifetimeReport`], and the action of its events.
+const STATUSES: [(&str, &str); 2] = [
+    (TRIM_STATUS_ANNOTATION, "Trim"),
+    (MAX_AGE_STATUS_ANNOTATION, "Watch"),
+];
+
+/// What a KafkaTopic declares; `None` if it has neither annotation. `is_shared` is whether another one names its
+/// topic too.
+pub(super) fn declared(
+    object: &DynamicObject,
+    read: &StrimziTopic,
+    is_shared: bool,
+) -> Option<AnnotatedTopic> {
+    let (handling, desired) = (&read.handling, &read.desired);
+    let obstacle = if is_shared {
+        Some(TrimObstacle::new(
+            Reason::Conflict,
+            "several KafkaTopics name this topic; delete all but one",
+        ))
+    } else if object
+        .annotations()
+        .get(PAUSED_ANNOTATION)
+        .is_some_and(|paused| paused == "true")
+    {
+        Some(TrimObstacle::new(
+            Reason::Paused,
+            format!("it is paused by {PAUSED_ANNOTATION}"),
+        ))
+    } else {
+        let reason = if handling.is_paused {
+            Reason::Paused
+        } else {
+            Reason::Immutable
+        };
+        handling
+            .why_not_applied()
+            .map(|why| TrimObstacle::new(reason, why))
+    };
+    let is_held = Pause::of(object.annotations()) == Pause::Hold;
+    let retention_ms = desired
+        .config
+        .get("retention.ms")
+        .and_then(|ms| ms.trim().parse().ok());
+    let topic_id = object.data.pointer("/status/topicId").and_then(|id| id.as_str());
+    let is_declared = desired.trim.is_some() || desired.max_age_ms.is_some();
+    (is_declared && object.metadata.deletion_timestamp.is_none()).then(|| AnnotatedTopic {
+        trim: desired.trim,
+        max_age_ms: desired.max_age_ms,
+        obstacle,
+        topic_id: topic_id.map(str::to_owned),
+        retention_ms: retention_ms.filter(|_| !is_held),
+    })
+}
+
+/// Whether the operator has written a state on it.
+pub(super) fn has_status(object: &DynamicObject) -> bool {
+    STATUSES
+        .iter()
+        .any(|(name, _)| object.annotations().contains_key(*name))
+}
+
+/// An annotation that differs from a report.
+#[derive(Debug)]
+pub(super) struct StatusEdit {
+    pub name: &'static str,
+    /// `None` removes it.
+    pub value: Option<String>,
+    /// Present where the reason is another one.
+    pub event: Option<TopicEvent>,
+}
+
+pub(super) fn status_edits(object: &DynamicObject, report: &LifetimeReport) -> Vec<StatusEdit> {
+    let mut edits = Vec::new();
+    for ((name, action), condition) in STATUSES.into_iter().zip(report.conditions()) {
+        let written = object.annotations().get(name);
+        let value = condition.map(|(reason, message)| format!("{reason}: {message}"));
+        if written == value.as_ref() {
+            continue;
+        }
+        let is_new =
+            |reason: Reason| written.is_none_or(|written| !written.starts_with(&format!("{reason}:")));
+        let event = condition
+            .filter(|(reason, _)| is_new(*reason))
+            .map(|(reason, message)| match reason {
+                Reason::Trimming
+                | Reason::KeptForReader
+                | Reason::WithinMaxAge
+                | Reason::Paused
+                | Reason::ObserveOnly
+                | Reason::Progressing => TopicEvent::normal(reason.as_str(), action, message),
+                _ => TopicEvent::warning(reason.as_str(), action, message),
+            });
+        edits.push(StatusEdit { name, value, event });
+    }
+    edits
+}
