@@ -6,6 +6,7 @@ use tidemark_core::contract::{
     DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, ValueSource, Verdict,
 };
 use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, CurrentTopic, DeclaredPolicies, Review, SpecFacts, StorageKind};
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, ConfigSource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
@@ -14,6 +15,7 @@ use crate::apply::change::overrides;
 use crate::apply::managed::ManagedTopic;
 use crate::apply::steps::edits;
 use crate::client::{ClusterClient, ClusterError, Setting, TopicMetadata};
+use crate::trim::preview::LifetimePlanner;
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp, check};
 
 /// What is known of a topic beside what its cluster stores.
@@ -52,8 +54,8 @@ impl<'a> KnownSpec<'a> {
                 readers: &managed.readers,
                 deletion_policy: managed.deletion_policy,
                 access: &[],
-                trim: None,
-                max_age_ms: None,
+                trim: managed.trim,
+                max_age_ms: managed.max_age_ms,
             }),
         });
         SpecFacts {
@@ -138,8 +140,16 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             Ok((review, _)) => review,
             Err(rejection) => return Ok(rejection.verdict()),
         };
+        let lifetime = LifetimePlanner {
+            client: self.client,
+            state: self.state,
+            now_ms: self.now_ms,
+        };
         if !exists {
-            return Ok(review.planned(self.creation(topic, desired).await));
+            let mut verdict = self.creation(topic, desired).await;
+            let edits = edits(&Overrides::new(), &desired.config);
+            Box::pin(lifetime.complete(&mut verdict, (topic, &edits), desired)).await?;
+            return Ok(review.planned(verdict));
         }
         let settings = self.settings(topic).await?;
         let before = overrides(&settings);
@@ -151,10 +161,10 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             // Adopting a topic removes no setting.
             before.clone().into_iter().chain(desired.config.clone()).collect()
         };
-        let mut verdict = self
-            .change(topic, &edits(&before, &after), &desired.readers)
-            .await?;
+        let edits = edits(&before, &after);
+        let mut verdict = self.change(topic, &edits, &desired.readers).await?;
         verdict.in_force.config = limits_in_force(&settings);
+        Box::pin(lifetime.complete(&mut verdict, (topic, &edits), desired)).await?;
         Ok(review.planned(verdict))
     }
 

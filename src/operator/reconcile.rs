@@ -18,6 +18,7 @@ use super::plan::{self, Observation, Ownership, PlannedAction};
 use super::status::{self, Facts};
 use crate::backend::storage::{Storage, StorageError};
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
+use crate::resource::desired;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::Topic;
 
@@ -119,6 +120,10 @@ impl<S: Storage> Reconciler<S> {
         figures_after: Duration,
     ) -> Reconciliation {
         let deleting = topic.metadata.deletion_timestamp.is_some();
+        let trims = topic.spec.trim.is_some() && !deleting && !topic.is_paused();
+        let desired = trims.then(|| desired::checked(topic, us.clone()).ok()).flatten();
+        self.storage
+            .confirm_trim(topic.topic_name(), us, desired.as_ref());
         if deleting && !plan::has_finalizer(topic) {
             return Reconciliation::quiet("deleted");
         }

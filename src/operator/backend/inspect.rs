@@ -9,9 +9,9 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{
-    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedReader, ObservedTopic, Owner, PlanQuery,
-    PositionQuery, Problem, ProblemCode, ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery,
-    TopicList, TopicOrder, TopicOverviews, TopicQuery, Verdict,
+    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedMaxAge, ObservedReader, ObservedTopic,
+    ObservedTrim, Owner, PlanQuery, PositionQuery, Problem, ProblemCode, ReaderList, ReaderOverviews,
+    ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOrder, TopicOverviews, TopicQuery, Verdict,
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
@@ -43,6 +43,11 @@ pub struct TopicDeclaration {
     pub owner: Option<Owner>,
     /// Why a change is not in force, and the settings that it asks for.
     pub pending: Option<(Reason, Overrides)>,
+    /// As of the last poll, without partitions and with the slowest reader only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trim: Option<ObservedTrim>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_age: Option<ObservedMaxAge>,
 }
 
 /// One reader on the topics that it reads.

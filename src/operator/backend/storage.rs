@@ -8,8 +8,8 @@ use std::fmt::Debug;
 use futures::stream::BoxStream;
 use thiserror::Error;
 use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, NotApplied, ObservedTopic, OwnedTopic, Problem, ProblemCode,
-    Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, NotApplied, ObservedTopic, OwnedTopic, Owner, Problem,
+    ProblemCode, Verdict,
 };
 use tidemark_core::reason::Reason;
 
@@ -71,6 +71,10 @@ pub trait Storage: Debug + Send + Sync + 'static {
 
     /// Whether the Topic that owns the topic is paused, for a storage that repairs drift by itself.
     fn set_paused(&self, _topic: &str, _paused: bool) {}
+
+    /// What the Topic `owner` declares now, for a storage that trims only on behalf of a Topic which it knows to
+    /// exist; `None` where that one has no `trim`, or is invalid, paused or being deleted.
+    fn confirm_trim(&self, _topic: &str, _owner: &Owner, _desired: Option<&DesiredTopic>) {}
 
     /// Deletes or releases the topic, which the guard checks; a missing topic is success.
     fn delete(

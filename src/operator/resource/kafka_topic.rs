@@ -1,7 +1,8 @@
 //! One `KafkaTopic`, read by Strimzi's rules, from a file or from the API server.
 //!
 //! Strimzi passes values to Kafka as they are, removes every setting that the spec lacks, and deletes the topic
-//! with the resource. Two of its annotations change that, and one of ours carries the policy for readers.
+//! with the resource. Two of its annotations change that, and ours carry the policy for readers, trim and
+//! `maxAge`.
 use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
@@ -14,6 +15,7 @@ use super::contents::{InvalidResource, TopicKind};
 use super::desired::{self, Path, Violation, Violations};
 use super::document::{self, Node};
 use super::hold::Pause;
+use super::lifetime_annotations;
 use super::manifest::ValidationError;
 use super::object::{self, DocumentMeta};
 use super::strimzi::STRIMZI_GROUP;
@@ -119,6 +121,7 @@ pub(super) fn of_document(node: &Node, namespace: &str) -> Result<StrimziTopic, 
     }
     let config = settings(spec.config.take().unwrap_or_default(), &mut violations);
     let (readers, policy) = readers(node, &mut violations);
+    let (trim, max_age_ms) = lifetime_annotations::read(node, &mut spec, &config, &mut violations);
     let texts = config
         .iter()
         .map(|(name, text)| (name.clone(), text.as_str().into()));
@@ -148,6 +151,8 @@ pub(super) fn of_document(node: &Node, namespace: &str) -> Result<StrimziTopic, 
         partitions: topic.spec.partitions,
         config,
         readers: policy,
+        trim,
+        max_age_ms,
         deletion_policy: topic.deletion_policy(),
         ..DesiredTopic::default()
     };

@@ -12,6 +12,7 @@ pub mod kafka_cluster;
 pub mod kafka_topic;
 mod key_rules;
 pub mod kustomization;
+pub mod lifetime_annotations;
 pub mod manifest;
 mod object;
 pub mod schema;

@@ -130,6 +130,13 @@ schemas! {
         throttle_time_ms: INT32,
         results: [{ name: STRING, error_code: INT16, error_message: STRING }],
     }
+    DELETE_RECORDS {
+        throttle_time_ms: INT32,
+        topics: [{
+            name: STRING,
+            partitions: [{ partition_index: INT32, low_watermark: INT64, error_code: INT16 }],
+        }],
+    }
     DELETE_TOPICS {
         throttle_time_ms: INT32,
         responses: [{ name: STRING, topic_id: UUID, error_code: INT16, error_message: STRING }],
