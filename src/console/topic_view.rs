@@ -57,6 +57,12 @@ impl TopicView {
             .is_some_and(|policy| policy.contains("compact"))
     }
 
+    /// Whether `retention.ms` and `retention.bytes` apply.
+    pub fn deletes(&self) -> bool {
+        self.setting("cleanup.policy")
+            .is_none_or(|policy| policy.contains("delete"))
+    }
+
     /// Trim on the partition.
     pub fn trim(&self) -> Option<&PartitionTrim> {
         let mut partitions = self.topic.trim.as_ref()?.partitions.iter();

@@ -5,6 +5,9 @@ use tidemark_core::units;
 use super::figures::{self, MOMENT};
 use crate::topic_view::TopicView;
 
+/// The default `transaction.timeout.ms` of producers. A reader that waits for less is no cause for a warning.
+const LONG_TRANSACTION_MS: i64 = 60_000;
+
 /// More entries of the list of facts.
 pub fn facts(view: &TopicView) -> Markup {
     let threshold = view
@@ -48,10 +51,11 @@ pub fn notes(view: &TopicView) -> Markup {
             }
         }
         @if let Some(offset) = view.partition.last_stable_offset {
-            @if let Some(reader) = view.positions().iter().find(|(_, on)| view.is_at_open_transaction(on)) {
-                p.banner.partly {
+            @if let Some((reader, on)) = view.positions().iter().find(|(_, on)| view.is_at_open_transaction(on)) {
+                @let is_long = on.behind_ms.is_some_and(|ms| ms > LONG_TRANSACTION_MS);
+                p class=(if is_long { "banner partly" } else { "note" }) {
                     strong { "A transaction is open from offset " (offset) ". " }
-                    (figures::reader_link(&reader.0.name, &view.address))
+                    (figures::reader_link(&reader.name, &view.address))
                     " has reached it, and with read_committed gets no further until it ends."
                 }
             }

@@ -1,7 +1,7 @@
 //! What happened to topics.
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use tidemark_core::contract::EngineEvent;
+use tidemark_core::contract::{EngineEvent, EventKind};
 
 use super::figures::{self, Tone};
 use super::{Page, ROWS};
@@ -40,7 +40,12 @@ pub fn table(events: &[EngineEvent], address: Option<&PageAddress>) -> Markup {
                     @let tone = if event.kind.is_warning() { Tone::Bad } else { Tone::Good };
                     tr {
                         td.quiet { (figures::time(event.at_ms, "%-d %b %H:%M:%S")) }
-                        td { (tone.mark(event.kind.as_str())) }
+                        td {
+                            // Either may be a change for the better or the worse.
+                            @if matches!(event.kind, EventKind::TrimChanged | EventKind::MaxAgeChanged) {
+                                span.mark.plain { (event.kind.as_str()) }
+                            } @else { (tone.mark(event.kind.as_str())) }
+                        }
                         @if let Some(address) = address {
                             td.name { @if !event.topic.is_empty() {
                                 a href=(address.topic(&event.topic, None)) { (figures::name(&event.topic)) }

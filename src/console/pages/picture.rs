@@ -330,7 +330,7 @@ fn facts(view: &TopicView) -> Markup {
             (fact("Size", "tidemark_log_size_bytes", figures::size(size_bytes)))
             @if let Some(oldest) = view.segments.segments.first() {
                 (fact("Segments", "tidemark_log_segments", partition.segments.to_string()))
-                div { dt { "Oldest segment expires" } dd { (expiry(oldest)) } }
+                @if view.deletes() { div { dt { "Oldest segment expires" } dd { (expiry(oldest)) } } }
             }
             (compaction::facts(view))
         }

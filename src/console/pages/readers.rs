@@ -107,9 +107,21 @@ pub fn section(view: &TopicView) -> Markup {
                     } }
                 } }
                 (pager(positions.len(), &view.address))
+                @if view.topic.trim.is_some() && positions.iter().any(|(reader, _)| can_expire(view, reader)) {
+                    p.note {
+                        "Trim keeps nothing for a group whose offsets have expired, so its headroom may end before "
+                        "the ceiling. " code { "readers.required" } " prevents that."
+                    }
+                }
             }
         }
     }
+}
+
+/// Whether it is a group that stops counting when its offsets expire.
+fn can_expire(view: &TopicView, reader: &ObservedReader) -> bool {
+    let is_required = view.topic.readers_policy.required.contains(&reader.name);
+    reader.state.is_some() && reader.ignored.is_none() && !is_required
 }
 
 /// `ignored: WHY`, for a reader that does not count.

@@ -157,7 +157,11 @@ fn settings(view: &TopicView) -> Markup {
                 tbody { @for (key, value) in &config {
                     tr {
                         th scope="row" { code { (figures::name(key)) } }
-                        td { (figures::setting(key, &value.value)) } td.quiet { (source(key, value.source)) }
+                        td {
+                            (figures::setting(key, &value.value))
+                            @if key.starts_with("retention.") && !view.deletes() { span.quiet { " (unused)" } }
+                        }
+                        td.quiet { (source(key, value.source)) }
                     }
                 } }
             } }

@@ -24,7 +24,7 @@ pub fn section(view: &TopicView) -> Markup {
     html! {
         section #trim .card {
             div.row { h2 { "Trim" } (mark(trim)) }
-            p { (figures::explained(&view.topic.name, &trim.message, trim.reason, &view.address)) }
+            p.sentence { (figures::explained(&view.topic.name, &trim.message, trim.reason, &view.address)) }
             dl.zones {
                 div.expired {
                     dt { "Ceiling" }
@@ -118,9 +118,8 @@ pub fn floor_note(trim: Option<&ObservedTrim>) -> Markup {
 pub fn kept_note(trim: Option<&ObservedTrim>) -> Markup {
     html! {
         @if let Some((trim, slowest)) = trim.and_then(|trim| Some((trim, trim.slowest()?))) {
-            small.warning {
-                (figures::kept(Some(slowest.bytes), trim.exact)) " kept for " (figures::short_name(&slowest.name))
-            }
+            small.warning { (figures::kept(Some(slowest.bytes), trim.exact)) " kept " }
+            small { "for " (figures::short_name(&slowest.name)) }
         }
     }
 }

@@ -32,6 +32,7 @@ pub fn section(view: &TopicView) -> Markup {
     html! {
         section #what-if .card {
             h2 { "What if" }
+            @if !view.deletes() { p.note { "These limits delete nothing here: cleanup.policy lacks delete." } }
             form #question action=(target.path()) {
                 (target.hidden_fields())
                 (slider(view, &limit(view, age)))
