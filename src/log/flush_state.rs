@@ -7,6 +7,9 @@ use crate::segment::log_segments::LogSegments;
 pub(crate) struct FlushState {
     /// Everything below this offset is durable.
     pub recovery_point: i64,
+    /// Base offset of the oldest segment whose indexes may not be durable. A roll completes them, possibly
+    /// after the last record of the segment was flushed.
+    pub unflushed_indexes: i64,
     /// A file was created since the directory was last fsynced.
     pub directory_dirty: bool,
     /// Wall time of the last flush, ms.
@@ -29,14 +32,29 @@ pub(crate) struct FlushPlan {
     pub directory: bool,
     /// Everything below this offset is durable once they are fsynced.
     pub through: i64,
+    /// Base offset of the active segment; the indexes of all before it are durable then.
+    pub active: i64,
 }
 
 impl FlushState {
+    /// Where a recovery has to begin: at the recovery point, or in an earlier segment whose indexes are not
+    /// durable. Its time index could lack the largest timestamp, which retention goes by.
+    pub fn recover_from(&self, segments: &LogSegments) -> i64 {
+        let oldest = segments.profile.position_of(self.unflushed_indexes).unwrap_or(0);
+        let next = segments.profile.get(oldest + 1);
+        next.map_or(self.recovery_point, |next| {
+            self.recovery_point.min(next.base_offset - 1)
+        })
+    }
+
     /// What has to be fsynced for `scope`. Of the active segment only the log: after a crash its indexes are
     /// rebuilt, because the segment that holds the recovery point is always read again.
     pub fn plan(&self, segments: &LogSegments, scope: FlushScope) -> FlushPlan {
         let active = segments.active.base_offset;
-        let first = segments.profile.position_of(self.recovery_point).unwrap_or(0);
+        let first = segments
+            .profile
+            .position_of(self.recover_from(segments))
+            .unwrap_or(0);
         let mut files = Vec::new();
         for segment in segments.profile.iter().skip(first) {
             let base_offset = segment.base_offset;
@@ -52,6 +70,7 @@ impl FlushState {
         }
         FlushPlan {
             files,
+            active,
             directory: self.directory_dirty,
             through: match scope {
                 FlushScope::All => segments.log_end,

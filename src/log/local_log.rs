@@ -226,7 +226,10 @@ impl LocalLog {
         });
         let mut state = self.state.lock();
         match synced {
-            Ok(()) => state.set_flushed(Offset(plan.through), Millis(clock.wall_ms())),
+            Ok(()) => {
+                state.set_flushed(Offset(plan.through), Millis(clock.wall_ms()));
+                state.flushed.unflushed_indexes = plan.active;
+            }
             // The files of a deleted partition have nothing left to lose.
             Err(_) if state.phase == Phase::Deleted => {}
             Err(error) => {

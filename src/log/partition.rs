@@ -142,9 +142,10 @@ impl PartitionLog {
         self.bounds().log_end
     }
 
-    /// Everything below it has been fsynced.
+    /// Everything below it has been fsynced, and so have the indexes of the segments that end at or below it.
     pub fn recovery_point(&self) -> i64 {
-        self.log.state.lock().flushed.recovery_point
+        let state = self.log.state.lock();
+        state.flushed.recover_from(&state.segments)
     }
 
     /// Bytes of all `.log` files, as `retention.bytes` counts them.
@@ -289,7 +290,8 @@ impl PartitionLog {
     pub fn flush_closed(&self) -> Result<(), LogError> {
         let done = {
             let state = self.log.state.lock();
-            state.flushed.recovery_point >= state.segments.active.base_offset || state.phase != Phase::Open
+            state.flushed.recover_from(&state.segments) >= state.segments.active.base_offset
+                || state.phase != Phase::Open
         };
         match done {
             true => Ok(()),

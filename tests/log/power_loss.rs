@@ -23,7 +23,7 @@ use tidemark_log::read::request::{Isolation, ReadError};
 use tidemark_log::record::batch;
 use tidemark_log::record::batch::CRC_FROM;
 
-use crate::bench::{DAY, Maker, NOW, whole};
+use crate::bench::{Bench, DAY, Maker, NOW, whole};
 use crate::manual_clock::ManualClock;
 use crate::support::random::{Random, seed};
 use crate::volatile::VolatileFiles;
@@ -354,4 +354,23 @@ fn the_disk_of_these_tests_forgets_what_was_not_synced_and_nothing_else() {
         kept[1] += usize::from(content == b"synced not synced");
     }
     assert!(kept.iter().all(|kept| (10..90).contains(kept)), "{kept:?}");
+}
+
+#[test]
+fn a_segment_that_is_flushed_and_then_closed_keeps_its_largest_timestamp() {
+    for seed in 0..16 {
+        let mut bench = Bench::unopened(Arc::new(VolatileFiles::default()), &[]);
+        let disk = VolatileFiles::with_directories(&[bench.path()]);
+        bench.files = Arc::new(disk.clone());
+        bench.open(true, 0).unwrap();
+        bench.batches(2, NOW).log().flush().unwrap();
+        bench.roll();
+        if seed % 2 == 0 {
+            bench.batches(1, NOW).log().flush().unwrap();
+        }
+        let recovery_point = bench.log().recovery_point();
+        disk.lose_power(&mut Random::seeded(seed));
+        bench.open(false, recovery_point).unwrap();
+        assert_eq!(bench.log().segments()[0].largest_timestamp, NOW, "seed {seed}");
+    }
 }

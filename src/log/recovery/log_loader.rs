@@ -116,6 +116,11 @@ impl<'a> LogLoader<'a> {
         } else {
             open.recovery_point.min(log_end)
         };
+        let first_unflushed = segments
+            .profile
+            .position_of(durable)
+            .and_then(|index| segments.profile.get(index));
+        let unflushed_indexes = first_unflushed.map_or(0, |segment| segment.base_offset);
         let state = LogState {
             segments,
             log_start,
@@ -124,6 +129,7 @@ impl<'a> LogLoader<'a> {
             first_unstable: producers.first_unstable_offset(),
             flushed: FlushState {
                 recovery_point: durable.max(log_start),
+                unflushed_indexes,
                 directory_dirty: !open.clean,
                 last_flush_ms: open.clock.wall_ms(),
             },
