@@ -5,6 +5,7 @@
  *   load latency BROKER TOPIC PARTITIONS RECORDS_PER_SECOND SECONDS ACKS
  *
  * With LOAD_TLS_CA in the environment it connects with TLS and trusts that file.
+ * With LOAD_KEYS above 0 each record has one of so many keys, at random.
  * Prints one line of `name value` pairs. Records are delivered or the exit code is 1.
  */
 #include <librdkafka/rdkafka.h>
@@ -25,7 +26,7 @@ static void fail(const char *what, const char *why) {
     exit(1);
 }
 
-static long delivered, failed;
+static long delivered, failed, keys;
 static double *latencies;
 
 static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *message, void *opaque) {
@@ -73,7 +74,9 @@ static rd_kafka_t *producer(const char *broker, const char *batch_bytes, const c
 }
 
 static void send_record(rd_kafka_t *to, rd_kafka_topic_t *topic, int partition, void *payload, size_t bytes) {
-    while (rd_kafka_produce(topic, partition, RD_KAFKA_MSG_F_COPY, payload, bytes, NULL, 0, NULL) == -1) {
+    char key[32];
+    size_t key_bytes = keys ? (size_t)snprintf(key, sizeof key, "key-%08ld", random() % keys) : 0;
+    while (rd_kafka_produce(topic, partition, RD_KAFKA_MSG_F_COPY, payload, bytes, keys ? key : NULL, key_bytes, NULL) == -1) {
         if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL)
             fail("produce", rd_kafka_err2str(rd_kafka_last_error()));
         rd_kafka_poll(to, 20);
@@ -190,6 +193,7 @@ static void latency(char **argument) {
 
 int main(int count, char **argument) {
     const char *what = count > 1 ? argument[1] : "";
+    keys = getenv("LOAD_KEYS") ? atol(getenv("LOAD_KEYS")) : 0;
     if (!strcmp(what, "produce") && count == 9)
         produce(argument + 2);
     else if (!strcmp(what, "consume") && count == 6)
