@@ -39,7 +39,9 @@ pub(crate) fn findings(
     found: Option<&ObservedTopic>,
     not_ready: Option<Reason>,
 ) -> Vec<Finding> {
-    let cause = not_ready.unwrap_or(Reason::Progressing);
+    let cause = not_ready
+        .or(topic.is_paused().then_some(Reason::Paused))
+        .unwrap_or(Reason::Progressing);
     let is_silent = found.is_none() && (cause.is_unreachable() || cause == Reason::Recovering);
     let not_applied = |kind, state| {
         let (state, message) = if is_silent {
@@ -48,7 +50,7 @@ pub(crate) fn findings(
                 "storage does not answer; see the condition Ready",
             )
         } else {
-            (state, "it is declared and not applied; see the condition Ready")
+            (state, "it is declared and not applied yet")
         };
         Finding::new(kind, state, cause, message)
     };

@@ -90,6 +90,14 @@ async fn every_format_shows_the_first_trim_and_a_broken_max_age() {
         "{printed}"
     );
 
+    plan(home, running, "table", "orders", TRIMMED);
+    let flagged = tidemark(["plan", "-f", "topic.yaml", "--require-group", "ledger"]);
+    let flagged = flagged.args(running).directory(home).run();
+    assert!(
+        flagged.contains("without them, trim after 5d deletes 200 records"),
+        "{flagged}"
+    );
+
     let cases = [
         ("orders", TRIMMED),
         ("visits", TOO_LONG),

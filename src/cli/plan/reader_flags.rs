@@ -71,6 +71,13 @@ fn compared(mut flagged: Verdict, plain: Verdict, manifest: &Declared) -> Verdic
         );
         spec_rules::warn(&mut flagged, warning);
     }
+    if let (Some(with_flags), Some(applied)) = (&flagged.trim, &plain.trim)
+        && with_flags.readers != applied.readers
+        && let Some(sentence) = spec_rules::trim_summary(applied).first()
+    {
+        let warning = format!("an apply does not see the flags on readers; without them, {sentence}");
+        spec_rules::warn(&mut flagged, warning);
+    }
     flagged.changes = plain.changes;
     flagged
 }

@@ -22,7 +22,10 @@ pub fn message(verdict: &Verdict) -> Option<&str> {
         .iter()
         .map(|warning| format!("Warning: {warning}"));
     let warnings = warnings.collect::<Vec<_>>().join(". ");
-    let message = verdict.message.strip_suffix(&warnings)?;
+    let message = verdict
+        .message
+        .strip_suffix(&warnings)
+        .unwrap_or(&verdict.message);
     Some(message.strip_suffix(". ").unwrap_or(message))
 }
 
