@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tidemark_broker::groups::config::GroupConfig;
 use tidemark_broker::limits::Limits;
+use tidemark_log::compaction::DEFAULT_MAP_BYTES;
 use tidemark_log::producer::producer_count;
 
 use crate::config::EngineConfig;
@@ -30,6 +31,8 @@ pub(crate) struct Resources {
     pub fetcher_bytes: usize,
     /// What transactional ids may hold, bytes.
     pub transaction_bytes: usize,
+    /// What the cleaner takes while it cleans a log, bytes.
+    pub key_map_bytes: usize,
     /// What the states of idempotent producers may hold, bytes.
     producer_bytes: usize,
 }
@@ -62,7 +65,8 @@ impl Resources {
 
     fn of(memory: u64, files: usize, most_open: usize) -> Self {
         let most = GroupConfig::default();
-        // A fifth is for what is not budgeted: partitions, indexes, the state store's cache, the allocator.
+        // A fifth is for what is not budgeted: partitions, indexes, the state store's cache, the allocator,
+        // and for a while the cleaner's key map.
         let mut clients = Limits::default().within(client_bytes(memory));
         let open_files = most_open.min(files / 3).max(16);
         let left = files.saturating_sub(open_files + FILES_RESERVE);
@@ -73,6 +77,7 @@ impl Resources {
             group_bytes: share(memory, 8).min(most.max_bytes),
             fetcher_bytes: share(memory, 16).min(most.max_fetcher_bytes),
             transaction_bytes: share(memory, 128).min(MAX_TRANSACTION_BYTES),
+            key_map_bytes: share(memory, 16).min(DEFAULT_MAP_BYTES),
             producer_bytes: share(memory, 14),
         }
     }

@@ -374,6 +374,7 @@ impl<'a> Wiring<'a> {
             events: Arc::clone(&self.events),
             metrics: self.control.metrics().clone(),
             pending: Arc::clone(&self.listeners.pending),
+            map_bytes: self.resources.key_map_bytes,
             state: CleanerState::default(),
         }
     }

@@ -12,9 +12,7 @@ use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_core::contract::Health;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::metrics::Metrics;
-use tidemark_log::compaction::{
-    Cleanable, Cleaning, CleaningError, CleaningGuard, CleaningLimits, DEFAULT_MAP_BYTES,
-};
+use tidemark_log::compaction::{Cleanable, Cleaning, CleaningError, CleaningGuard, CleaningLimits};
 use tidemark_log::partition::PartitionLog;
 use uuid::Uuid;
 
@@ -47,6 +45,8 @@ pub(crate) struct Cleaner {
     pub state_check: Arc<StateCheck>,
     pub events: Arc<Events>,
     pub metrics: Metrics,
+    /// The memory budget of the key map.
+    pub map_bytes: usize,
     pub state: CleanerState,
 }
 
@@ -218,7 +218,7 @@ impl Cleaner {
         let outcome = log.clean(&Cleaning {
             now_ms,
             checkpoint,
-            map_bytes: DEFAULT_MAP_BYTES,
+            map_bytes: self.map_bytes,
             cancel: &self.state.cancel,
             guard: &SwapGuard {
                 cleaner: self,

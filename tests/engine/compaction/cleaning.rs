@@ -39,7 +39,6 @@ async fn the_thread_cleans_what_is_due_and_reports_it() {
     assert_eq!(stored(&scene, "never"), "0:a 1:b 3:a 4:c 6:a");
     assert_eq!(checkpoint(&scene), "0\n1\nt 0 6\n");
     assert_eq!(scene.log_start("t", 0).await, 0);
-    assert_eq!(scene.kafka.fetch("t", 0, 2, 0).await.unwrap()[0].offset, 3);
     let metrics = scene.metrics().await;
     for line in [
         "tidemark_compaction_dirty_ratio{topic=\"t\",partition=\"0\"} 0",

@@ -1,4 +1,4 @@
-//! A full disk, damage and a killed process under the cleaner.
+//! A full disk, damage, a killed process and a reader that moves back under the cleaner.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,12 +9,12 @@ use tidemark_engine::upkeep::health::AskFileSystem;
 use tidemark_log::fs::files::DiskFiles;
 use tidemark_protocol::client::Client;
 
-use super::{assert_has, by_hand, clean, compacted, files, record, segment, stored};
+use super::{assert_has, by_hand, clean, compacted, files, record, segment, stored, stored_in};
 use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
 use crate::scene::{Scene, T, eventually, run};
 use crate::support::random::{Random, seed};
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{Tidemark, request};
+use crate::support::tidemark::{Tidemark, request, tidemark};
 use crate::support::wait::{TIMEOUT, until};
 
 /// The topics `t` and `other`, each with two closed segments of the key `a`.
@@ -119,6 +119,10 @@ fn set_ratio(engine: &Tidemark, ratio: &str) -> std::io::Result<()> {
     reply.map(|reply| assert_eq!(reply.status, 200, "{}", reply.body))
 }
 
+fn is_clean(engine: &Tidemark) -> bool {
+    engine.get("/v1/topics/t")["partitions"][0]["compaction"]["dirtyBytes"] == 0
+}
+
 async fn write(engine: &Tidemark, table: &mut Table, random: &mut Random) {
     let mut client = Client::connect(engine.bootstrap(), "writer").await.unwrap();
     for _ in 0..40 {
@@ -160,8 +164,6 @@ fn a_kill_at_each_step_of_a_swap_loses_no_value_and_revives_no_key() {
     let home = TempDir::new("compaction-kill");
     let mut engine = Tidemark::engine(home.path(), &["--cleaner-backoff", "10ms"]);
     let (mut table, mut random) = (Table::new(), Random::seeded(seed(20_261_226)));
-    let is_clean =
-        |engine: &Tidemark| engine.get("/v1/topics/t")["partitions"][0]["compaction"]["dirtyBytes"] == 0;
     let steps = [
         "cleaned-written",
         "swap-committed",
@@ -184,4 +186,52 @@ fn a_kill_at_each_step_of_a_swap_loses_no_value_and_revives_no_key() {
         assert!(run(read(&engine)) == table, "cleaned after {step} {hits}");
         assert_eq!(engine.get("/v1/topics/t")["health"]["reason"], "Healthy");
     }
+}
+
+/// Produces a segment for each of `values` of the key `a`, has `late` read all, and lets the cleaner go.
+fn write_and_read(engine: &Tidemark, values: &[Option<&str>]) {
+    set_ratio(engine, "1").unwrap();
+    run(async {
+        let mut client = Client::connect(engine.bootstrap(), "writer").await.unwrap();
+        let pad = record("pad", Some(vec![b'p'; 1_100]), T);
+        for value in values {
+            let records = [record("a", value.map(Into::into), T), pad.clone()];
+            client.produce("t", 0, &records).await.unwrap();
+        }
+        let last = client.produce("t", 0, &[pad]).await.unwrap();
+        client.commit("late", "t", 0, last + 1).await.unwrap();
+    });
+    set_ratio(engine, "0").unwrap();
+}
+
+#[test]
+fn a_reader_that_moves_back_before_the_swap_keeps_its_tombstone() {
+    let home = TempDir::new("compaction-swap");
+    let flags = ["--cleaner-backoff", "10ms"];
+    let mut engine = Tidemark::engine(home.path(), &flags);
+    write_and_read(&engine, &[Some("v"), None]);
+    until("a delete horizon", TIMEOUT, || is_clean(&engine));
+    engine.stop();
+    engine.change(
+        tidemark(["engine"]).env("FAILPOINTS", "log::cleaned-written=pause"),
+        &flags,
+    );
+    engine.start_again();
+    write_and_read(&engine, &[]);
+    until("a segment without the tombstone", TIMEOUT, || {
+        !files(&engine.data(), "t", "cleaned").is_empty()
+    });
+    run(async {
+        let mut client = Client::connect(engine.bootstrap(), "late").await.unwrap();
+        client.commit("late", "t", 0, 2).await.unwrap();
+    });
+    // Arming the point anew ends the pause.
+    let armed = engine.http("POST", "/v1/failpoints/log::cleaned-written/1000000", None);
+    assert_eq!(armed.status, 204, "{}", armed.body);
+    until("the cleaning", TIMEOUT, || is_clean(&engine));
+    assert_eq!(stored_in(&engine.data(), "t"), "2:-a");
+
+    write_and_read(&engine, &[]);
+    until("the next cleaning", TIMEOUT, || is_clean(&engine));
+    assert_eq!(stored_in(&engine.data(), "t"), "");
 }

@@ -208,4 +208,5 @@ async fn a_gap_blocks_no_change() {
     clean(&scene).await;
     assert_eq!(stored(&scene, "t"), "4:a 6:a");
     scene.resumed("t").await;
+    assert_eq!(scene.kafka.fetch("t", 0, 0, 0).await.unwrap()[0].offset, 4);
 }

@@ -64,8 +64,12 @@ fn files(data: &Path, topic: &str, extension: &str) -> Vec<PathBuf> {
 
 /// `OFFSET:KEY` or `OFFSET:-KEY` of each record but the pads. From the files, because a fetch would be a reader.
 fn stored(scene: &Scene, topic: &str) -> String {
+    stored_in(&scene.config.data, topic)
+}
+
+fn stored_in(data: &Path, topic: &str) -> String {
     let mut words = Vec::new();
-    for path in files(&scene.config.data, topic, "log") {
+    for path in files(data, topic, "log") {
         for batch in batch::batches(&std::fs::read(path).unwrap()) {
             let batch = batch.unwrap();
             for record in OpenBatch::open(&batch, 1 << 20).unwrap().records() {

@@ -1,6 +1,6 @@
 //! The same random compaction scripts on Apache Kafka and on the engine with `--kafka-exact`: errors, records, batch
-//! headers and the cleaner's checkpoint must be equal after each cleaning. Halfway both stop, and each goes on with
-//! the other's logs.
+//! headers and the cleaner's checkpoint must be equal after each cleaning. Halfway both stop, their indexes are
+//! compared, and each goes on with the other's logs.
 //!
 //! A dirty ratio of 1 is never exceeded, so each log is cleaned exactly once in a phase: when its ratio is set to 0.
 //! `TIDEMARK_SEED` and `TIDEMARK_SCRIPTS` say which scripts run, and how many.
@@ -18,7 +18,7 @@ use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_log::fs::files::DiskFiles;
 use tidemark_log::fs::{checkpoints, names};
 
-use crate::directory::dump_tool_finds_no_error;
+use crate::directory::hex;
 use crate::script::Script;
 use crate::support::kafka::Kafka;
 use crate::support::random::{Random, seed};
@@ -132,15 +132,28 @@ fn swap(one: &Path, other: &Path, scripts: &Scripts) {
     }
 }
 
-/// The lines that only one side has.
+/// Both logs, with a mark at each line that the other side lacks.
 fn difference(kafka: &[String], ours: &[String]) -> String {
-    let only = |side: &str, lines: &[String], other: &[String]| -> Vec<String> {
-        let own = lines.iter().filter(|line| !other.contains(line));
-        own.take(4).map(|line| format!("  {side}: {line}")).collect()
+    let marked = |side: &str, lines: &[String], other: &[String]| -> Vec<String> {
+        let mark = |line| if other.contains(line) { ' ' } else { '!' };
+        lines
+            .iter()
+            .map(|line| format!("{} {side}: {line:.200}", mark(line)))
+            .collect()
     };
-    [only("Kafka", kafka, ours), only("ours ", ours, kafka)]
+    [marked("Kafka", kafka, ours), marked("ours", ours, kafka)]
         .concat()
         .join("\n")
+}
+
+/// The indexes of a stopped side, by file name.
+fn indexes(directory: &Path) -> BTreeMap<String, String> {
+    let entries = fs::read_dir(directory).unwrap().map(Result::unwrap);
+    let named = entries.map(|entry| (entry.file_name().into_string().unwrap(), entry.path()));
+    let indexes = named.filter(|(name, _)| name.ends_with("index"));
+    indexes
+        .map(|(name, path)| (name, hex(&fs::read(path).unwrap())))
+        .collect()
 }
 
 #[test]
@@ -202,8 +215,17 @@ fn compaction_runs_as_on_kafka_and_on_its_logs() {
         if phase == SWAP_AFTER {
             broker.stop();
             assert!(engine.stop().success());
-            let directories = scripts.iter().map(|(topic, _)| engine.partition(topic, 0));
-            dump_tool_finds_no_error(&directories.collect::<Vec<_>>());
+            for (topic, _) in scripts.iter().filter(|(_, script)| script.has_exact_segments) {
+                let (of_kafka, of_ours) = (
+                    indexes(&broker.partition(topic, 0)),
+                    indexes(&engine.partition(topic, 0)),
+                );
+                if of_kafka != of_ours && !differences.contains_key(topic) {
+                    let what = format!("indexes of {topic}:\nKafka: {of_kafka:?}\nours: {of_ours:?}");
+                    println!("{what}");
+                    differences.insert(topic, what);
+                }
+            }
             swap(&kafka.logs, &ours.logs, &scripts);
             broker.start_again();
             engine.start_again();
