@@ -295,14 +295,14 @@ mod tests {
     #[test]
     fn an_invalid_topic_is_blocked_and_an_engine_that_is_away_blocks_nothing() {
         let refused = |code| {
-            let problem = Problem::new(code, "cleanup.policy: compaction is not supported");
+            let problem = Problem::new(code, "partitionConfig[5]: the topic has 2 partitions");
             Answer::from(Err(StorageError::Refused(Box::new(problem))))
         };
         let invalid = refused(ProblemCode::Invalid);
         assert_eq!(invalid.check, Check::Blocked);
         assert_eq!(
             invalid.warnings,
-            ["invalid: cleanup.policy: compaction is not supported; tidemark explain Invalid"]
+            ["invalid: partitionConfig[5]: the topic has 2 partitions; tidemark explain Invalid"]
         );
         let away = refused(ProblemCode::NotReady);
         assert!(away.check == Check::Unchecked && away.warnings[0].starts_with("not checked: "));
