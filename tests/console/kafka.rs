@@ -84,6 +84,26 @@ fn a_topic_of_a_cluster_is_shown_with_bounds() {
     );
     shows(&lowest_safe(&later), &["applies safely"]);
     assert_shows(&address, "/topics/order", 404, &["Did you mean"]);
+
+    // A new reader at the log start keeps all, so the rest of the test finds the same log.
+    let trimmed =
+        "trim: {olderThan: 3d}, maxAge: 30d, readers: {declared: [{name: mirror, behindAtMost: 20d}]}";
+    let trimmed = manifest.replace("adopt: true", &format!("adopt: true, {trimmed}"));
+    std::fs::write(home.join("orders.yaml"), trimmed).unwrap();
+    for (path, text) in [
+        ("/", "for mirror"),
+        ("/", "floor 3d"),
+        ("/", "not assured"),
+        ("/topics/orders?pending=off", "past the floor, kept until read"),
+        ("/topics/orders", "KeptForReader"),
+        ("/topics/orders", "WorstCaseExceedsMaxAge"),
+        ("/readers", "Kept for it"),
+    ] {
+        eventually(text, TIMEOUT, || {
+            let page = request(&address, "GET", path, None, None).unwrap().body;
+            page.contains(text).then_some(()).ok_or(page)
+        });
+    }
     run.kill();
     the_operator_shows_it_beside_its_engine(&kafka);
 }

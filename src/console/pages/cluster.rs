@@ -9,7 +9,7 @@ use tidemark_core::units;
 use tidemark_operator::backend::inspect::{ClusterSurvey, TopicDeclaration};
 
 use super::figures::{self, Tone, column, plural};
-use super::{Page, ROWS, first_row, manifests, pager};
+use super::{Page, ROWS, first_row, manifests, max_age, pager, trim};
 use crate::address::PageAddress;
 use crate::manifests::FolderReading;
 
@@ -142,6 +142,7 @@ fn row(
     let declared = cluster.declared.get(&topic.name);
     let has_manifest = folder.is_some_and(|folder| folder.topics.contains_key(&topic.name));
     let partition = closest_partition(topic);
+    let trim = declared.and_then(|declared| declared.trim.as_ref());
     let retention_ms = topic.limits.and_then(|limits| limits.age_ms);
     html! {
         tr {
@@ -158,8 +159,13 @@ fn row(
                     None => span.quiet { "not declared" },
                 }
             }
-            td { (limits(topic, declared)) @if topic.compacted { small { "compacted" } } }
-            td.number { (figures::size(topic.size_bytes())) }
+            td {
+                (limits(topic, declared))
+                @if topic.compacted { small { "compacted" } }
+                (trim::floor_note(trim))
+                (max_age::note(declared.and_then(|declared| declared.max_age.as_ref())))
+            }
+            td.number { (figures::size(topic.size_bytes())) (trim::kept_note(trim)) }
             td.name { (slowest(topic, address)) }
             td.number {
                 (headroom(topic.counted()))

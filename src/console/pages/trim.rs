@@ -119,7 +119,7 @@ pub fn kept_note(trim: Option<&ObservedTrim>) -> Markup {
     html! {
         @if let Some((trim, slowest)) = trim.and_then(|trim| Some((trim, trim.slowest()?))) {
             small.warning { (figures::kept(Some(slowest.bytes), trim.exact)) " kept " }
-            small { "for " (figures::short_name(&slowest.name)) }
+            small { @if !trim.exact { "per replica, " } "for " (figures::short_name(&slowest.name)) }
         }
     }
 }
