@@ -1,5 +1,5 @@
-//! What the readers of a Kafka cluster cost: `cargo bench --bench cluster [-- TOPICS]`, by
-//! default 1,000 Topics.
+//! What the readers of a Kafka cluster cost: `cargo bench --bench cluster [-- [trim] TOPICS]`, by
+//! default 1,000 Topics. With `trim`, only the trim of all their partitions is measured.
 //!
 //! Three real brokers, 12 partitions a topic, a group for every second topic that reads two of them. Requests
 //! are checked; times and memory are printed. First a directory of Topics adopts them and lowers them all,
@@ -17,34 +17,46 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt, stream};
-use kafka_protocol::messages::FindCoordinatorRequest;
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::{
+    FindCoordinatorRequest, GroupId, OffsetCommitRequest, ProduceRequest, TopicName,
+};
 use kafka_protocol::protocol::StrBytes;
-use tidemark_core::contract::{DesiredTopic, Owner, WhenNone};
+use tidemark_core::contract::{DesiredTopic, IgnoredReader, Owner, TrimPolicy, WhenNone};
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::apply::change::overrides;
 use tidemark_kafka::apply::managed::{ManagedTopic, ManagedTopics};
 use tidemark_kafka::apply::steps::edits;
-use tidemark_kafka::client::{ClusterClient, ConnectOptions, KafkaClient, Traffic};
+use tidemark_kafka::client::{ClusterClient, ConnectOptions, KafkaClient, TopicPartition, Traffic};
 use tidemark_kafka::exporter::Exporter;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::{ClusterState, plan};
 use tidemark_operator::backend::kafka::ClusterStorage;
+use tidemark_operator::backend::storage::Storage as _;
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
-use tidemark_protocol::client::{Client, ClientRecord};
+use tidemark_protocol::client::{Client, ClientRecord, encode_batch};
 
 use tokio_util::sync::CancellationToken;
 
 use tidemark_testkit as support;
 
 use support::kafka::{Kafka, NODE_ID};
+use support::manual_clock::ManualClock;
 use support::temp::TempDir;
 
 const PARTITIONS: i32 = 12;
 /// Requests of a poll besides fetches.
 const MOST_REQUESTS: u64 = 30;
+/// The first one reads the ages of records too.
+const MAX_FIRST_REQUESTS: u64 = 45;
+/// One that trims, up to 1,000 topics.
+const MAX_TRIM_REQUESTS: u64 = 60;
 const POLLS: usize = 5;
 const VERDICTS: usize = 20;
 
@@ -67,6 +79,9 @@ async fn measure(topics: usize) {
     let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
     let names: Vec<String> = (0..topics).map(|number| format!("topic-{number:05}")).collect();
     create(&client, &names).await;
+    if std::env::args().any(|argument| argument == "trim") {
+        return trim(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
+    }
     read(&client, &names).await;
     adopt_and_lower(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
 
@@ -93,6 +108,181 @@ async fn measure(topics: usize) {
         times[VERDICTS / 2].as_millis(),
         times[VERDICTS - 1].as_millis()
     );
+    trim(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
+}
+
+/// Two polls that trim every partition: to a reader that is behind, which takes a fetch, then to the floor.
+async fn trim(other: &KafkaClient, client: KafkaClient, names: &[String]) {
+    const HOUR: i64 = 3_600_000;
+    const GROUP: &str = "trimming";
+    let clock = Arc::new(ManualClock::at(SystemClock::new().wall_ms()));
+    let (old_ms, young_ms) = (clock.wall_ms() - 12 * HOUR, clock.wall_ms());
+    let records = [old_ms, old_ms, young_ms].map(|ms| ClientRecord::new(ms, vec![0; 100]));
+    let partitions = names
+        .iter()
+        .flat_map(|name| (0..PARTITIONS).map(move |partition| (name.as_str(), partition)));
+    produce(other, partitions.collect(), &records).await;
+
+    let home = TempDir::new("trimmed");
+    let (topics, traffic) = (
+        ManagedTopics::open(&home.join("cluster.store")).unwrap(),
+        client.traffic(),
+    );
+    let storage = ClusterStorage::new(client, topics, Arc::<ManualClock>::clone(&clock));
+    let mut desired = DesiredTopic {
+        trim: Some(TrimPolicy { older_than_ms: HOUR }),
+        ..DesiredTopic::default()
+    };
+    desired.readers.ignored.push(IgnoredReader {
+        group: "group-*".to_owned(),
+        reason: String::new(),
+    });
+    for name in names {
+        let owner = owner(name);
+        storage.confirm_trim(name, &owner, Some(&desired));
+        let managed = ManagedTopic {
+            owner: Some(owner),
+            readers: desired.readers.clone(),
+            trim: desired.trim,
+            ..ManagedTopic::default()
+        };
+        storage.topics().recall(name, managed);
+    }
+    for (position, to) in [(1, "a reader that is behind"), (3, "the floor")] {
+        commit_all(other, GROUP, names, position).await;
+        // The position counts a headroom after it is observed.
+        clock.advance_ms(60_000);
+        let before = storage.poll().await.unwrap();
+        clock.advance_ms(360_000);
+        let (requests, fetches, cpu, began) = (
+            traffic.requests(),
+            traffic.fetches(),
+            cpu_seconds(),
+            Instant::now(),
+        );
+        storage.poll().await.unwrap();
+        let (took, used, fetches) = (
+            began.elapsed().as_secs_f64(),
+            cpu_seconds() - cpu,
+            traffic.fetches() - fetches,
+        );
+        let requests = traffic.requests() - requests - fetches;
+        let after = ClusterState::observe(other, None).await.unwrap();
+        let start = |state: &ClusterState, key: &TopicPartition| state.logs[key].as_ref().unwrap().log_start;
+        let moved = before
+            .logs
+            .keys()
+            .filter(|key| start(&after, key) > start(&before, key))
+            .count();
+        println!(
+            "a poll that trims {moved} partitions to {to}: {took:.1} s (goal for 12,000: 5 s), {used:.1} s of CPU, \
+             {requests} requests, {fetches} fetches"
+        );
+        // A topic that the other measurements have written to begins with a young record.
+        assert!(moved >= before.logs.len() - names.len().div_ceil(10));
+        assert!(requests <= MAX_TRIM_REQUESTS + 4 * (names.len() / 1_000) as u64);
+    }
+}
+
+fn owner(name: &str) -> Owner {
+    Owner {
+        uid: name.to_owned(),
+        namespace: "default".to_owned(),
+        name: name.to_owned(),
+    }
+}
+
+fn topic_name(name: &str) -> TopicName {
+    TopicName(StrBytes::from_string(name.to_owned()))
+}
+
+async fn addresses(client: &KafkaClient) -> BTreeMap<i32, String> {
+    let brokers = client.describe_cluster().await.unwrap().brokers.into_iter();
+    brokers
+        .map(|broker| (broker.id, format!("{}:{}", broker.host, broker.port)))
+        .collect()
+}
+
+/// Appends one batch to each partition. A broker refuses those that it does not lead, or not yet.
+async fn produce(client: &KafkaClient, mut open: BTreeSet<(&str, i32)>, records: &[ClientRecord]) {
+    let (addresses, batch) = (addresses(client).await, encode_batch(records).unwrap());
+    for address in addresses.values().cycle() {
+        let topics = open.iter().map(|(name, partition)| {
+            let data = PartitionProduceData::default()
+                .with_index(*partition)
+                .with_records(Some(batch.clone()));
+            (*name, data)
+        });
+        let mut by_topic: BTreeMap<&str, Vec<PartitionProduceData>> = BTreeMap::new();
+        topics.for_each(|(name, data)| by_topic.entry(name).or_default().push(data));
+        let topics = by_topic.into_iter().map(|(name, data)| {
+            TopicProduceData::default()
+                .with_name(topic_name(name))
+                .with_partition_data(data)
+        });
+        let request = ProduceRequest::default()
+            .with_acks(1)
+            .with_timeout_ms(30_000)
+            .with_topic_data(topics.collect());
+        let response = Client::connect(address, "bench")
+            .await
+            .unwrap()
+            .call(9, &request)
+            .await
+            .unwrap();
+        let mut taken = BTreeSet::new();
+        for topic in &response.responses {
+            let results = topic
+                .partition_responses
+                .iter()
+                .filter(|result| result.error_code == 0);
+            taken.extend(results.map(|result| (topic.name.as_str(), result.index)));
+        }
+        open.retain(|(name, partition)| !taken.contains(&(*name, *partition)));
+        if open.is_empty() {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+/// Commits one position on every partition, at whichever broker takes it.
+async fn commit_all(client: &KafkaClient, group: &str, names: &[String], position: i64) {
+    let addresses = addresses(client).await;
+    for names in names.chunks(100) {
+        let partitions = (0..PARTITIONS).map(|partition| {
+            OffsetCommitRequestPartition::default()
+                .with_partition_index(partition)
+                .with_committed_offset(position)
+        });
+        let topics = names.iter().map(|name| {
+            OffsetCommitRequestTopic::default()
+                .with_name(topic_name(name))
+                .with_partitions(partitions.clone().collect())
+        });
+        let request = OffsetCommitRequest::default()
+            .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
+            .with_generation_id_or_member_epoch(-1)
+            .with_topics(topics.collect());
+        for address in addresses.values().cycle() {
+            let response = Client::connect(address, "bench")
+                .await
+                .unwrap()
+                .call(7, &request)
+                .await
+                .unwrap();
+            if response
+                .topics
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+                .all(|result| result.error_code == 0)
+            {
+                break;
+            }
+            // The topic of all commits comes into being with the first question.
+            let _offsets = client.committed_offsets(&[group.into()].into()).await;
+        }
+    }
 }
 
 /// The time from a directory of manifests to a status `Ready` for each: unchanged, then all lowered at once.
@@ -222,15 +412,10 @@ async fn as_the_operator(client: KafkaClient, names: &[String]) {
     let home = TempDir::new("managed");
     let topics = ManagedTopics::open(&home.join("cluster.store")).unwrap();
     for name in names {
-        let owner = Owner {
-            uid: name.clone(),
-            namespace: "default".to_owned(),
-            name: name.clone(),
-        };
         topics.recall(
             name,
             ManagedTopic {
-                owner: Some(owner),
+                owner: Some(owner(name)),
                 ..ManagedTopic::default()
             },
         );
@@ -252,7 +437,9 @@ async fn polls(who: &str, traffic: &Traffic, metrics: &Arc<ClusterMetrics>, mut 
         let (took_ms, fetches) = (began.elapsed().as_millis(), traffic.fetches() - fetches);
         let requests = traffic.requests() - requests - fetches;
         println!("{who}, poll {number}: {requests} requests, {fetches} fetches, {took_ms} ms");
-        assert!(requests <= MOST_REQUESTS && (number == 1 || fetches == 0));
+        assert!(
+            requests <= MAX_FIRST_REQUESTS && (number == 1 || (requests <= MOST_REQUESTS && fetches == 0))
+        );
     }
     let text = metrics.encode(Exposition::Text);
     assert!(text.contains("tidemark_readers_complete{cluster=\"bench\"} 1"));
@@ -273,12 +460,7 @@ async fn create(client: &KafkaClient, names: &[String]) {
 
 /// Every second topic has a group that reads it and the next one. Every tenth has an unread record.
 async fn read(client: &KafkaClient, names: &[String]) {
-    let cluster = client.describe_cluster().await.unwrap();
-    let addresses: BTreeMap<i32, String> = cluster
-        .brokers
-        .into_iter()
-        .map(|broker| (broker.id, format!("{}:{}", broker.host, broker.port)))
-        .collect();
+    let addresses = addresses(client).await;
     let any = addresses.values().next().unwrap();
     let pairs: Vec<&[String]> = names.chunks(2).collect();
     let groups = stream::iter(pairs).map(async |pair| {
@@ -307,17 +489,9 @@ async fn read(client: &KafkaClient, names: &[String]) {
         }
     });
     groups.buffer_unordered(8).collect::<Vec<()>>().await;
-    let tenth: BTreeSet<Arc<str>> = names
-        .iter()
-        .step_by(10)
-        .map(|name| name.as_str().into())
-        .collect();
-    for (name, topic) in client.metadata(Some(&tenth)).await.unwrap() {
-        let leader = topic.unwrap().partitions[&0].leader.clone().unwrap();
-        let mut wire = Client::connect(&addresses[&leader], "bench").await.unwrap();
-        let record = ClientRecord::new(SystemClock::new().wall_ms(), vec![0; 100]);
-        wire.produce(&name, 0, &[record]).await.unwrap();
-    }
+    let tenth = names.iter().step_by(10).map(|name| (name.as_str(), 0));
+    let record = ClientRecord::new(SystemClock::new().wall_ms(), vec![0; 100]);
+    produce(client, tenth.collect(), &[record]).await;
 }
 
 /// The time from the question to the verdict on a lowering.

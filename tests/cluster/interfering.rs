@@ -25,12 +25,24 @@ pub enum Moment {
     BeforeSizes,
 }
 
+/// A rule of trim that is as good as left out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Trap {
+    /// −1 for a time counts as the log end: every largest timestamp is old.
+    NoAnswerIsTheEnd,
+    /// What `retention.ms` deletes after a trim is not checked: there seems to be no limit.
+    CeilingIsIgnored,
+    /// The present position counts, not the least of a headroom. The test declares a headroom of 0.
+    ResetCountsAtOnce,
+}
+
 /// What an act comes to.
 pub type Acted = BoxFuture<'static, Result<(), ClusterError>>;
 
 /// Calls `act` at every moment.
 pub struct Interfering {
     client: KafkaClient,
+    trap: Option<Trap>,
     act: Box<dyn Fn(Moment) -> Acted + Send + Sync>,
 }
 
@@ -49,8 +61,13 @@ impl Interfering {
     pub fn new(client: KafkaClient, act: impl Fn(Moment) -> Acted + Send + Sync + 'static) -> Self {
         Self {
             client,
+            trap: None,
             act: Box::new(act),
         }
+    }
+
+    pub fn with_trap(self, trap: Option<Trap>) -> Self {
+        Self { trap, ..self }
     }
 }
 
@@ -74,7 +91,16 @@ impl ClusterClient for Interfering {
         &self,
         partitions: &BTreeMap<TopicPartition, OffsetAt>,
     ) -> Answers<TopicPartition, Option<ListedOffset>> {
-        self.client.list_offsets(partitions).await
+        let mut listed = self.client.list_offsets(partitions).await;
+        for (partition, listed) in listed
+            .iter_mut()
+            .filter(|_| self.trap == Some(Trap::NoAnswerIsTheEnd))
+        {
+            if let (OffsetAt::MaxTimestamp, Ok(Some(largest))) = (partitions[partition], listed) {
+                largest.timestamp_ms = Some(1);
+            }
+        }
+        listed
     }
 
     async fn log_directories(
@@ -92,7 +118,12 @@ impl ClusterClient for Interfering {
         resources: &[ConfigResource],
         keys: &[&str],
     ) -> Result<Vec<Result<Vec<Setting>, ClusterError>>, ClusterError> {
-        let settings = self.client.settings(broker, resources, keys).await;
+        let mut settings = self.client.settings(broker, resources, keys).await;
+        for setting in settings.iter_mut().flatten().flatten().flatten() {
+            if setting.name == "retention.ms" && self.trap == Some(Trap::CeilingIsIgnored) {
+                setting.value = Some("-1".to_owned());
+            }
+        }
         (self.act)(Moment::AfterSettings).await?;
         settings
     }
@@ -162,5 +193,16 @@ impl ClusterClient for Interfering {
 
     async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
         self.client.delete_topic(id).await
+    }
+
+    async fn last_stable_offsets(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Answers<TopicPartition, i64> {
+        self.client.last_stable_offsets(partitions).await
+    }
+
+    async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
+        self.client.delete_records(below).await
     }
 }

@@ -31,6 +31,7 @@ mod services;
 mod strimzi_files;
 mod three_brokers;
 mod topics;
+mod trim;
 
 use tidemark_testkit as support;
 use tidemark_testkit::certificates;

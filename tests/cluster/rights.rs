@@ -2,7 +2,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tidemark_core::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, Verdict};
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, TrimPolicy, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::client::{CommandConfig, KafkaClient};
@@ -102,6 +102,27 @@ async fn to_manage(admin: &str, orders: &Orders, client: KafkaClient) {
         storage.apply("orders", &widened).await
     })
     .await;
+    // The missing permission shows before there is anything to delete.
+    let trimmed = DesiredTopic {
+        trim: Some(TrimPolicy {
+            older_than_ms: 72 * HOUR,
+        }),
+        ..widened.clone()
+    };
+    let trim = async |is_denied: bool| {
+        storage.apply("orders", &trimmed).await.ok()?;
+        clock.advance_ms(60_000);
+        storage.poll().await.ok()?;
+        let trim = storage.observe("orders").await.ok()??.trim?;
+        let reason = if is_denied {
+            Reason::NotAuthorized
+        } else {
+            Reason::NoReadersKnown
+        };
+        (trim.reason == reason).then_some(trim.message)
+    };
+    let denial = orders.until("trim to be denied", async || trim(true).await).await;
+    assert!(denial.contains("--operation Delete --topic 'orders'"), "{denial}");
     orders.commit(2 * FIRST_NEW).await;
     let deletion = DeleteTopic {
         owner: "1".to_owned(),
@@ -117,6 +138,9 @@ async fn to_manage(admin: &str, orders: &Orders, client: KafkaClient) {
         storage.apply("orders", &lowered).await
     })
     .await;
+    orders
+        .until("Delete to be enough for trim", async || trim(false).await)
+        .await;
 }
 
 /// The call is `NotAuthorized` until this operation on the topic is granted.

@@ -6,7 +6,7 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::apply::change::overrides;
 use tidemark_kafka::apply::steps::edits;
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -318,6 +318,25 @@ impl Strimzi {
                     .await
             })
         });
+    }
+
+    #[track_caller]
+    pub fn log_start(&self, topic: &str) -> i64 {
+        let partition = TopicPartition {
+            topic: topic.into(),
+            partition: 0,
+        };
+        let asked = [(partition.clone(), OffsetAt::Earliest)].into();
+        eventually("the log start", TIMEOUT, || {
+            match self
+                .runtime
+                .block_on(self.client.list_offsets(&asked))
+                .remove(&partition)
+            {
+                Some(Ok(Some(listed))) => Ok(listed.offset),
+                other => Err(format!("{other:?}")),
+            }
+        })
     }
 
     #[track_caller]

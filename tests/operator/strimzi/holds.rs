@@ -57,6 +57,7 @@ fn a_change_waits_for_its_reader_and_a_deletion_is_denied() {
     other_effects(strimzi);
     same_as_plan::compare(strimzi);
     a_lowering_around_the_guard_is_reported(strimzi);
+    super::trim::annotations_trim_and_check(strimzi, || patch_cluster(strimzi, &json!({"mode": "Manage"})));
     a_topic_of_ours_is_a_conflict(strimzi);
 
     apply(strimzi, &retaining("clicks", DAY));
@@ -295,7 +296,6 @@ fn a_lowering_around_the_guard_is_reported(strimzi: &Strimzi) {
 
 /// Strimzi's namespace is not one whose Topics the operator keeps.
 fn a_topic_of_ours_is_a_conflict(strimzi: &Strimzi) {
-    patch_cluster(strimzi, &json!({"mode": "Manage"}));
     crate::running::apply(&strimzi.kube, "clicks", "{clusterRef: {name: prod}}");
     let conflict = ready(&strimzi.kube, "clicks", "False/Conflict").to_string();
     assert!(conflict.contains("KafkaTopic kafka/clicks"), "{conflict}");

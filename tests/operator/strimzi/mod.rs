@@ -11,6 +11,7 @@ use crate::support::wait::eventually;
 mod holds;
 mod outages;
 mod same_as_plan;
+mod trim;
 
 const MONTH: i64 = 30 * DAY;
 const DAY: i64 = 86_400_000;

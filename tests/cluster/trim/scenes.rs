@@ -1,0 +1,327 @@
+//! The rules of trim, one by one, on a broker whose retention passes run every second.
+use std::sync::Arc;
+
+use tidemark_core::contract::{DeclaredReader, DeleteTopic, DesiredTopic, EventKind, IgnoredReader, Outcome};
+use tidemark_core::reason::Reason;
+use tidemark_kafka::client::{ClusterClient as _, KafkaClient};
+use tidemark_operator::backend::storage::Storage as _;
+
+use super::peers::{Peers, now_ms};
+use super::{HEADROOM_MS, MONTH, TrimProcess, desired};
+use crate::managing::{DAY, until};
+use crate::support::manual_clock::ManualClock;
+
+const FLOOR: Option<i64> = Some(5 * DAY);
+
+pub fn process(peers: &Peers) -> TrimProcess<KafkaClient> {
+    TrimProcess::start(peers.connect(), &Arc::new(ManualClock::at(now_ms())))
+}
+
+fn events(process: &TrimProcess<KafkaClient>, kind: EventKind) -> Vec<String> {
+    process.storage.read_event_history(|history| {
+        let events = history.after(0).filter(|event| event.kind == kind);
+        events.map(|event| event.message.clone()).collect()
+    })
+}
+
+pub async fn a_plan_shows_the_first_trim(peers: &Peers) {
+    peers.days("planned", &[], 2).await;
+    peers.commit("audit", "planned", 10).await;
+    let process = process(peers);
+    process.poll_after(0).await;
+    let verdict = process
+        .storage
+        .plan("planned", &desired("planned", FLOOR))
+        .await
+        .unwrap();
+    let trim = verdict.trim.expect("a first trim");
+    let first = &trim.partitions[0];
+    assert_eq!(
+        (first.log_start, first.start_after, first.floor_offset),
+        (0, 2, 6),
+        "{trim:?}"
+    );
+    assert_eq!(
+        (trim.reason, trim.retention_ms),
+        (Reason::KeptForReader, Some(MONTH))
+    );
+    assert_eq!(
+        (trim.readers.len(), trim.slowest().unwrap().name.as_str()),
+        (2, "billing")
+    );
+    assert!(first.bytes >= 200 && first.kept_bytes >= 400, "{trim:?}");
+    assert_eq!(peers.log_start("planned").await, 0);
+
+    // Only the brokers know the limit that a topic has, or would inherit.
+    for (topic, limit) in [("planned", "30d"), ("to-be-created", "7d")] {
+        let verdict = process
+            .storage
+            .plan(topic, &desired(topic, Some(MONTH)))
+            .await
+            .unwrap();
+        assert_eq!(
+            (verdict.verdict, verdict.reason),
+            (Outcome::Refused, Reason::Invalid),
+            "{verdict:?}"
+        );
+        assert!(
+            verdict
+                .message
+                .contains(&format!("below retention.ms, which is {limit}")),
+            "{verdict:?}"
+        );
+    }
+}
+
+pub async fn a_wrong_reset_can_be_undone_for_a_headroom(peers: &Peers) {
+    // With a size limit, a log start that passes a position counts as a possible loss.
+    peers.days("reset", &[("retention.bytes", "1000000000")], 2).await;
+    let process = process(peers);
+    process.apply("reset", &desired("reset", FLOOR)).await;
+    process.poll_after(0).await;
+    process.poll_after(HEADROOM_MS - 1).await;
+    assert_eq!(peers.log_start("reset").await, 0);
+    assert!(process.trim("reset").await.waiting_until_ms.is_some());
+    process.poll_after(1).await;
+    assert_eq!(peers.log_start("reset").await, 2);
+    process.poll_after(1_000).await;
+    process.expect("reset", Reason::KeptForReader, "billing").await;
+    assert!(process.metric("reader_kept_bytes", "reset").unwrap() >= 400.0);
+
+    peers.commit("billing", "reset", 10).await;
+    process.poll_after(1_000).await;
+    process.poll_after(HEADROOM_MS - 1_000).await;
+    peers.commit("billing", "reset", 3).await;
+    process.settle().await;
+    assert_eq!(peers.log_start("reset").await, 3);
+
+    peers.commit("billing", "reset", 10).await;
+    process.settle().await;
+    assert_eq!(peers.log_start("reset").await, 6);
+    process.poll_after(1_000).await;
+    process.expect("reset", Reason::Trimming, "").await;
+    for (name, value) in [
+        ("trimmed_records_total", 6.0),
+        ("reader_kept_bytes", 0.0),
+        ("reader_lost_records_total", 0.0),
+        ("reader_possibly_lost_records_total", 0.0),
+        ("retention_lowered_outside_total", 0.0),
+        ("trim_older_than_seconds", 432_000.0),
+    ] {
+        assert_eq!(process.metric(name, "reset"), Some(value), "{name}");
+    }
+    let success_ms = process.trim("reset").await.last_success_ms.unwrap();
+    let gauge = process.metric("trim_last_success_timestamp_seconds", "reset");
+    assert_eq!(gauge, Some(success_ms as f64 / 1_000.0));
+    assert_eq!(events(&process, EventKind::RecordsLost), [""; 0]);
+    assert!(
+        events(&process, EventKind::TrimChanged)
+            .last()
+            .unwrap()
+            .starts_with("Trimming")
+    );
+}
+
+pub async fn each_obstacle_stops_trim_and_is_named(peers: &Peers) {
+    const TOPIC: &str = "obstacles";
+    peers.days(TOPIC, &[], 10).await;
+    let (process, wanted) = (process(peers), desired(TOPIC, FLOOR));
+    let (storage, owner) = (&process.storage, wanted.owner.as_ref().unwrap());
+    let stops = async |reason: Reason, words: &str| {
+        process.settle().await;
+        process.expect(TOPIC, reason, words).await;
+        assert_eq!(peers.log_start(TOPIC).await, 0, "{reason}");
+    };
+    storage.set_manages(false);
+    process.apply(TOPIC, &wanted).await;
+    stops(Reason::ObserveOnly, "the mode is Observe").await;
+    assert_eq!(process.trim(TOPIC).await.partitions[0].start_after, 6);
+    storage.set_manages(true);
+
+    process
+        .apply(
+            TOPIC,
+            &DesiredTopic {
+                paused: true,
+                ..wanted.clone()
+            },
+        )
+        .await;
+    stops(Reason::Paused, "paused").await;
+    process.apply(TOPIC, &wanted).await;
+
+    // As after a start, before its Topic is read.
+    storage.confirm_trim(TOPIC, owner, None);
+    stops(Reason::Progressing, "its Topic").await;
+    storage.confirm_trim(TOPIC, owner, Some(&desired(TOPIC, Some(9 * DAY))));
+    stops(Reason::Progressing, "its Topic").await;
+    storage.confirm_trim(TOPIC, owner, Some(&wanted));
+
+    storage.set_kafka_topics([(TOPIC.to_owned(), "kafka/obstacles".to_owned())].into());
+    stops(Reason::Conflict, "KafkaTopic").await;
+    storage.set_kafka_topics([].into());
+
+    process.clock.step_wall_ms(2 * DAY);
+    stops(Reason::ClockInDoubt, "jumped").await;
+    process.clock.step_wall_ms(-2 * DAY);
+
+    let mut edited = wanted.clone();
+    edited.readers.required = vec!["absent".to_owned()];
+    process.apply(TOPIC, &edited).await;
+    stops(Reason::ReaderUnknown, "absent").await;
+    edited.readers.required.clear();
+    edited.readers.ignored = vec![ignored("*")];
+    process.apply(TOPIC, &edited).await;
+    stops(Reason::NoReadersKnown, "no reader").await;
+    assert_eq!(process.trim(TOPIC).await.last_success_ms, None);
+
+    process.apply(TOPIC, &desired(TOPIC, Some(MONTH))).await;
+    stops(Reason::Invalid, "below retention.ms").await;
+
+    peers.commit("billing", TOPIC, 11).await;
+    process.apply(TOPIC, &wanted).await;
+    stops(Reason::ReaderUnknown, "billing").await;
+
+    // Another topic of the same name begins with a whole headroom.
+    peers.commit("billing", TOPIC, 10).await;
+    process.poll_after(1_000).await;
+    peers
+        .client
+        .delete_topic(peers.metadata(TOPIC).await.unwrap().id)
+        .await
+        .unwrap();
+    until("the topic to be gone", async || {
+        peers.metadata(TOPIC).await.is_none().then_some(())
+    })
+    .await;
+    peers.days(TOPIC, &[], 10).await;
+    process.poll_after(HEADROOM_MS).await;
+    assert_eq!(peers.log_start(TOPIC).await, 0);
+
+    let release = DeleteTopic {
+        owner: owner.uid.clone(),
+        ..DeleteTopic::default()
+    };
+    storage.delete(TOPIC, &release).await.unwrap();
+    process.settle().await;
+    assert_eq!(peers.log_start(TOPIC).await, 0);
+
+    let takes_over = Some(owner.uid.clone());
+    process
+        .apply(
+            TOPIC,
+            &DesiredTopic {
+                takes_over,
+                ..wanted.clone()
+            },
+        )
+        .await;
+    // The offsets of the earlier topic may have been dropped after this one had its commit.
+    peers.commit("billing", TOPIC, 10).await;
+    process.settle().await;
+    assert_eq!(peers.log_start(TOPIC).await, 6);
+}
+
+fn ignored(group: &str) -> IgnoredReader {
+    IgnoredReader {
+        group: group.to_owned(),
+        reason: String::new(),
+    }
+}
+
+pub async fn a_young_segment_goes_on_shielding_unread_ones(peers: &Peers) {
+    peers.create("shield", &[("segment.bytes", "1048576")]).await;
+    for days in [5, 40, 40, 0] {
+        peers.produce("shield", &[now_ms() - days * DAY], 600_000).await;
+    }
+    peers.commit("billing", "shield", 1).await;
+    let process = process(peers);
+    process.apply("shield", &desired("shield", Some(3 * DAY))).await;
+    process.settle().await;
+    process
+        .expect("shield", Reason::KeptForReader, "partition 0 is left alone")
+        .await;
+    assert_eq!(peers.log_start("shield").await, 0);
+
+    // What trim would have caused.
+    peers.delete_below("shield", 1).await;
+    until("a pass", async || {
+        (peers.log_start("shield").await == 3).then_some(())
+    })
+    .await;
+}
+
+pub async fn an_open_transaction_stays_and_markers_are_not_kept(peers: &Peers) {
+    let old_ms = now_ms() - 10 * DAY;
+    peers.create("open", &[]).await;
+    peers.produce("open", &[old_ms; 2], 10).await;
+    let commit = peers.open_transaction("open", old_ms).await;
+    peers.produce("open", &[old_ms; 2], 10).await;
+    peers.commit("billing", "open", 5).await;
+    let process = process(peers);
+    process.apply("open", &desired("open", Some(0))).await;
+    process.settle().await;
+    assert_eq!(peers.log_start("open").await, 2);
+
+    // The reader stands before the marker for ever.
+    peers.end_transaction("open", &commit, 6).await;
+    process.poll_after(DAY).await;
+    assert_eq!(peers.log_start("open").await, 5);
+    process.poll_after(1_000).await;
+    process.expect("open", Reason::Trimming, "").await;
+}
+
+pub async fn declared_readers_count_and_ignored_ones_do_not(peers: &Peers) {
+    peers.days("declared", &[], 10).await;
+    peers.commit("console-consumer-1", "declared", 0).await;
+    let (process, mut wanted) = (process(peers), desired("declared", FLOOR));
+    wanted.readers.ignored = vec![ignored("console-*")];
+    for (behind_at_most_ms, start) in [(DeclaredReader::FROM_START, 0), (8 * DAY, 3)] {
+        wanted.readers.declared = vec![DeclaredReader {
+            name: "spark".to_owned(),
+            behind_at_most_ms,
+        }];
+        process.apply("declared", &wanted).await;
+        process.settle().await;
+        assert_eq!(peers.log_start("declared").await, start);
+        process.expect("declared", Reason::KeptForReader, "spark").await;
+    }
+}
+
+pub async fn trim_goes_on_while_a_change_is_pending(peers: &Peers) {
+    peers.days("pending", &[], 2).await;
+    let (process, mut wanted) = (process(peers), desired("pending", FLOOR));
+    wanted
+        .config
+        .insert("retention.ms".to_owned(), (6 * DAY).to_string());
+    process.apply("pending", &wanted).await;
+    process.settle().await;
+    assert_eq!(peers.log_start("pending").await, 2);
+    let observed = process.storage.observe("pending").await.unwrap().unwrap();
+    assert_eq!(observed.pending.unwrap().verdict.reason, Reason::SlowReader);
+}
+
+pub async fn a_group_that_can_expire_is_not_promised_the_ceiling(peers: &Peers) {
+    peers.days("expiring", &[], 2).await;
+    let (process, mut wanted) = (process(peers), desired("expiring", FLOOR));
+    let days_left = async || {
+        process.poll_after(1_000).await;
+        (process.metric("reader_headroom_seconds", "expiring").unwrap() / 86_400.0).round()
+    };
+    process.apply("expiring", &wanted).await;
+    assert_eq!(days_left().await, 0.0);
+    let warnings = events(&process, EventKind::HeadroomLow);
+    assert!(
+        warnings.len() == 1 && warnings[0].contains("readers.required"),
+        "{warnings:?}"
+    );
+
+    // Offsets are kept for a week from their last move.
+    peers.commit("billing", "expiring", 3).await;
+    process.poll_after(1_000).await;
+    assert_eq!(days_left().await, 7.0);
+
+    wanted.readers.required = vec!["billing".to_owned()];
+    process.apply("expiring", &wanted).await;
+    assert!(days_left().await >= 22.0);
+}

@@ -1,0 +1,107 @@
+//! Trim and `maxAge` as annotations of a KafkaTopic.
+use serde_json::{Value, json};
+
+use super::{DAY, MONTH, annotated, apply, behind, dry_run, events, retaining, retention};
+use crate::running::TIMEOUT;
+use crate::support::operator::strimzi::Strimzi;
+use crate::support::tidemark::tidemark;
+use crate::support::wait::{eventually, until};
+
+const TOPIC: &str = "trimmed";
+const TRIM: &str = "tidemark.dev/trim-older-than";
+const MAX_AGE: &str = "tidemark.dev/max-age";
+
+fn until_status(strimzi: &Strimzi, annotation: &str, reason: Option<&str>) {
+    eventually(&format!("{annotation} to be {reason:?}"), TIMEOUT, || {
+        let annotations = strimzi.kafka_topic(TOPIC)["metadata"]["annotations"].clone();
+        let status = annotations[format!("tidemark.dev/{annotation}")].as_str();
+        let is_it = status.and_then(|status| status.split(':').next()) == reason;
+        is_it.then_some(()).ok_or(annotations.to_string())
+    });
+}
+
+/// What `tidemark plan` prints of a manifest, and its exit code.
+fn plan(strimzi: &Strimzi, manifest: &Value) -> (Option<i32>, String) {
+    let file = strimzi.kube.home().join("trimmed.json");
+    std::fs::write(&file, manifest.to_string()).unwrap();
+    let output = tidemark(["plan", "--kafka", strimzi.kafka.bootstrap(), "-f"])
+        .arg(&file)
+        .output();
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    (
+        output.status.code(),
+        printed.split_whitespace().collect::<Vec<_>>().join(" "),
+    )
+}
+
+/// The KafkaCluster has the mode Observe; `manage` changes that.
+pub fn annotations_trim_and_check(strimzi: &Strimzi, manage: impl FnOnce()) {
+    behind(strimzi, TOPIC);
+    let plain = annotated(retaining(TOPIC, MONTH), "tidemark.dev/readers", "headroom: 1s");
+    apply(strimzi, &plain);
+    for (name, value, words) in [
+        (TRIM, "30d", "must be below retention.ms"),
+        (TRIM, "soon", TRIM),
+        (MAX_AGE, "0", MAX_AGE),
+        ("tidemark.dev/trim-olderthan", "1d", "did you mean"),
+    ] {
+        // The webhook is not asked about an edit of annotations that it does not know.
+        let manifest = annotated(
+            annotated(plain.clone(), name, value),
+            "tidemark.dev/accept-loss",
+            "deletion",
+        );
+        let denial = dry_run(strimzi, &manifest).unwrap_err();
+        assert!(denial.contains(words), "{denial}");
+        let (code, printed) = plan(strimzi, &manifest);
+        assert!(code != Some(0) && printed.contains(words), "{printed}");
+    }
+
+    let trimming = annotated(annotated(plain.clone(), TRIM, "1d"), MAX_AGE, "20d");
+    let (_, warnings) = dry_run(strimzi, &trimming).unwrap();
+    let (code, printed) = plan(strimzi, &trimming);
+    for words in ["billing", "maxAge is 20d"] {
+        assert!(
+            warnings.contains(words) && printed.contains(words),
+            "{warnings}\n{printed}"
+        );
+    }
+    assert_eq!(code, Some(2), "{printed}");
+    apply(strimzi, &trimming);
+    until_status(strimzi, "trim-status", Some("ObserveOnly"));
+    until_status(strimzi, "max-age-status", Some("WorstCaseExceedsMaxAge"));
+    assert_eq!(strimzi.log_start(TOPIC), 0);
+
+    manage();
+    until("what is read to be trimmed", TIMEOUT, || {
+        strimzi.log_start(TOPIC) == 3
+    });
+    until_status(strimzi, "trim-status", Some("KeptForReader"));
+    assert!(events(strimzi, TOPIC, "KeptForReader")[0].contains("billing"));
+    assert_eq!(strimzi.settings(TOPIC), Some(retention(30 * DAY)));
+
+    apply(strimzi, &annotated(trimming.clone(), super::PAUSE, "true"));
+    until_status(strimzi, "trim-status", Some("Paused"));
+    strimzi.commit("billing", TOPIC, 10);
+    assert_eq!(strimzi.log_start(TOPIC), 3);
+    apply(strimzi, &trimming);
+    until("all to be trimmed", TIMEOUT, || strimzi.log_start(TOPIC) == 10);
+
+    let status = json!({"status": {"topicId": "AAAAAAAAAAAAAAAAAAAAAQ"}}).to_string();
+    strimzi
+        .kubectl(&[
+            "patch",
+            "kafkatopic",
+            TOPIC,
+            "--subresource=status",
+            "--type=merge",
+            "-p",
+            &status,
+        ])
+        .run();
+    until_status(strimzi, "trim-status", Some("IdentityMismatch"));
+
+    apply(strimzi, &plain);
+    until_status(strimzi, "trim-status", None);
+    until_status(strimzi, "max-age-status", None);
+}
