@@ -41,17 +41,27 @@ static void check(const char *what, rd_kafka_error_t *error) {
         fail(what, rd_kafka_error_string(error));
 }
 
+/* Without delivery reports the flush of a commit would notice only every 10 ms that it is done. */
+static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *message, void *opaque) {
+    (void)client;
+    (void)opaque;
+    if (message->err)
+        fail("delivery", rd_kafka_err2str(message->err));
+}
+
 static rd_kafka_t *open_producer(int number) {
     char id[32], why[512];
     snprintf(id, sizeof id, "bench-%d", number);
     /* Kafka answers CONCURRENT_TRANSACTIONS until its markers are written; the usual backoff would count against it. */
     const char *settings[][2] = {
-        {"bootstrap.servers", broker}, {"transactional.id", id}, {"retry.backoff.ms", "1"}, {"socket.nagle.disable", "true"},
+        {"bootstrap.servers", broker}, {"transactional.id", id}, {"retry.backoff.ms", "1"},
+        {"socket.nagle.disable", "true"}, {"log_level", "3"},
     };
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     for (size_t i = 0; i < sizeof settings / sizeof *settings; i++)
         if (rd_kafka_conf_set(conf, settings[i][0], settings[i][1], why, sizeof why) != RD_KAFKA_CONF_OK)
             fail(settings[i][0], why);
+    rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
     rd_kafka_t *client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, why, sizeof why);
     if (!client)
         fail("client", why);

@@ -10,7 +10,7 @@ use crate::support::peer::AuthenticatePlain as _;
 use crate::support::secured::{PASSWORD, Secured, mount};
 use crate::support::tidemark::Reply;
 
-const ID_DENIED: Answer = Err(ErrorCode::TransactionalIdAuthorizationFailed);
+const ID_DENIED: CodeResult = Err(ErrorCode::TransactionalIdAuthorizationFailed);
 
 fn declare(secured: &Secured, topic: &str, access: &Value) -> Reply {
     let owner = json!({"uid": topic, "namespace": topic, "name": topic});

@@ -9,7 +9,7 @@ use tidemark_protocol::error_code::ErrorCode::*;
 use super::producer::*;
 use crate::support::random::{Random, rounds, seed};
 use crate::support::temp::TempDir;
-use crate::support::tidemark::Tidemark;
+use crate::support::tidemark::{Tidemark, request};
 use crate::support::wait::TIMEOUT;
 
 const PARTITIONS: i32 = 3;
@@ -27,7 +27,7 @@ async fn connect(engine: &Tidemark) -> Client {
 }
 
 /// Writes `ID NUMBER` to every partition, and makes the number the offset of the group `ID`.
-async fn fill(producer: &mut TestProducer, number: i64) -> Answer {
+async fn fill(producer: &mut TestProducer, number: i64) -> CodeResult {
     let id = producer.id.clone();
     for partition in 0..PARTITIONS {
         producer
@@ -56,9 +56,12 @@ async fn visible(engine: &Tidemark, id: &str) -> Vec<i64> {
     all.remove(0)
 }
 
+/// Periodic work may reach the point before the reply is sent.
 fn die_at(engine: &Tidemark, point: &str, hits: u32) {
-    let reply = engine.http("POST", &format!("/v1/failpoints/{point}/{hits}"), None);
-    assert_eq!(reply.status, 204, "{point}: {}", reply.body);
+    let path = format!("/v1/failpoints/{point}/{hits}");
+    if let Ok(reply) = request(engine.control(), "POST", &path, None, None) {
+        assert_eq!(reply.status, 204, "{point}: {}", reply.body);
+    }
 }
 
 fn wait_for_death(engine: &mut Tidemark) {

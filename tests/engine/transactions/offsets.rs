@@ -8,7 +8,7 @@ use super::producer::*;
 use super::{address, initialized, with_topics};
 use crate::scene::{DAY, Desired, Scene};
 
-async fn stable(scene: &mut Scene, group: &str) -> Answer<i64> {
+async fn stable(scene: &mut Scene, group: &str) -> CodeResult<i64> {
     committed_offset(&mut scene.kafka, group, "in", true).await
 }
 

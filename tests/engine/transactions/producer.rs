@@ -17,9 +17,9 @@ use crate::scene::T;
 pub const TIMEOUT_MS: i32 = 900_000;
 
 /// A broken connection is [`ErrorCode::NetworkException`].
-pub type Answer<T = ()> = Result<T, ErrorCode>;
+pub type CodeResult<T = ()> = Result<T, ErrorCode>;
 
-pub fn answer(code: i16) -> Answer {
+pub fn answer(code: i16) -> CodeResult {
     ErrorCode::try_from_code(code).map_or(Ok(()), Err)
 }
 
@@ -62,7 +62,7 @@ impl TestProducer {
         }
     }
 
-    pub async fn call<R: Request>(&mut self, version: i16, request: &R) -> Answer<R::Response> {
+    pub async fn call<R: Request>(&mut self, version: i16, request: &R) -> CodeResult<R::Response> {
         let response = self.client.call(self.version.unwrap_or(version), request).await;
         response.map_err(|_| ErrorCode::NetworkException)
     }
@@ -72,11 +72,11 @@ impl TestProducer {
     }
 
     /// As a producer that starts.
-    pub async fn init(&mut self) -> Answer {
+    pub async fn init(&mut self) -> CodeResult {
         self.init_as(-1, -1).await
     }
 
-    pub async fn init_as(&mut self, producer_id: i64, epoch: i16) -> Answer {
+    pub async fn init_as(&mut self, producer_id: i64, epoch: i16) -> CodeResult {
         let request = InitProducerIdRequest::default()
             .with_transactional_id(Some(self.transactional_id()))
             .with_transaction_timeout_ms(self.timeout_ms)
@@ -89,7 +89,7 @@ impl TestProducer {
         Ok(())
     }
 
-    pub async fn add_each(&mut self, partitions: &[(&str, i32)]) -> Answer<Vec<Answer>> {
+    pub async fn add_each(&mut self, partitions: &[(&str, i32)]) -> CodeResult<Vec<CodeResult>> {
         let topics = partitions.iter().map(|(topic, partition)| {
             add_partitions_to_txn_request::AddPartitionsToTxnTopic::default()
                 .with_name(topic_name(topic))
@@ -107,7 +107,7 @@ impl TestProducer {
             .collect())
     }
 
-    pub async fn add(&mut self, topic: &str, partition: i32) -> Answer {
+    pub async fn add(&mut self, topic: &str, partition: i32) -> CodeResult {
         self.add_each(&[(topic, partition)]).await?[0]
     }
 
@@ -143,25 +143,25 @@ impl TestProducer {
     }
 
     /// Returns the offset.
-    pub async fn send(&mut self, request: &ProduceRequest) -> Answer<i64> {
+    pub async fn send(&mut self, request: &ProduceRequest) -> CodeResult<i64> {
         let response = self.call(9, request).await?;
         let partition = &response.responses[0].partition_responses[0];
         answer(partition.error_code).map(|()| partition.base_offset)
     }
 
-    pub async fn produce(&mut self, topic: &str, partition: i32, value: &str) -> Answer {
+    pub async fn produce(&mut self, topic: &str, partition: i32, value: &str) -> CodeResult {
         self.send(&self.batch(topic, partition, value)).await?;
         *self.sequences.entry((topic.to_owned(), partition)).or_default() += 1;
         Ok(())
     }
 
     /// Adds the partition and produces.
-    pub async fn write(&mut self, topic: &str, partition: i32, value: &str) -> Answer {
+    pub async fn write(&mut self, topic: &str, partition: i32, value: &str) -> CodeResult {
         self.add(topic, partition).await?;
         self.produce(topic, partition, value).await
     }
 
-    pub async fn add_group(&mut self, group: &str) -> Answer {
+    pub async fn add_group(&mut self, group: &str) -> CodeResult {
         let request = AddOffsetsToTxnRequest::default()
             .with_transactional_id(self.transactional_id())
             .with_producer_id(self.producer_id.into())
@@ -185,22 +185,22 @@ impl TestProducer {
             .with_topics(vec![topic])
     }
 
-    pub async fn send_offsets(&mut self, request: &TxnOffsetCommitRequest) -> Answer {
+    pub async fn send_offsets(&mut self, request: &TxnOffsetCommitRequest) -> CodeResult {
         answer(self.call(3, request).await?.topics[0].partitions[0].error_code)
     }
 
-    pub async fn send_offset(&mut self, group: &str, topic: &str, offset: i64) -> Answer {
+    pub async fn send_offset(&mut self, group: &str, topic: &str, offset: i64) -> CodeResult {
         self.send_offsets(&self.offset_request(group, topic, offset))
             .await
     }
 
     /// Adds the group and sends the offset.
-    pub async fn offset(&mut self, group: &str, topic: &str, offset: i64) -> Answer {
+    pub async fn offset(&mut self, group: &str, topic: &str, offset: i64) -> CodeResult {
         self.add_group(group).await?;
         self.send_offset(group, topic, offset).await
     }
 
-    pub async fn end(&mut self, commit: bool) -> Answer {
+    pub async fn end(&mut self, commit: bool) -> CodeResult {
         let request = EndTxnRequest::default()
             .with_transactional_id(self.transactional_id())
             .with_producer_id(self.producer_id.into())
@@ -209,7 +209,7 @@ impl TestProducer {
         answer(self.call(3, &request).await?.error_code)
     }
 
-    pub async fn describe(&mut self) -> Answer<describe_transactions_response::TransactionState> {
+    pub async fn describe(&mut self) -> CodeResult<describe_transactions_response::TransactionState> {
         let request =
             DescribeTransactionsRequest::default().with_transactional_ids(vec![self.transactional_id()]);
         let mut response = self.client.call(0, &request).await.unwrap();
@@ -230,7 +230,7 @@ impl TestProducer {
     }
 }
 
-pub async fn list(client: &mut Client, request: &ListTransactionsRequest) -> Answer<Vec<String>> {
+pub async fn list(client: &mut Client, request: &ListTransactionsRequest) -> CodeResult<Vec<String>> {
     let response = client.call(2, request).await.unwrap();
     let ids = response.transaction_states.iter();
     answer(response.error_code).map(|()| ids.map(|state| state.transactional_id.to_string()).collect())
@@ -297,7 +297,7 @@ pub async fn committed_offset(
     group: &str,
     topic: &str,
     require_stable: bool,
-) -> Answer<i64> {
+) -> CodeResult<i64> {
     let topic = offset_fetch_request::OffsetFetchRequestTopic::default()
         .with_name(topic_name(topic))
         .with_partition_indexes(vec![0]);
@@ -316,7 +316,7 @@ pub async fn write_marker(
     topic: &str,
     (producer_id, epoch): (i64, i16),
     commit: bool,
-) -> Answer {
+) -> CodeResult {
     let topic = write_txn_markers_request::WritableTxnMarkerTopic::default()
         .with_name(topic_name(topic))
         .with_partition_indexes(vec![0]);
