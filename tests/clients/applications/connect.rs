@@ -5,13 +5,13 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::counting::{Counting, Guarantee, Input};
-use super::kafka_jvm;
+use super::{TIMEOUT, kafka_jvm};
 use crate::broker::Broker;
 use crate::support::peers::source;
 use crate::support::ports::free_port;
 use crate::support::process::{ProcessGuard, Start};
 use crate::support::tidemark::request;
-use crate::support::wait::{TIMEOUT, eventually};
+use crate::support::wait::eventually;
 
 #[derive(Debug)]
 pub struct Worker {

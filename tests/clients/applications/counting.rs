@@ -6,6 +6,7 @@ use std::path::Path;
 
 use serde_json::json;
 
+use super::TIMEOUT;
 use super::topic::{self, CLEANED_EAGERLY, Stored};
 use crate::adapter::Adapter;
 use crate::broker::Broker;
@@ -13,7 +14,7 @@ use crate::matrix::python;
 use crate::support::kcat::kcat;
 use crate::support::process::{ProcessGuard, Start};
 use crate::support::temp::TempDir;
-use crate::support::wait::{TIMEOUT, eventually};
+use crate::support::wait::eventually;
 
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 const COUNTS_PER_ROUND: u64 = 20;
@@ -34,7 +35,6 @@ pub enum Input {
 #[derive(Debug)]
 pub struct Counting {
     broker: Broker,
-    admin: Adapter,
     guarantee: Guarantee,
     input: Input,
     /// The count that each key must reach.
@@ -42,9 +42,13 @@ pub struct Counting {
     home: TempDir,
 }
 
+fn admin(broker: &Broker) -> Adapter {
+    Adapter::start(&python("confluent-kafka").arg(broker.bootstrap()))
+}
+
 impl Counting {
     pub fn new(broker: Broker, guarantee: Guarantee, input: Input) -> Self {
-        let mut admin = Adapter::start(&python("confluent-kafka").arg(broker.bootstrap()));
+        let mut admin = admin(&broker);
         admin.create("counts", 2, &[]).unwrap();
         let home = TempDir::new("application");
         match input {
@@ -53,7 +57,6 @@ impl Counting {
         }
         Self {
             broker,
-            admin,
             guarantee,
             input,
             total: 0,
@@ -186,7 +189,7 @@ impl Counting {
                 .ok_or_else(|| "it is empty".to_owned())
         });
         for (key, value) in CLEANED_EAGERLY {
-            self.admin
+            admin(&self.broker)
                 .ask(json!({"do": "alter", "topic": state, "key": key, "value": value}))
                 .unwrap();
         }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use super::TIMEOUT;
 use super::connect::Worker;
 use super::counting::Guarantee;
 use super::topic::{self, CLEANED_EAGERLY, Stored};
@@ -12,7 +13,7 @@ use crate::support::peers::folder;
 use crate::support::ports::free_port;
 use crate::support::process::{ProcessGuard, Start};
 use crate::support::temp::TempDir;
-use crate::support::wait::{TIMEOUT, eventually, until};
+use crate::support::wait::{eventually, until};
 
 const TOPIC: &str = "shop.public.items";
 

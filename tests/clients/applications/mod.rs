@@ -6,12 +6,16 @@ mod debezium;
 mod topic;
 
 use std::path::Path;
+use std::time::Duration;
 
 use self::counting::{Counting, Guarantee, Input};
 use crate::broker::Broker;
 use crate::support::kafka::jvm;
 use crate::support::peers::{folder, source};
 use crate::support::process::Start;
+
+/// Longer than other waits: a start takes up to ten CPU-seconds.
+const TIMEOUT: Duration = Duration::from_secs(480);
 
 /// A JVM with Kafka's jars, those of further peers, and the classes of `kafka/`.
 fn kafka_jvm(name: &str, peers: &[&str]) -> Start {
