@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 /// so its buffer stays below four times this.
 const HEAD_BYTES: usize = 32 << 10;
 /// How long a connection may be without a whole request head, from its begin or from its last answer on.
-const HEAD_TIME: Duration = Duration::from_secs(10);
+pub(crate) const HEAD_TIME: Duration = Duration::from_secs(10);
 /// How long the body of a request may take after its head.
 const BODY_TIME: Duration = Duration::from_secs(10);
 /// How long a stop waits for the request under way.

@@ -41,6 +41,7 @@ pub fn http_client(url: &Uri, roots: Option<&[u8]>) -> Result<HttpClient, String
     connector.set_connect_timeout(Some(Duration::from_secs(3)));
     connector.set_nodelay(true);
     Ok(Client::builder(TokioExecutor::new())
-        .pool_idle_timeout(Duration::from_secs(20))
+        // Sooner than the server closes it, or a request could meet the close.
+        .pool_idle_timeout(crate::http::HEAD_TIME / 2)
         .build(HttpsConnector::from((connector, tls))))
 }
