@@ -61,7 +61,7 @@ async fn every_format_shows_the_first_trim_and_a_broken_max_age() {
     let home = home.path();
     let mut engine = Tidemark::engine(home, &[]);
     fill(&engine, "orders", json!({})).await;
-    let control = engine.control().to_owned();
+    let control = format!("http://{}", engine.control());
     let running = ["--control", &control];
     for (snapshot, name, spec, code) in [("trim", "orders", TRIMMED, 0), ("max_age", "visits", TOO_LONG, 2)] {
         let outputs = FORMATS.map(|format| {
