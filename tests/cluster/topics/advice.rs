@@ -63,6 +63,10 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
         (&json!(30 * DAY), &json!(241 * HOUR))
     );
     assert_eq!(days["estimatedSavingBytes"], 0);
+    assert_eq!(
+        days["proposedTrim"]["estimatedSavingBytes"], 0,
+        "one reader has read nothing"
+    );
     assert_eq!(finding(&all, "AbandonedGroup")["group"], "console-consumer-4711");
     assert_eq!(finding(&all, "StoppedGroup")["group"], "billing");
     assert_eq!(finding(&all, "NoWrites")["topic"], "archive");
@@ -90,8 +94,8 @@ pub fn has_the_value_that_frees_what_it_says(site: &Site) {
     assert_eq!(
         lines(&table)[1..3],
         [
-            "days 10.9 KiB 30d billing, 3d behind 26d 23h 73h ~6.9 KiB",
-            "archive 19.9 KiB unlimited no readers - - -",
+            "days 10.9 KiB 30d billing, 3d behind 26d 23h 73h ~6.9 KiB ~6.9 KiB after 3d",
+            "archive 19.9 KiB unlimited no readers - - - -",
         ]
     );
     let report = site.json(line);
