@@ -8,10 +8,10 @@ use prometheus_client::encoding::DescriptorEncoder;
 use tidemark_broker::broker::ServedTopic;
 use tidemark_broker::transactions::metadata::TransactionState;
 use tidemark_broker::transactions::{TransactionHost, Transactions};
+use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_core::telemetry::series::{GaugeValue, Series};
 use uuid::Uuid;
 
-use crate::Engine;
 use crate::state::data_directory::DataDirectory;
 use crate::state::producer_ids::ProducerIds;
 use crate::topics::catalog::Catalog;
@@ -44,11 +44,10 @@ impl TransactionHost for EngineTransactionHost {
 }
 
 /// Completes what the last run left prepared. No client is served yet.
-pub(crate) async fn recover(engine: &Engine) {
-    engine.transactions.recover().await;
-    report_orphans(&engine.topics.catalog, &engine.transactions);
-    let collector = TransactionCollector(Arc::downgrade(&engine.transactions));
-    engine.metrics.register(Box::new(collector));
+pub(crate) async fn recover(transactions: &Arc<Transactions>, catalog: &Catalog, metrics: &Metrics) {
+    transactions.recover().await;
+    report_orphans(catalog, transactions);
+    metrics.register(Box::new(TransactionCollector(Arc::downgrade(transactions))));
 }
 
 /// Reports the open transactions that no timeout will end: those of a directory from Kafka, or of a state
