@@ -194,7 +194,7 @@ async fn serve(engine: &Engine) -> Result<(), EngineError> {
             "committed offsets beyond the log end could not be marked in the state store; the next start may trust them again"
         );
     }
-    transactions::recover(engine).await;
+    transactions::recover(&engine.transactions, &engine.topics.catalog, &engine.metrics).await;
     engine.runner.restore().map_err(|refusal| EngineError::State {
         what: refusal.to_string(),
     })?;
