@@ -179,10 +179,17 @@ pub async fn kafka(secured: &Secured, users: &[User]) -> (Kafka, Side) {
             "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         ),
         ("super.users", "User:admin"),
-        ("listeners", &format!(",SASL_SSL://{address}")),
+        (
+            "listeners",
+            &format!(",SASL_SSL://{address},INTERNAL://127.0.0.1:{}", free_port()),
+        ),
+        // The broker verifies and completes transactions by requests to itself, which need its rights.
+        ("inter.broker.listener.name", "INTERNAL"),
+        ("sasl.mechanism.inter.broker.protocol", "PLAIN"),
+        ("listener.name.internal.plain.sasl.jaas.config", &plain),
         (
             "listener.security.protocol.map",
-            "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
+            "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,INTERNAL:SASL_PLAINTEXT",
         ),
         ("ssl.keystore.type", "PEM"),
         ("ssl.keystore.location", keys.to_str().unwrap()),
