@@ -241,7 +241,7 @@ pub(crate) async fn respond<S: Broker>(
         };
         let denied = authorize(call, topic.key, known.as_deref())
             .err()
-            .map(ApiError::denied);
+            .map(|code| transaction.denial(code));
         let partitions = envelope.partitions.get(topic.partitions.clone());
         for partition in partitions.unwrap_or_default() {
             let sent = PartitionRecords {

@@ -43,6 +43,14 @@ impl TransactionalProduce {
         self.locked.is_some()
     }
 
+    /// The error for a topic that is denied with `code`. As in Kafka, a denied transactional id comes first.
+    pub fn denial(&self, code: ErrorCode) -> ApiError {
+        match &self.locked {
+            Some(Err(first @ ErrorCode::TransactionalIdAuthorizationFailed)) => ApiError::denied(*first),
+            _ => ApiError::denied(code),
+        }
+    }
+
     /// Lets the log take a transactional batch with this header.
     pub fn admit(
         &self,
