@@ -18,7 +18,7 @@ use kafka_protocol::messages::{
 use tidemark_broker::apis::{text, topic_name};
 use tidemark_log::fs::names;
 
-use self::script::{MAX_TIMEOUT_MS, PARTITIONS, Step};
+use self::script::{Action, Claim, MAX_TIMEOUT_MS, PARTITIONS, Step};
 use self::session::Session;
 use crate::directory::{copy, dump_tool_finds_no_error};
 use crate::support::kafka::{Kafka, NODE_ID};
@@ -49,7 +49,11 @@ fn scripts() -> Vec<Script> {
     };
     let random = rounds(30, 300).map(|seed| {
         let mut steps = script::random(&mut Random::seeded(seed), STEPS);
-        let second = steps.split_off(STEPS / 2);
+        let mut second = steps.split_off(STEPS / 2);
+        // A wanted difference: over a restart Kafka forgets the previous epoch, and fences a producer that
+        // repeats its InitProducerId. The engine remembers it.
+        second
+            .retain(|step| !(step.claim == Claim::OlderEpoch && matches!(step.action, Action::Init { .. })));
         Script {
             name: format!("seed-{seed}"),
             halves: [steps, second],
