@@ -1,9 +1,7 @@
 //! The what-if question: other limits, at another time.
-use tidemark_core::contract::{
-    DesiredTopic, EffectiveConfig, ObservedTopic, ObservedTrim, PartitionConfig, ValueSource,
-};
-use tidemark_core::settings::Overrides;
+use tidemark_core::contract::{DesiredTopic, ObservedTopic, PartitionConfig};
 use tidemark_core::{keys, units};
+use tidemark_operator::preview;
 
 use super::address::PageAddress;
 
@@ -144,29 +142,11 @@ impl WhatIf {
 
 /// What the manifest declares now. Under a clamp that is the pending change, not what is in effect.
 fn declared(topic: &ObservedTopic) -> DesiredTopic {
-    let own = |config: &EffectiveConfig| -> Overrides {
-        let is_own = |source| matches!(source, ValueSource::Topic | ValueSource::Partition);
-        let own = config.iter().filter(|(_, value)| is_own(value.source));
-        own.map(|(key, value)| (key.clone(), value.value.clone()))
-            .collect()
-    };
-    let overrides = topic.in_force.partition_config.iter().map(|one| PartitionConfig {
-        partition: one.partition,
-        config: own(&one.config),
-    });
-    let (config, partition_config) = match &topic.pending {
-        Some(pending) if !pending.deletion => (pending.config.clone(), pending.partition_config.clone()),
-        _ => (own(&topic.in_force.config), overrides.collect()),
-    };
-    DesiredTopic {
-        owner: topic.owner.clone(),
-        config,
-        partition_config,
-        readers: topic.readers_policy.clone(),
-        trim: topic.trim.as_ref().map(ObservedTrim::policy),
-        max_age_ms: topic.max_age.as_ref().map(|max_age| max_age.max_age_ms),
-        access: topic.access.clone(),
-        deletion_policy: topic.deletion_policy,
-        ..DesiredTopic::default()
+    let mut desired = preview::in_force(topic);
+    desired.owner.clone_from(&topic.owner);
+    if let Some(pending) = topic.pending.as_ref().filter(|pending| !pending.deletion) {
+        desired.config.clone_from(&pending.config);
+        desired.partition_config.clone_from(&pending.partition_config);
     }
+    desired
 }

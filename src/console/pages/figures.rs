@@ -168,7 +168,7 @@ pub fn bounds_note() -> Markup {
 
 /// The note on lags, in lists whose topics may be compacted.
 pub fn lag_note() -> Markup {
-    html! { p.note { "Lag counts offsets. On a compacted topic, or with transactions, fewer records are unread." } }
+    html! { p.note { "Lags and losses count offsets: on a compacted topic, or with transactions, they are upper bounds." } }
 }
 
 /// Warns that a list is incomplete, for these reasons.

@@ -16,7 +16,7 @@ pub fn section(view: &TopicView) -> Markup {
         return html! {};
     };
     let limit = |key: &str| {
-        let value = &view.topic.in_force.config.get(key)?.value;
+        let value = view.setting(key)?;
         (value != "-1").then(|| figures::setting(key, value))
     };
     let (age, size) = (limit("retention.ms"), limit("retention.bytes"));
