@@ -174,6 +174,8 @@ impl ProducerLoader<'_> {
                 .open(*base, SegmentFile::TxnIndex, OpenMode::Truncate)?;
             let path = self.directory.segment_path(*base, SegmentFile::TxnIndex);
             file.write_all_at(&bytes, 0).at("write", &path)?;
+            // It is no hint, and neither a flush nor a clean stop covers that of the active segment.
+            file.sync_data().at("fsync", &path)?;
         }
         Ok(())
     }

@@ -234,6 +234,25 @@ fn a_record_goes_only_once_the_one_that_supersedes_it_is_durable() {
 }
 
 #[test]
+fn a_transaction_index_that_a_recovery_rebuilds_is_durable() {
+    for seed in 0..12 {
+        let (mut log, _, disk) = on_volatile_disk();
+        log.open(true, 0).unwrap();
+        log.transact(1, "a=1");
+        log.end(1, 0, true);
+        log.log().flush().unwrap();
+        // As if the process had been killed between the marker and its entry.
+        log.files
+            .unlink(&log.file("00000000000000000000.txnindex"))
+            .unwrap();
+        log.crash().close().unwrap();
+        disk.lose_power(&mut Random::seeded(seed));
+        log.open(true, 2).unwrap();
+        assert_eq!(committed(log.log(), 1), [], "seed {seed}");
+    }
+}
+
+#[test]
 fn a_damaged_byte_ends_the_cleaning_and_changes_nothing() {
     let mut log = CompactedLog::new(&[]);
     log.segment(&["a=1", "b=1"]);
