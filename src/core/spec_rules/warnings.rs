@@ -172,11 +172,14 @@ pub(super) fn describe_max_age(topic: &str, verdict: &mut Verdict) {
     }
 }
 
-/// Whether the topic of a plan is compacted before the change, so that a range of offsets has gaps and is an
+/// Whether a partition of a plan is compacted before the change, so that a range of offsets has gaps and is an
 /// upper bound of its records.
 pub fn has_gaps(verdict: &Verdict) -> bool {
-    let policy = verdict.in_force.config.get("cleanup.policy");
-    policy.is_some_and(|policy| policy.value.contains("compact"))
+    let of_partitions = verdict.in_force.partition_config.iter().map(|own| &own.config);
+    std::iter::once(&verdict.in_force.config)
+        .chain(of_partitions)
+        .filter_map(|config| config.get("cleanup.policy"))
+        .any(|policy| policy.value.contains("compact"))
 }
 
 /// Of the offsets that a reader loses on a compacted log, only one is known to be a record.
