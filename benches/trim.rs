@@ -1,7 +1,7 @@
 //! Trim on a real engine with a simulated clock: `cargo bench --bench trim [-- pass [TOPICS] | month]`, by default
 //! both.
 //!
-//! * `pass`: the time of a retention pass over 200 topics of 12 partitions and three groups, with and without trim.
+//! * `pass`: the time of a retention pass over 100 topics of 12 partitions and three groups, with and without trim.
 //! * `month`: bytes on disk over 30 days in which the reader is down for six, and the records that it loses.
 #![allow(
     clippy::unwrap_used,
@@ -110,14 +110,11 @@ impl SimulatedEngine {
         assert_eq!(response.topics[0].partitions[0].error_code, 0);
     }
 
-    /// The fastest of some passes, in seconds: whatever else runs only adds to one.
+    /// In seconds.
     fn time_of_pass(&self) -> f64 {
-        let time = |_| {
-            let began = Instant::now();
-            self.engine.retention_pass();
-            began.elapsed().as_secs_f64()
-        };
-        (0..15).map(time).fold(f64::MAX, f64::min)
+        let began = Instant::now();
+        self.engine.retention_pass();
+        began.elapsed().as_secs_f64()
     }
 
     /// Bytes of all files of the only partition of a topic, without the preallocated indexes.
@@ -131,47 +128,59 @@ impl SimulatedEngine {
     }
 }
 
-async fn pass(topics: usize) {
+/// An engine whose records are two days old and half read, after trim's first headroom.
+async fn filled(topics: usize, trim_days: Option<i64>) -> SimulatedEngine {
     let mut bench = SimulatedEngine::start().await;
-    let names: Vec<String> = (0..topics).map(|number| format!("topic-{number}")).collect();
-    for name in &names {
-        bench.declare(name, PARTITIONS, 30, None).await;
+    for name in (0..topics).map(|number| format!("topic-{number}")) {
+        bench.declare(&name, PARTITIONS, 30, trim_days).await;
         let records = vec![ClientRecord::new(bench.clock.wall_ms() - 2 * DAY, "value"); 10];
         for partition in 0..PARTITIONS {
-            bench.kafka.produce(name, partition, &records).await.unwrap();
+            bench.kafka.produce(&name, partition, &records).await.unwrap();
         }
         for group in GROUPS {
-            bench.commit_all(group, name, 5).await;
+            bench.commit_all(group, &name, 5).await;
         }
     }
+    for _ in 0..2 {
+        bench.clock.advance_ms(HOUR);
+        bench.engine.retention_pass();
+    }
+    bench
+}
+
+async fn pass(topics: usize) {
     let cases = [
-        ("without trim", None),
-        ("with trim, readers within olderThan", Some(3)),
-        ("with trim, records kept for every reader", Some(1)),
+        ("without trim", filled(topics, None).await),
+        (
+            "with trim, readers within olderThan",
+            filled(topics, Some(3)).await,
+        ),
+        (
+            "with trim, records kept for every reader",
+            filled(topics, Some(1)).await,
+        ),
     ];
-    let mut fastest = [f64::MAX; 3];
-    for _ in 0..3 {
-        for ((_, trim_days), fastest) in cases.iter().zip(&mut fastest) {
-            for name in &names {
-                bench.declare(name, PARTITIONS, 30, *trim_days).await;
-            }
-            bench.engine.retention_pass();
-            bench.clock.advance_ms(HOUR);
-            *fastest = fastest.min(bench.time_of_pass());
-        }
-    }
+    // The cases take turns, so that a change in the speed of the machine meets all of them.
+    let rounds: Vec<[f64; 3]> = (0..201)
+        .map(|_| cases.each_ref().map(|(_, bench)| bench.time_of_pass()))
+        .collect();
+    let median = |of: &dyn Fn(&[f64; 3]) -> f64| {
+        let mut values: Vec<f64> = rounds.iter().map(of).collect();
+        values.sort_by(f64::total_cmp);
+        values[values.len() / 2]
+    };
     println!(
         "a pass over {topics} topics of {PARTITIONS} partitions and {} groups",
         GROUPS.len()
     );
-    for ((case, _), seconds) in cases.iter().zip(fastest) {
-        println!(
-            "  {case:<42} {:>8.2} ms  {:.2}x",
-            seconds * 1e3,
-            seconds / fastest[0]
+    for (index, (case, bench)) in cases.iter().enumerate() {
+        let (seconds, ratio) = (
+            median(&|round| round[index]),
+            median(&|round| round[index] / round[0]),
         );
+        println!("  {case:<42} {:>8.2} ms  {ratio:.2}x", seconds * 1e3);
+        bench.engine.shutdown().await;
     }
-    bench.engine.shutdown().await;
 }
 
 /// One topic of the month, with its reader.
@@ -255,7 +264,7 @@ async fn main() {
             arguments
                 .iter()
                 .find_map(|count| count.parse().ok())
-                .unwrap_or(200),
+                .unwrap_or(100),
         )
         .await;
     }

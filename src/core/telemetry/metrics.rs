@@ -63,7 +63,7 @@ pub struct OutcomeLabel {
 
 /// Label `result`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ResultLabel {
+struct TransactionResultLabel {
     result: Fixed,
 }
 
@@ -238,7 +238,7 @@ metrics! {
     pub compaction_removed_records: Counter,
         "tidemark_compaction_removed_records", "Records removed by compaction";
     pub compaction_errors: Counter, "tidemark_compaction_errors", "Cleanings that failed";
-    transactions_completed: Family<ResultLabel, Counter>,
+    transactions_completed: Family<TransactionResultLabel, Counter>,
         "tidemark_transactions_completed", "Transactions completed";
     pub guard_verdicts: Family<OutcomeLabel, Counter>, "tidemark_guard_verdicts", "Verdicts of the guard";
     pub indexes_rebuilt: Counter, "tidemark_indexes_rebuilt", "Indexes rebuilt at start";
@@ -344,7 +344,7 @@ impl Metrics {
 
     /// Counts completed transactions; with none, the series begins at 0.
     pub fn transactions_completed(&self, result: &'static str, count: u64) {
-        let label = ResultLabel {
+        let label = TransactionResultLabel {
             result: Fixed(result),
         };
         self.transactions_completed.get_or_create(&label).inc_by(count);

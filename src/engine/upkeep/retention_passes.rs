@@ -63,7 +63,7 @@ pub(crate) struct PassState {
     blocked_by_clock: AtomicBool,
     /// When the next pass is due, wall time in ms.
     next_ms: AtomicI64,
-    pub trims: trim::TrimmedTopics,
+    pub trims: trim::TrimProgressByTopic,
     ages: max_age::AgedTopics,
 }
 

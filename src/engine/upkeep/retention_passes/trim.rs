@@ -23,7 +23,7 @@ use crate::topics::catalog::{Snapshot, TopicState};
 
 /// What is remembered of the topics with `trim`, by their ids.
 #[derive(Debug, Default)]
-pub(crate) struct TrimmedTopics(Mutex<HashMap<Uuid, Arc<Mutex<TrimProgress>>>>);
+pub(crate) struct TrimProgressByTopic(Mutex<HashMap<Uuid, Arc<Mutex<TrimProgress>>>>);
 
 /// Trim on one topic since the engine started.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ struct TrimProgress {
     edit: (Option<TrimPolicy>, Option<i64>),
     /// By partition number.
     windows: Vec<PositionWindow>,
-    counters: TrimCounters,
+    counters: TrimTotals,
     /// Reason and message of `TrimActive` at the last pass.
     reported: Option<(Reason, String)>,
     /// Whether a status has shown something else since, which the operator would otherwise keep.
@@ -41,7 +41,7 @@ struct TrimProgress {
 
 /// The figures of trim on one topic since the engine started.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct TrimCounters {
+pub(crate) struct TrimTotals {
     pub records: u64,
     /// When the topic was first observed with `trim`, wall time in ms.
     pub since_ms: i64,
@@ -118,7 +118,7 @@ impl TrimProgress {
     }
 }
 
-impl TrimmedTopics {
+impl TrimProgressByTopic {
     fn get(&self, topic: &TopicState) -> Option<Arc<Mutex<TrimProgress>>> {
         self.0.lock().get(&topic.record.id).cloned()
     }
@@ -130,7 +130,7 @@ impl TrimmedTopics {
     }
 
     /// `None` before the topic was observed with `trim`.
-    pub fn counters(&self, topic: &TopicState) -> Option<TrimCounters> {
+    pub fn counters(&self, topic: &TopicState) -> Option<TrimTotals> {
         Some(self.get(topic)?.lock().counters)
     }
 }
