@@ -197,7 +197,14 @@ impl DeclaredMaxAge<'_> {
             (Ok(None), None) => None,
         };
         match (check.observed(timestamps, now_ms), missing) {
-            (Some(found), missing) if missing.is_none() || !found.is_ok() => found,
+            (Some(mut found), missing) if missing.is_none() || !found.is_ok() => {
+                if known.is_some_and(|known| known.assumes_interval) {
+                    found.message.push_str(
+                        "; this assumes a check interval of 5m, because a broker does not report its own",
+                    );
+                }
+                found
+            }
             (_, Some((what, error))) => {
                 self.unchecked(error.reason(), &format!("{what} cannot be read: {error}"))
             }

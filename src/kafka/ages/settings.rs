@@ -49,6 +49,8 @@ pub struct LifetimeSettings {
     pub silent: Option<(i32, ClusterError)>,
     /// Whether a broker's default of `retention.ms` applies.
     pub inherits_retention: bool,
+    /// Whether Kafka's default stands in for the check interval of a broker that does not report its own.
+    pub assumes_interval: bool,
 }
 
 impl LifetimeSettings {
@@ -120,6 +122,7 @@ impl LifetimeSettings {
             |setting: &Setting| setting.name == AGE && setting.source == Some(ConfigSource::DynamicTopic);
         let edit = edits.iter().find(|edit| edit.name == AGE);
         self.inherits_retention |= !edit.map_or_else(|| own.iter().any(is_own), |edit| edit.value.is_some());
+        self.assumes_interval |= number(broker, CHECK_INTERVAL).is_none();
         let interval_ms = number(broker, CHECK_INTERVAL).unwrap_or(CHECK_INTERVAL_MS);
         let settings = AgeSettings::from_values(&after, interval_ms);
         if !self.brokers.contains(&settings) {

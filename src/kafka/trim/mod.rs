@@ -5,6 +5,7 @@
 //! `decide`, which is pure, names an offset for each, and [`Trimmer::delete`] sends them. Whatever is unknown or
 //! in doubt deletes nothing.
 mod clock;
+pub mod compacted;
 mod decide;
 mod examine;
 mod memory;

@@ -9,6 +9,7 @@ use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::TrimCounters;
+use super::compacted::{ends_compaction, guard_compacted_data};
 use super::examine::{TrimCandidate, examine};
 use super::memory::TrimMemory;
 use super::topic::{TrimReaders, TrimmedTopic};
@@ -43,6 +44,10 @@ impl<C: ClusterClient> LifetimePlanner<'_, C> {
             return Ok(());
         }
         let exists = self.state.metadata(topic).is_some();
+        let may_apply = desired.trim.is_some() && verdict.verdict != Outcome::Refused;
+        if may_apply && ends_compaction(self.client, self.state, topic, edits).await? {
+            guard_compacted_data(verdict, topic, desired.readers.on_loss);
+        }
         let is_blocked = matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped);
         let edits = if exists && is_blocked { &[] } else { edits };
         let mut settings =

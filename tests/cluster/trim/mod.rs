@@ -36,6 +36,7 @@ async fn trim_and_max_age_keep_their_rules_on_a_broker() {
     scenes::an_open_transaction_stays_and_markers_are_not_kept(peers).await;
     scenes::declared_readers_count_and_ignored_ones_do_not(peers).await;
     scenes::trim_goes_on_while_a_change_is_pending(peers).await;
+    scenes::the_end_of_compaction_is_blocked_beside_trim(peers).await;
     scenes::a_group_that_can_expire_is_not_promised_the_ceiling(peers).await;
     max_age::settings_and_records_give_the_reason(peers).await;
     max_age::a_blocked_change_names_its_reader(peers).await;

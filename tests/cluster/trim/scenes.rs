@@ -1,7 +1,9 @@
 //! The rules of trim, one by one, on a broker whose retention passes run every second.
 use std::sync::Arc;
 
-use tidemark_core::contract::{DeclaredReader, DeleteTopic, DesiredTopic, EventKind, IgnoredReader, Outcome};
+use tidemark_core::contract::{
+    DeclaredReader, DeleteTopic, DesiredTopic, EventKind, IgnoredReader, OnLoss, Outcome,
+};
 use tidemark_core::reason::Reason;
 use tidemark_kafka::client::{ClusterClient as _, KafkaClient};
 use tidemark_operator::backend::storage::Storage as _;
@@ -299,6 +301,36 @@ pub async fn trim_goes_on_while_a_change_is_pending(peers: &Peers) {
     assert_eq!(peers.log_start("pending").await, 2);
     let observed = process.storage.observe("pending").await.unwrap().unwrap();
     assert_eq!(observed.pending.unwrap().verdict.reason, Reason::SlowReader);
+}
+
+pub async fn the_end_of_compaction_is_blocked_beside_trim(peers: &Peers) {
+    peers.create("table", &[("retention.ms", "-1")]).await;
+    peers.produce("table", &[now_ms() - 10 * DAY; 3], 10).await;
+    peers.commit("billing", "table", 3).await;
+    peers.set("table", "cleanup.policy", "compact").await;
+    let (process, mut wanted) = (process(peers), desired("table", FLOOR));
+    wanted
+        .config
+        .insert("cleanup.policy".to_owned(), "delete".to_owned());
+    for (on_loss, reason, start) in [
+        (OnLoss::Refuse, Reason::CompactedData, 0),
+        (OnLoss::Allow, Reason::LossAccepted, 3),
+    ] {
+        wanted.readers.on_loss = on_loss;
+        assert_eq!(
+            process.storage.plan("table", &wanted).await.unwrap().reason,
+            reason
+        );
+        assert_eq!(
+            process.storage.apply("table", &wanted).await.unwrap().reason,
+            reason
+        );
+        until("the log start", async || {
+            process.settle().await;
+            (peers.log_start("table").await == start).then_some(())
+        })
+        .await;
+    }
 }
 
 pub async fn a_group_that_can_expire_is_not_promised_the_ceiling(peers: &Peers) {

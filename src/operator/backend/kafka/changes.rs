@@ -1,7 +1,7 @@
 //! Changes the settings of a topic: observes, has [`decide_change`] decide, and acts.
 use std::sync::Arc;
 
-use tidemark_core::contract::{EventKind, Outcome, ProblemCode, Verdict};
+use tidemark_core::contract::{EventKind, OnLoss, Outcome, ProblemCode, Verdict};
 use tidemark_core::keys::effects::effect;
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
@@ -12,11 +12,13 @@ use tidemark_kafka::apply::change::{Changed, Changing};
 use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_kafka::apply::steps::{Apply, ApplyOutcome, edits};
 use tidemark_kafka::client::ClusterClient;
+use tidemark_kafka::trim::compacted::{ends_compaction, guard_compacted_data};
 use tidemark_kafka::{CheckedChange, ClusterState, check, lost_since};
 
 use super::decide::{
     ChangeAction, DeclaredChange, DeclaredSettings, decide_change, is_clamped, recognise_clamp, settle,
 };
+use super::defaults::CLEANUP_POLICY;
 use super::{ClusterStorage, describe};
 use crate::backend::storage::StorageError;
 use crate::plan::blocked_by_error;
@@ -142,13 +144,38 @@ impl<C: ClusterClient> ClusterStorage<C> {
             rival: rival.as_ref(),
             queues: matches!(run, LoweringRun::Queued | LoweringRun::Pending(_)),
         });
-        let mut verdict = Box::pin(self.act(topic, managed, &note, action, run)).await?;
+        let ends_compaction =
+            rival.is_none() && Box::pin(self.trims_compacted_data(topic, managed, &note)).await?;
+        let mut verdict = if ends_compaction && managed.readers.on_loss != OnLoss::Allow {
+            Verdict::of(Outcome::Refused, Reason::CompactedData, String::new())
+        } else {
+            Box::pin(self.act(topic, managed, &note, action, run)).await?
+        };
+        if ends_compaction {
+            guard_compacted_data(&mut verdict, topic, managed.readers.on_loss);
+        }
         let event = settle(managed, declared, &mut verdict, self.clock.wall_ms());
         self.topics.put(topic, managed).await?;
         if action == ChangeAction::Queue && matches!(run, LoweringRun::Queued) {
             self.queue.push(topic, None, managed.clamped.is_some());
         }
         Ok((verdict, event))
+    }
+
+    /// Whether a change would hand the latest values of a compacted topic to trim.
+    async fn trims_compacted_data(
+        &self,
+        topic: &Arc<str>,
+        managed: &ManagedTopic,
+        note: &Note,
+    ) -> Result<bool, StorageError> {
+        if managed.trim.is_none() || note.before.get(CLEANUP_POLICY) == note.after.get(CLEANUP_POLICY) {
+            return Ok(false);
+        }
+        // Records may have come since the last poll.
+        self.states.outdate(topic);
+        let state = self.state(Some(topic)).await?;
+        Ok(ends_compaction(&self.client, &state, topic, &edits(&note.before, &note.after)).await?)
     }
 
     async fn act(
