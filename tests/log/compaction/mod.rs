@@ -125,8 +125,10 @@ fn committed(log: &PartitionLog, max_bytes: i64) -> Vec<Consumed> {
             .read(next, whole(max_bytes), Isolation::ReadCommitted)
             .unwrap();
         if slice.len == 0 {
-            assert_eq!(
-                next, slice.bounds.last_stable_offset,
+            // An aborted batch just below an open transaction may have left a gap.
+            let following = log.read(next, whole(1), Isolation::ReadUncommitted).unwrap();
+            assert!(
+                following.base_offset >= slice.bounds.last_stable_offset,
                 "a consumer must reach the end"
             );
             return records;
