@@ -213,8 +213,9 @@ impl AtRest {
             readers: &readers,
             policy: &desired.readers,
             period,
-            // The flags of the next start are not known; this is their default.
-            keeps_tombstones: true,
+            // The flags of the next start are not known: without `--kafka-exact` is the default.
+            keeps_tombstones: desired.owner.is_some() || record.is_guarded(),
+            trims: desired.trim.is_some(),
             data: &reports,
         };
         let compaction = CompactionCheck::widen(&mut projections, &facts);

@@ -71,7 +71,7 @@ fn close(engine: &Engine) {
     engine
         .state_check
         .advance(&engine.directory, &engine.topics.store);
-    format_mark::remove_if_needless(engine);
+    format_mark::remove_if_needless(&engine.topics, &engine.guard.pending, &engine.state_check);
     if are_online && are_closed && has_epochs {
         let marker = engine.directory.logs().join(names::CLEAN_SHUTDOWN);
         match checkpoints::mark_clean_shutdown(engine.topics.opener.files.as_ref(), &marker) {

@@ -13,6 +13,7 @@ use tidemark_core::retention::{
 use tidemark_core::telemetry::clock::millis;
 
 use crate::guard::compaction::{CompactionCheck, CompactionFacts, DataTimes};
+use crate::guard::decide::DeclaredTopic;
 use crate::guard::evaluation::Evaluation;
 use crate::guard::layers;
 use crate::readers::{TopicReaders, declared};
@@ -26,6 +27,8 @@ use crate::upkeep::clock_guard::ClockGuard;
 pub(crate) enum Proposal<'a> {
     /// The topic gets these settings.
     Settings(&'a Layers),
+    /// It gets these settings together with an owner and a trim.
+    Declared(&'a DeclaredTopic),
     /// A partition loses its records up to an offset; a negative one is the high watermark.
     DeleteRecords {
         partition: i32,
@@ -49,6 +52,7 @@ impl Proposal<'_> {
         };
         let proposed = match self {
             Self::Settings(layers) => Proposed::Rules(rules(layers)?),
+            Self::Declared(declared) => Proposed::Rules(rules(&declared.layers)?),
             Self::DeleteRecords { offset, .. } => Proposed::DeleteRecords(*offset),
             Self::DeleteTopic => Proposed::DeleteTopic,
         };
@@ -66,6 +70,7 @@ impl Proposal<'_> {
     fn might_lower(&self, baseline: &Layers, partition: i32) -> bool {
         match self {
             Self::Settings(proposed) => layers::might_lower_on(baseline, proposed, partition),
+            Self::Declared(declared) => layers::might_lower_on(baseline, &declared.layers, partition),
             Self::DeleteRecords { .. } | Self::DeleteTopic => true,
         }
     }
@@ -176,21 +181,29 @@ impl Checker {
         }
         let readers = self.readers.under(topic, policy, now_ms);
         let mut last_data = |partition: i32, range: Range<i64>| topic.log(partition)?.last_data(range);
-        let compaction = match proposal {
-            Proposal::Settings(after) => {
-                let facts = CompactionFacts {
-                    before: topic.record.baseline(),
-                    after,
-                    readers: &readers,
-                    policy,
-                    period,
-                    keeps_tombstones: self.keeps_tombstones,
-                    data: topic,
-                };
-                CompactionCheck::widen(&mut projections, &facts)
-            }
-            Proposal::DeleteRecords { .. } | Proposal::DeleteTopic => CompactionCheck::default(),
+        let record = &topic.record;
+        let settings = match proposal {
+            Proposal::Settings(layers) => Some((layers, false, record.trim.is_some())),
+            Proposal::Declared(declared) => Some((
+                &declared.layers,
+                declared.owner.is_some(),
+                declared.trim.is_some(),
+            )),
+            Proposal::DeleteRecords { .. } | Proposal::DeleteTopic => None,
         };
+        let compaction = settings.map_or_else(CompactionCheck::default, |(after, gets_owner, trims)| {
+            let facts = CompactionFacts {
+                before: record.baseline(),
+                after,
+                readers: &readers,
+                policy,
+                period,
+                keeps_tombstones: self.keeps_tombstones && (gets_owner || record.is_guarded()),
+                trims,
+                data: topic,
+            };
+            CompactionCheck::widen(&mut projections, &facts)
+        });
         let guard_verdict = compaction
             .check_readers(&projections, &readers, policy, &mut last_data)
             .on(&topic.record.name);

@@ -28,6 +28,8 @@ pub(crate) struct CompactionChange {
     adds_compact: bool,
     /// Whether a log that was only compacted gets a limit by age or size.
     adds_limit: bool,
+    /// Whether it is no longer compacted, so that `spec.trim` can apply.
+    drops_compact: bool,
 }
 
 impl CompactionChange {
@@ -42,6 +44,7 @@ impl CompactionChange {
             tombstones_ms: (new.compact && tombstones_ms < before.delete_retention_ms)
                 .then_some(tombstones_ms),
             adds_compact,
+            drops_compact: old.compact && !old.delete && !new.compact,
             adds_limit: old.compact && !old.delete && has_limit,
         }
     }
@@ -88,6 +91,8 @@ pub(crate) struct CompactionFacts<'a> {
     pub policy: &'a ReadersPolicy,
     pub period: CheckPeriod,
     pub keeps_tombstones: bool,
+    /// Whether the topic has `spec.trim` after the change: a limit by age too.
+    pub trims: bool,
     pub data: &'a dyn DataTimes,
 }
 
@@ -108,9 +113,10 @@ impl CompactionCheck {
                 continue;
             };
             let all = projection.log_start..projection.log_end;
+            let adds_limit = change.adds_limit || change.drops_compact && facts.trims;
             check.adds_compact |= change.adds_compact;
             check.deletes_compacted_data = check.deletes_compacted_data
-                || change.adds_limit && !all.is_empty() && facts.data.last_data(partition, all).is_some();
+                || adds_limit && !all.is_empty() && facts.data.last_data(partition, all).is_some();
             if let Some(limit_ms) = change.age_limit_ms(facts.keeps_tombstones) {
                 check.cleans_sooner = true;
                 let readers =

@@ -80,7 +80,7 @@ struct Committed {
 /// What the checker evaluates of a change.
 fn proposal(change: &Change) -> Proposal<'_> {
     match change {
-        Change::Declare(declaration) => Proposal::Settings(&declaration.layers),
+        Change::Declare(declaration) => Proposal::Declared(declaration),
         Change::Alter(layers) | Change::Resume(layers) | Change::EngineDefaults(_, layers) => {
             Proposal::Settings(layers)
         }

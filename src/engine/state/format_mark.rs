@@ -8,11 +8,13 @@ use tidemark_core::names;
 use tidemark_core::settings::{CleanupPolicy, Overrides};
 use tidemark_log::store::Table;
 
-use crate::Engine;
+use crate::guard::pending::PendingChanges;
 use crate::refusal::Refusal;
 use crate::state::data_directory::{DataDirectory, FORMAT_VERSION};
+use crate::state::state_check::StateCheck;
 use crate::topics::catalog::TopicState;
 use crate::topics::record::{Layers, TopicRecord};
+use crate::topics::registry::TopicRegistry;
 
 /// Whether earlier releases would misread a topic. Kafka's internal topics are neither changed nor cleaned by any
 /// release.
@@ -50,11 +52,10 @@ pub(crate) fn mark_if(is_needed: bool, directory: &DataDirectory) -> Result<(), 
 
 /// At a stop, when nothing is stored any more: lets earlier releases open the directory again if all that they would
 /// misread is gone.
-pub(crate) fn remove_if_needless(engine: &Engine) {
-    let topics = &engine.topics;
+pub(crate) fn remove_if_needless(topics: &TopicRegistry, pending: &PendingChanges, state_check: &StateCheck) {
     let is_compacted = |topic: &TopicState| {
-        let pending = engine.guard.pending.get(&topic.record.name);
-        let pending = pending.map(|pending| pending.record.target.layers(&engine.config.defaults));
+        let pending = pending.get(&topic.record.name);
+        let pending = pending.map(|pending| pending.record.target.layers(&topics.config.defaults));
         // The checkpoint of an offline partition is not known.
         let was_cleaned = topic.partitions.iter().any(|log| match log {
             Ok(log) => !topic.topic.internal && topics.checkpoints.cleaner.first_dirty(log).is_some(),
@@ -62,13 +63,13 @@ pub(crate) fn remove_if_needless(engine: &Engine) {
         });
         is_needed_for(&topic.record) || pending.as_ref().is_some_and(names_compact) || was_cleaned
     };
-    let is_needed = engine.state_check.is_in_doubt()
+    let is_needed = state_check.is_in_doubt()
         || topics.catalog.snapshot().iter().any(|topic| is_compacted(topic))
         || !topics
             .store
             .scan(Table::Transactions)
             .is_ok_and(|ids| ids.is_empty());
-    if !is_needed && let Err(error) = engine.directory.set_format(FORMAT_VERSION) {
+    if !is_needed && let Err(error) = topics.directory.set_format(FORMAT_VERSION) {
         tracing::warn!(%error, "cannot lower the format version of the data directory");
     }
 }

@@ -168,8 +168,9 @@ impl Cleaner {
 
     /// The time for cleaning a topic; `None` while the clock or the positions of its readers are in doubt.
     fn now_for(&self, topic: Uuid) -> Option<i64> {
-        let now_ms = self.clock_guard.now_for_deletion().ok()?;
-        self.state_check.doubt(topic).is_none().then_some(now_ms)
+        // Unlike a pass, a cleaning is harmed by a clock that is behind too: its horizons stay too early for good.
+        let times = self.clock_guard.times_for_verdict();
+        (times.or_ms.is_none() && self.state_check.doubt(topic).is_none()).then_some(times.now_ms)
     }
 
     /// The logs that are due, the highest dirty ratio first.

@@ -139,7 +139,7 @@ async fn as_kafka_or_without_a_guard_an_unread_tombstone_goes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_clock_that_jumps_ahead_stops_the_cleaner() {
+async fn a_clock_that_jumps_stops_the_cleaner() {
     let mut scene = Scene::with(by_hand).await;
     scene
         .apply("t", &compacted().set("min.compaction.lag.ms", DAY))
@@ -152,6 +152,9 @@ async fn a_clock_that_jumps_ahead_stops_the_cleaner() {
     scene.clock.step_wall_ms(-2 * DAY);
     assert_eq!(clean(&scene).await, 0);
     scene.clock.advance_ms(2 * DAY);
+    scene.clock.step_wall_ms(-DAY / 2);
+    assert_eq!(clean(&scene).await, 0);
+    scene.clock.step_wall_ms(DAY / 2);
     assert_eq!(clean(&scene).await, 1);
     assert_eq!(stored(&scene, "t"), "2:a 4:a");
 }

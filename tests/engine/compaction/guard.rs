@@ -1,7 +1,7 @@
 //! Changes that let the cleaner, or a pass, take from a compacted topic what it kept.
 use std::sync::Arc;
 
-use tidemark_core::contract::{OnLoss, Outcome, WhenNone};
+use tidemark_core::contract::{OnLoss, Outcome, TrimPolicy, WhenNone};
 use tidemark_engine::offline::AtRest;
 
 use super::{assert_has, by_hand, clean, compacted, segment, stored};
@@ -122,6 +122,7 @@ async fn compacted_data_gets_no_limit_wherever_its_readers_are() {
         kept.clone().set("cleanup.policy", "compact,delete"),
         clamping.set("cleanup.policy", "delete"),
         kept.clone().unset("cleanup.policy"),
+        Desired::new().change(|desired| desired.trim = Some(TrimPolicy { older_than_ms: HOUR })),
     ] {
         let verdict = scene
             .apply_expecting("t", &desired, Outcome::Refused, "CompactedData")
@@ -158,13 +159,18 @@ async fn compacted_data_gets_no_limit_wherever_its_readers_are() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lower_delete_retention_is_checked_only_as_kafka() {
+async fn a_lower_delete_retention_is_checked_where_unread_tombstones_can_go() {
     let mut scene = Scene::with(by_hand).await;
     let lower = compacted().set("delete.retention.ms", HOUR);
     five_days(&mut scene, "t", &compacted(), 0).await;
     five_days(&mut scene, "exact", &compacted(), 0).await;
     scene
         .apply_expecting("t", &lower, Outcome::Applied, "Applied")
+        .await;
+    let unguarded = |desired: Desired| desired.change(|desired| desired.owner = None);
+    five_days(&mut scene, "free", &unguarded(compacted()), 0).await;
+    scene
+        .apply_expecting("free", &unguarded(lower.clone()), Outcome::Refused, "SlowReader")
         .await;
     scene.restart(|config| config.kafka_exact = true).await;
     scene

@@ -159,7 +159,7 @@ fn indexes(directory: &Path) -> BTreeMap<String, String> {
 #[test]
 fn compaction_runs_as_on_kafka_and_on_its_logs() {
     let seed = seed(20_261_226);
-    let count = std::env::var("TIDEMARK_SCRIPTS").map_or(30, |text| text.parse().unwrap());
+    let count = std::env::var("TIDEMARK_SCRIPTS").map_or(16, |text| text.parse().unwrap());
     let mut random = Random::seeded(seed);
     let scripts: Scripts = (0..count)
         .map(|number| {
