@@ -366,7 +366,7 @@ impl<'a> LogCleaner<'a> {
         };
         let filtered = match fate {
             BatchFate::Copy => Filtered::Unchanged,
-            BatchFate::Discard if header.record_count == 0 && filter.keeps_empty(&header) => {
+            BatchFate::Discard if header.record_count == 0 && filter.keeps_empty(&header, aborted) => {
                 Filtered::Unchanged
             }
             BatchFate::Discard => Filtered::Emptied,
@@ -381,7 +381,7 @@ impl<'a> LogCleaner<'a> {
         let (header, bytes) = match filtered {
             Filtered::Unchanged => return cleaned.push(&header, batches.read(header)?.bytes),
             Filtered::Rewritten(batch) => batch,
-            Filtered::Emptied if filter.keeps_empty(&header) => rewriter::emptied(&header),
+            Filtered::Emptied if filter.keeps_empty(&header, aborted) => rewriter::emptied(&header),
             Filtered::Emptied => return Ok(()),
         };
         cleaned.push(&header, &bytes)

@@ -217,9 +217,11 @@ impl BatchFilter<'_> {
     }
 
     /// Whether the header of a batch stays although none of its records do: it has a producer's sequence or
-    /// epoch, or it lets consumers advance to the end of the cleaned range.
-    pub fn keeps_empty(&self, header: &BatchHeader) -> bool {
+    /// epoch, or it lets consumers advance to the end of the cleaned range. Aborted data is not needed for that:
+    /// its marker follows (measured on Kafka 4.4).
+    pub fn keeps_empty(&self, header: &BatchHeader, aborted: &AbortedTxns) -> bool {
         header.next_offset() == self.first_uncleanable
+            && (header.is_control() || aborted.of(header).is_none())
             || self
                 .producers
                 .get(&header.producer_id)
