@@ -2,7 +2,7 @@
 //!
 //! The page cache takes one large write for much less than several small ones. The log is the same, byte for
 //! byte, as after appending them one by one: whatever needs more than a write, such as a roll, a new leader
-//! epoch or a retry, ends a write and is left to [`LogWriter::append`].
+//! epoch or a retry, ends a write and is left to `LogWriter::append`.
 use std::borrow::Cow;
 
 use tidemark_core::settings::TopicSettings;
