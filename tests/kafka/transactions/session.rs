@@ -1,6 +1,6 @@
 //! One script on one broker. Each response becomes a line of text without clock values; a producer id is
 //! written as the number of its producer.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -46,6 +46,8 @@ pub struct Session {
     /// Of the topic and the group, and the start of the transactional ids.
     pub name: String,
     producers: [Producer; PRODUCERS],
+    /// Producer and partition, where the last transactional batch was rejected.
+    rejected: BTreeSet<(usize, i32)>,
 }
 
 impl Session {
@@ -55,6 +57,7 @@ impl Session {
             client,
             name: name.to_owned(),
             producers: Default::default(),
+            rejected: BTreeSet::new(),
         }
     }
 
@@ -136,7 +139,7 @@ impl Session {
     }
 
     fn transactional_id(&self, producer: usize) -> TransactionalId {
-        TransactionalId(text(&format!("{}-{producer}", self.name)))
+        TransactionalId(text(format!("{}-{producer}", self.name)))
     }
 
     fn claimed(&self, step: &Step) -> (ProducerId, i16) {
@@ -225,6 +228,13 @@ impl Session {
     }
 
     async fn produce(&mut self, step: &Step, partition: i32, kind: BatchKind, codec: Codec) -> String {
+        // A wanted difference: Kafka expects the sequence number of a rejected transactional batch again, even
+        // after an idempotent batch has used it, and so rejects the right one. No client mixes the two kinds.
+        let writer = (step.producer, partition);
+        let kind = match kind {
+            BatchKind::Idempotent if self.rejected.contains(&writer) => BatchKind::Plain,
+            kind => kind,
+        };
         let next = self.producers[step.producer]
             .next_sequences
             .get(&partition)
@@ -259,6 +269,11 @@ impl Session {
         }
         let response = self.client.call(step.version, &request).await.unwrap();
         let result = &response.responses[0].partition_responses[0];
+        if named && result.error_code == 0 {
+            self.rejected.remove(&writer);
+        } else if named {
+            self.rejected.insert(writer);
+        }
         if result.error_code == 0 && kind != BatchKind::Plain {
             self.producers[step.producer]
                 .next_sequences
