@@ -187,7 +187,7 @@ mod needs_peers {
             nextest.display()
         ));
         let mut manifest = "[workspace]\n[package]\nname = \"outline\"\nedition = \"2024\"\n".to_owned();
-        for tier in ["cluster", "console", "kafka", "node", "operator", "tools"] {
+        for tier in ["clients", "cluster", "console", "kafka", "node", "operator", "tools"] {
             manifest.push_str(&format!("\n[[test]]\nname = \"{tier}\"\ntest = false\n"));
             clone.write(&format!("tests/{tier}/main.rs"), "");
         }
@@ -234,7 +234,9 @@ mod needs_peers {
             outcome(&clone, ".ci/run"),
             format!("0: 6 passed, 0 failed, {ran}")
         );
-        for failing in ["unit", "broker", "lint"] {
+        // A test with a peer that fails is tried a second time.
+        let twice = ran.replace("broker", "broker broker");
+        for (failing, ran) in [("unit", ran), ("broker", &twice), ("lint", ran)] {
             assert_eq!(
                 outcome(&clone, &format!("FAIL={failing} .ci/run")),
                 format!("1: 5 passed, 1 failed, {ran}")
