@@ -210,7 +210,15 @@ async fn settings(client: &KafkaClient) {
             client.alter_topic("orders", &[change], false).await.unwrap();
         }
         let keys = ["retention.ms", "log.retention.check.interval.ms"];
-        let found = client.settings(NODE_ID, &resources, &keys).await.unwrap();
+        let deadline = Instant::now() + TIMEOUT;
+        // The broker learns of a change a little after the controller has confirmed it.
+        let found = loop {
+            let found = client.settings(NODE_ID, &resources, &keys).await.unwrap();
+            if found[0].as_ref().unwrap()[0].source == Some(source) || Instant::now() > deadline {
+                break found;
+            }
+            tokio::time::sleep(PAUSE).await;
+        };
         let topic = found[0].as_ref().unwrap();
         assert_eq!(topic.len(), 1);
         assert_eq!(
