@@ -187,7 +187,9 @@ mod needs_peers {
             nextest.display()
         ));
         let mut manifest = "[workspace]\n[package]\nname = \"outline\"\nedition = \"2024\"\n".to_owned();
-        for tier in ["clients", "cluster", "console", "kafka", "node", "operator", "tools"] {
+        for tier in [
+            "clients", "cluster", "console", "kafka", "node", "operator", "tools",
+        ] {
             manifest.push_str(&format!("\n[[test]]\nname = \"{tier}\"\ntest = false\n"));
             clone.write(&format!("tests/{tier}/main.rs"), "");
         }
