@@ -128,9 +128,10 @@ class Cleaning:
 
 def start(broker_class: type, directory: pathlib.Path) -> Running:
     """A broker whose cleaner checks for work every 10 ms."""
+    broker: Running
     if hasattr(broker_class, "flags"):
         flags = [*broker_class.flags, "--cleaner-backoff", "10ms"]
-        broker = type(broker_class.name, (broker_class,), {"flags": flags})(directory)
+        broker = type(broker_class.__name__, (broker_class,), {"flags": flags})(directory)
         broker.wait()
     else:
         broker = broker_class(directory)

@@ -37,7 +37,7 @@ Round = Callable[[Measured, int], Figures]
 def built() -> tempfile.TemporaryDirectory[str]:
     """A directory with the program `transactions`; it goes when this process ends."""
     directory = tempfile.TemporaryDirectory(prefix="tidemark-transactions-")
-    source = pathlib.Path(__file__).with_suffix(".c")
+    source = str(pathlib.Path(__file__).with_suffix(".c"))
     command = ["gcc", "-O2", "-pthread", "-o", f"{directory.name}/transactions", source, "-lrdkafka"]
     subprocess.run(command, check=True)
     return directory
