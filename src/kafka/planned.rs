@@ -15,7 +15,6 @@ use crate::apply::change::overrides;
 use crate::apply::managed::ManagedTopic;
 use crate::apply::steps::edits;
 use crate::client::{ClusterClient, ClusterError, Setting, TopicMetadata};
-use crate::trim::preview::LifetimePlanner;
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp, check};
 
 /// What is known of a topic beside what its cluster stores.
@@ -140,15 +139,10 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             Ok((review, _)) => review,
             Err(rejection) => return Ok(rejection.verdict()),
         };
-        let lifetime = LifetimePlanner {
-            client: self.client,
-            state: self.state,
-            now_ms: self.now_ms,
-        };
         if !exists {
             let mut verdict = self.creation(topic, desired).await;
             let edits = edits(&Overrides::new(), &desired.config);
-            Box::pin(lifetime.complete(&mut verdict, (topic, &edits), desired)).await?;
+            Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), desired)).await?;
             return Ok(review.planned(verdict));
         }
         let settings = self.settings(topic).await?;
@@ -164,7 +158,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let edits = edits(&before, &after);
         let mut verdict = self.change(topic, &edits, &desired.readers).await?;
         verdict.in_force.config = limits_in_force(&settings);
-        Box::pin(lifetime.complete(&mut verdict, (topic, &edits), desired)).await?;
+        Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), desired)).await?;
         Ok(review.planned(verdict))
     }
 

@@ -22,7 +22,6 @@ pub struct ObservedCompaction {
 
 impl ObservedCompaction {
     /// What `min.cleanable.dirty.ratio` is compared with; 0 without bytes.
-    #[allow(clippy::cast_precision_loss, reason = "a ratio")]
     pub fn dirty_ratio(&self) -> f64 {
         let all = self.clean_bytes.saturating_add(self.dirty_bytes).max(1);
         self.dirty_bytes as f64 / all as f64

@@ -93,6 +93,21 @@ impl AtRisk {
         text
     }
 
+    /// [`Self::sentence`] where the cleaner may delete records too, which moves no log start.
+    pub fn sentence_with_compaction(&self) -> String {
+        if self.lost.is_empty() || self.lost.end <= self.start {
+            return self.sentence();
+        }
+        let records = if self.records() == 1 { "record" } else { "records" };
+        format!(
+            "{}, at most {} unread {records} ({}-{}) may be deleted by compaction",
+            self.reader(),
+            self.records(),
+            self.lost.start,
+            self.lost.end - 1
+        )
+    }
+
     /// One reader on one partition: `group billing, partition 3: committed offset 250, new log start 600, …`.
     pub fn sentence(&self) -> String {
         let mut text = self.reader();

@@ -175,7 +175,7 @@ impl CompactionCheck {
             };
         } else if self.change.is_some() {
             let sentence = if self.cleans_sooner {
-                sentence
+                AtRisk::sentence_with_compaction
             } else {
                 AtRisk::sentence
             };
@@ -274,19 +274,4 @@ fn describe(changes: &[SettingChange]) -> Option<String> {
         format!("{key} {} → {}", value(from), value(to))
     });
     Some(words.collect::<Vec<_>>().join(", "))
-}
-
-/// One reader on one partition.
-fn sentence(risk: &AtRisk) -> String {
-    if risk.lost.is_empty() || risk.lost.end <= risk.start {
-        return risk.sentence();
-    }
-    let records = if risk.records() == 1 { "record" } else { "records" };
-    format!(
-        "{}, at most {} unread {records} ({}-{}) may be deleted by compaction",
-        risk.reader(),
-        risk.records(),
-        risk.lost.start,
-        risk.lost.end - 1
-    )
 }

@@ -143,7 +143,7 @@ impl VerdictReport<'_> {
         let guard = self.guard(&projections, readers);
         let subject = self.subject().unwrap_or_else(|| guard.subject());
         let mut verdict = guard.verdict();
-        verdict.message = guard.message_with(&subject, &sentence);
+        verdict.message = guard.message_with(&subject, &AtRisk::sentence_with_compaction);
         let has_records =
             |checked: &CheckedPartition| checked.log.bounds.log_start < checked.log.bounds.high_watermark;
         if self.deletes_compacted_data() && partitions.iter().any(has_records) {
@@ -353,21 +353,6 @@ impl VerdictReport<'_> {
 fn assume(verdict: &mut Verdict, assumption: &Assumption) {
     verdict.add_sentence(&format!("Note: {assumption}"));
     verdict.not_checked.push(assumption.to_string());
-}
-
-/// One reader on one partition. The cleaner moves no log start.
-fn sentence(risk: &AtRisk) -> String {
-    if risk.lost.is_empty() || risk.lost.end <= risk.start {
-        return risk.sentence();
-    }
-    let records = if risk.records() == 1 { "record" } else { "records" };
-    format!(
-        "{}, at most {} unread {records} ({}-{}) may be deleted by compaction",
-        risk.reader(),
-        risk.records(),
-        risk.lost.start,
-        risk.lost.end - 1
-    )
 }
 
 /// Says of each kind of missing proof where it is missing first, and whether waiting can help.

@@ -9,7 +9,7 @@ pub mod compacted;
 mod decide;
 mod examine;
 mod memory;
-pub mod preview;
+mod preview;
 mod surveyed;
 mod topic;
 

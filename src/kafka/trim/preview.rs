@@ -16,25 +16,16 @@ use super::topic::{TrimReaders, TrimmedTopic};
 use crate::ages::{DeclaredMaxAge, LifetimeSettings};
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
 use crate::observe::declared::declared_readers;
-use crate::observe::state::ClusterState;
+use crate::planned::TopicPlanner;
 
-/// Plans on one poll of a cluster.
-#[derive(Debug)]
-pub struct LifetimePlanner<'a, C> {
-    pub client: &'a C,
-    pub state: &'a ClusterState,
-    /// The time of the plan, ms.
-    pub now_ms: i64,
-}
-
-impl<C: ClusterClient> LifetimePlanner<'_, C> {
-    /// Adds both to the `verdict` on `edits` of a topic, which need not exist; a blocked change is planned on the
+impl<C: ClusterClient> TopicPlanner<'_, C> {
+    /// Adds `trim` and `maxAge` to the `verdict` on `edits` of a topic, which need not exist; a blocked change is planned on the
     /// settings in force. A `trim` that the settings of a broker forbid is refused. Without `trim` and `maxAge`
     /// nothing is sent.
     ///
     /// # Errors
     /// When no broker returns the settings of a topic that exists.
-    pub async fn complete(
+    pub(crate) async fn add_lifetimes(
         &self,
         verdict: &mut Verdict,
         (topic, edits): (&Arc<str>, &[ConfigEdit]),
