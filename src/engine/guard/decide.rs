@@ -258,16 +258,7 @@ fn settle(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFacts<'_>) 
             None => baseline.clone(),
         };
         record.before = (record.layers != *baseline).then(|| baseline.clone());
-        let verdict_holds = match verdict.verdict {
-            Outcome::Refused => true,
-            Outcome::Clamped => record.before.is_some(),
-            Outcome::Applied | Outcome::Unchanged => !verdict.pending,
-        };
-        if !verdict_holds {
-            let message =
-                "change blocked: the topic is paused; the change is checked again when the pause ends";
-            verdict.refuse(Reason::Paused, message);
-        }
+        hold_for_pause(&mut verdict, record);
     } else {
         let decision = facts.evaluation.decision();
         verdict.pending = decision != Decision::Apply;
@@ -280,6 +271,19 @@ fn settle(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFacts<'_>) 
         is_pending: verdict.pending,
         is_applied: record.layers != facts.record.layers,
         verdict,
+    }
+}
+
+/// Has the verdict on a paused topic say that the change waits, where the check alone would let it go on.
+pub(crate) fn hold_for_pause(verdict: &mut Verdict, record: &TopicRecord) {
+    let verdict_holds = match verdict.verdict {
+        Outcome::Refused => true,
+        Outcome::Clamped => record.before.is_some(),
+        Outcome::Applied | Outcome::Unchanged => !verdict.pending,
+    };
+    if !verdict_holds {
+        let message = "change blocked: the topic is paused; the change is checked again when the pause ends";
+        verdict.refuse(Reason::Paused, message);
     }
 }
 

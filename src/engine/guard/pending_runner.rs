@@ -179,6 +179,9 @@ impl PendingRunner {
         let evaluation = self.guard.checker.check(&topic, proposal, &topic.record.readers);
         let mut verdict = evaluation.verdict(&topic.record);
         verdict.pending = true;
+        if topic.record.paused && matches!(record.target, PendingTarget::Settings { .. }) {
+            decide::hold_for_pause(&mut verdict, &topic.record);
+        }
         let pending = Pending::checked(record, &verdict, &evaluation, before);
         self.guard.pending.put(name, pending);
     }
