@@ -19,6 +19,8 @@ use crate::segment::active_segment::{ActiveSegment, SegmentLimits};
 
 /// Bytes of one write.
 const WRITE_BYTES: usize = 256 << 10;
+/// Bytes that the disk is given at a time, so that it writes while the next ones are filtered.
+const WRITEBACK_BYTES: u64 = 2 << 20;
 /// Bytes between two fsyncs. An fsync of a producer's file may have to wait for what is unwritten here.
 const SYNC_INTERVAL_BYTES: u64 = 32 << 20;
 
@@ -47,6 +49,8 @@ pub(super) struct CleanedSegment<'a> {
     files: Option<CleanedFiles>,
     buffer: Vec<u8>,
     written: u64,
+    /// The disk has been given the bytes below this.
+    started: u64,
     synced: u64,
     /// The entries of the transaction index.
     aborted: Vec<u8>,
@@ -66,6 +70,7 @@ impl<'a> CleanedSegment<'a> {
             files: None,
             buffer: Vec::new(),
             written: 0,
+            started: 0,
             synced: 0,
             aborted: Vec::new(),
         }
@@ -157,6 +162,10 @@ impl<'a> CleanedSegment<'a> {
         )?;
         self.written += self.buffer.len() as u64;
         self.buffer.clear();
+        if self.written - self.started >= WRITEBACK_BYTES {
+            files.log.start_writeback(self.started..self.written);
+            self.started = self.written;
+        }
         if self.written - self.synced >= SYNC_INTERVAL_BYTES {
             self.at(files.log.sync_data(), "fsync", SegmentFile::Log)?;
             self.synced = self.written;

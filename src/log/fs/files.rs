@@ -12,13 +12,15 @@
 use std::fmt::Debug;
 use std::fs::File;
 use std::io::{self, IoSlice};
+use std::num::NonZeroU64;
+use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{Advice, Mode, OFlags};
 use tidemark_core::telemetry::clock::since_epoch_ms;
 
 use crate::error::{LogError, PathContext};
@@ -163,6 +165,14 @@ impl dyn FileHandle {
             }
         }
         Ok(done)
+    }
+
+    /// Has the disk begin on a range that was just written, and does not wait. Only an fsync makes it durable.
+    pub(crate) fn start_writeback(&self, range: Range<u64>) {
+        // Linux writes the dirty pages of such a range, and drops only those that are clean already.
+        if let (Some(fd), Some(len)) = (self.fd(), NonZeroU64::new(range.end.saturating_sub(range.start))) {
+            let _ = rustix::fs::fadvise(fd, range.start, Some(len), Advice::DontNeed);
+        }
     }
 
     /// Writes all bytes, going on after short and interrupted writes.
