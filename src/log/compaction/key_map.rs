@@ -9,6 +9,9 @@ use std::ops::Range;
 
 use siphasher::sip128::SipHasher13;
 
+/// glibc may keep a smaller block resident after it is freed. Pages that are never touched cost nothing.
+const MIN_ALLOCATED_BYTES: usize = 32 << 20;
+
 /// A key's hash.
 pub(super) type KeyHash = [u32; 4];
 
@@ -29,10 +32,12 @@ impl KeyMap {
     /// A map of at most `max_bytes`, and no larger than so many `offsets` need. It takes at least one key.
     pub fn new(max_bytes: usize, offsets: u64) -> Self {
         let needed = usize::try_from(offsets.saturating_mul(2)).unwrap_or(usize::MAX);
-        let slots = needed.min(max_bytes / size_of::<KeySlot>()).max(2);
+        let used = needed.min(max_bytes / size_of::<KeySlot>()).max(2);
+        let mut slots = vec![[0; 5]; used.max(MIN_ALLOCATED_BYTES.div_ceil(size_of::<KeySlot>()))];
+        slots.truncate(used);
         Self {
             hasher: SipHasher13::new_with_key(uuid::Uuid::new_v4().as_bytes()),
-            slots: vec![[0; 5]; slots],
+            slots,
             keys: 0,
             origin: 0,
         }
