@@ -67,7 +67,10 @@ impl TopicReaders {
     ) -> Option<Headroom> {
         let under_settings = headroom_under_settings(topic, partition, reader, now_ms)?;
         let enough_ms = under_settings.ms.unwrap_or(i64::MAX);
-        let by_trim = self.headroom_under_trim(topic, partition, reader, now_ms, enough_ms);
+        let by_trim = topic.record.trim.and_then(|_| {
+            let role = Role::of(reader, &topic.record.readers);
+            self.headroom_under_trim(topic, partition, reader, role, now_ms, enough_ms)
+        });
         Some(Headroom {
             ms: by_trim.or(under_settings.ms),
             ..under_settings
@@ -90,6 +93,7 @@ impl TopicReaders {
         topic: &TopicState,
         partition: i32,
         reader: &Reader,
+        role: Role,
         now_ms: i64,
         enough_ms: i64,
     ) -> Option<i64> {
@@ -102,7 +106,7 @@ impl TopicReaders {
                 .saturating_add(lasts_ms)
                 .saturating_sub(now_ms)
         });
-        let expiry_ms = match Role::of(reader, &topic.record.readers) {
+        let expiry_ms = match role {
             Role::Required => return None,
             Role::Counted if expiry_ms >= Some(enough_ms) => return None,
             Role::Counted => expiry_ms,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_core::contract::EventKind;
-use tidemark_core::retention::{CountedReader, Headroom, Reader, Rules, counted_readers};
+use tidemark_core::retention::{CountedReader, Headroom, Reader, Role, Rules, counted_readers};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::metrics::{Metrics, TopicReader};
 use tidemark_core::telemetry::text;
@@ -98,7 +98,7 @@ impl ReaderWatch {
                 bytes: rules.size_limit_bytes(),
             };
             let limit = of_new_record.time_left(log.bytes_per_second());
-            for CountedReader { reader, .. } in readers {
+            for CountedReader { reader, required } in readers {
                 let by_settings = limit.is_some_and(|(limit_ms, _)| {
                     let left = headroom_under_settings(topic, partition, reader, now_ms);
                     left.and_then(|left| left.ms)
@@ -106,10 +106,16 @@ impl ReaderWatch {
                 });
                 let by_trim = || {
                     let alert_ms = trim_alert_ms(reader)?;
-                    self.readers
-                        .headroom_under_trim(topic, partition, reader, now_ms, alert_ms)
+                    self.readers.headroom_under_trim(
+                        topic,
+                        partition,
+                        reader,
+                        Role::Counted,
+                        now_ms,
+                        alert_ms,
+                    )
                 };
-                if by_settings || by_trim().is_some() {
+                if by_settings || (!required && by_trim().is_some()) {
                     let place = (topic.record.name.clone(), Arc::clone(&reader.name), partition);
                     if !by_settings && reader.kind.is_group() {
                         low.by_expiry.insert(place.clone());
