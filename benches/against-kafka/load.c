@@ -9,9 +9,12 @@
  * Prints one line of `name value` pairs. Records are delivered or the exit code is 1.
  */
 #include <librdkafka/rdkafka.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -160,6 +163,22 @@ static int ascending(const void *a, const void *b) {
     return (x > y) - (x < y);
 }
 
+static atomic_bool sending = 1;
+
+/* A thread of its own, so that an acknowledgement is timed when it comes, and not when the next record is sent. */
+static void *take_deliveries(void *to) {
+    while (sending)
+        rd_kafka_poll(to, 100);
+    return NULL;
+}
+
+/* Spinning would take a core from the broker. */
+static void sleep_until(double seconds) {
+    struct timespec at = {.tv_sec = (time_t)seconds};
+    at.tv_nsec = (long)((seconds - (double)at.tv_sec) * 1e9);
+    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &at, NULL);
+}
+
 /* Open loop: a record leaves at its time whether or not earlier ones came back, so a stall is not hidden. */
 static void latency(char **argument) {
     int partitions = atoi(argument[2]);
@@ -173,17 +192,19 @@ static void latency(char **argument) {
     rd_kafka_flush(to, 60000);
     delivered = 0;
     latencies = calloc((size_t)(records + warm), sizeof *latencies);
+    pthread_t deliveries;
+    if (!latencies || pthread_create(&deliveries, NULL, take_deliveries, to))
+        fail("start", "out of memory");
+    prctl(PR_SET_TIMERSLACK, 1UL);
     double start = now_seconds();
     for (long i = 0; i < records + warm; i++) {
         double due = start + (double)i / rate;
-        while (now_seconds() < due) {
-            if (due - now_seconds() > 0.0005)
-                rd_kafka_poll(to, 0), usleep(50);
-        }
+        sleep_until(due);
         memcpy(payload, &due, sizeof due);
         send_record(to, topic, (int)(i % partitions), payload, sizeof payload);
-        rd_kafka_poll(to, 0);
     }
+    sending = 0;
+    pthread_join(deliveries, NULL);
     finish(to, records + warm);
     double *counted = latencies + warm;
     qsort(counted, (size_t)records, sizeof *counted, ascending);
