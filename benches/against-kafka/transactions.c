@@ -52,7 +52,8 @@ static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *message, v
 static rd_kafka_t *open_producer(int number) {
     char id[32], why[512];
     snprintf(id, sizeof id, "bench-%d", number);
-    /* Kafka answers CONCURRENT_TRANSACTIONS until its markers are written; the usual backoff would count against it. */
+    /* Kafka answers CONCURRENT_TRANSACTIONS until its markers are written; the usual backoff would count against it.
+     * After AddPartitionsToTxn librdkafka waits 20 ms whatever is set, which only many producers make up for. */
     const char *settings[][2] = {
         {"bootstrap.servers", broker}, {"transactional.id", id}, {"retry.backoff.ms", "1"},
         {"socket.nagle.disable", "true"}, {"log_level", "3"},

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 PARTITIONS = 6
-ROUND_SECONDS = 3
+ROUND_SECONDS = 8
 FLUSH = ("flush.messages", "1")
 UNKNOWN_TOPIC_OR_PARTITION = 3
 
