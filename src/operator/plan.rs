@@ -206,7 +206,7 @@ impl ReconcilePlan {
 }
 
 /// The present state, paused: with the pending change if there is one, else with the settings in force.
-fn frozen(us: &Owner, found: &ObservedTopic) -> DesiredTopic {
+pub(crate) fn frozen(us: &Owner, found: &ObservedTopic) -> DesiredTopic {
     let mut frozen = DesiredTopic {
         owner: Some(us.clone()),
         paused: true,

@@ -3,6 +3,7 @@
 mod kill;
 mod max_age;
 mod reports;
+mod undeclared;
 
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, ObservedTrim, Outcome, TrimPolicy};
 use tidemark_core::reason::Reason;

@@ -3,7 +3,7 @@
 //! A missing file may be half of an edit, of a checkout or of a mount: `presence` decides which declaration
 //! of a Topic counts and when an absence is a deletion. A removed Topic gets a deletion mark, as an API
 //! server sets one, and `deletionPolicy` applies. A manifest that is missing when the process starts gets no
-//! mark: nothing is deleted for it.
+//! mark: nothing is deleted for it, and `undeclared` pauses its trim.
 mod contest;
 pub(super) mod declared;
 pub mod file_contents;
@@ -15,6 +15,7 @@ pub mod scan;
 mod scheduled;
 pub(super) mod settings;
 pub mod status_files;
+mod undeclared;
 mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +42,7 @@ use self::scan::{DirectoryId, Key, Scan};
 use self::scheduled::ScheduledTopic;
 pub use self::settings::DirectorySettings;
 use self::status_files::{MANIFEST_ANNOTATION, StatusFiles};
+use self::undeclared::UndeclaredTrims;
 use super::{RESTARTS_WITHIN, SourceReport};
 use crate::backend::storage::{Storage, StorageError};
 use crate::backoff::{Backoff, spread};
@@ -78,6 +80,7 @@ pub struct DirectorySource<S> {
     /// When the metrics count the Topics again, if any has been reconciled since they did.
     count_at: Option<Instant>,
     named: BTreeSet<Key>,
+    undeclared: UndeclaredTrims,
     /// Whether all of the directory could be read; `None` before the first time.
     listed: Option<bool>,
     backoff: Backoff<Key>,
@@ -124,6 +127,7 @@ impl<S: Storage> DirectorySource<S> {
             file_reports: FileReports::default(),
             count_at: None,
             named: BTreeSet::new(),
+            undeclared: UndeclaredTrims::default(),
             listed: None,
             backoff: Backoff::new(Duration::from_millis(200), Duration::from_secs(15)),
             reachable: None,
@@ -138,6 +142,8 @@ impl<S: Storage> DirectorySource<S> {
             if topic.metadata.deletion_timestamp.is_some() {
                 self.queue.edited(&key);
                 self.topics.insert(key, ScheduledTopic::new(topic));
+            } else if self.settings.target() == Target::Engine {
+                self.undeclared.note(key, topic);
             }
         }
         self.index();
@@ -164,6 +170,7 @@ impl<S: Storage> DirectorySource<S> {
             let next = [
                 self.queue.next_due(Instant::now()),
                 self.count_at,
+                self.undeclared.due,
                 scanning.is_none().then_some(scan_at),
                 events.is_none().then_some(listen_at),
             ];
@@ -176,6 +183,7 @@ impl<S: Storage> DirectorySource<S> {
                     let storage = self.reconciler.storage().as_ref();
                     let uncreated = contest::uncreated(storage, self.first_seen(&scan)).await;
                     self.take_scan(scan, &uncreated);
+                    self.undeclared.forget(|key| self.topics.contains_key(key));
                     scan_at = scan_at.min(Instant::now() + if self.grace_runs() { self.settings.removal_after } else { scan_every });
                 }
                 Some(()) = changes.recv() => {
@@ -197,9 +205,19 @@ impl<S: Storage> DirectorySource<S> {
                         settled_by = None;
                         scan_at = Instant::now() + scan_every;
                     }
+                    self.pause_undeclared().await;
                     self.run_due(&stop).await;
                 }
             }
+        }
+    }
+
+    async fn pause_undeclared(&mut self) {
+        let (storage, now_ms) = (self.reconciler.storage().as_ref(), self.clock.wall_ms());
+        for (key, topic) in self.undeclared.pause_if_due(storage, now_ms).await {
+            keep(&self.records, &key, &topic);
+            let (topic, event) = (shown(&key), undeclared::event());
+            (self.report)(SourceReport::TopicEvent { topic, event });
         }
     }
 

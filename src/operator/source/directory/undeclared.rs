@@ -1,0 +1,107 @@
+//! Trim of Topics whose manifests are missing when the process starts.
+//!
+//! The engine would go on with it by itself. The directory may only be incomplete, so such a topic is paused and
+//! not released: it keeps its readers and access rules, and trim goes on when the manifest is back.
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tidemark_core::contract::DesiredTopic;
+use tidemark_core::reason::Reason;
+use tokio::time::Instant;
+
+use super::declared::uid;
+use super::scan::Key;
+use crate::backend::storage::{Storage, StorageError};
+use crate::events::TopicEvent;
+use crate::plan::frozen;
+use crate::resource::conditions::{self, ConditionStatus, Finding, TRIM_ACTIVE};
+use crate::resource::topic::Topic;
+use crate::status;
+
+const MESSAGE: &str = "nothing is trimmed: its manifest is missing since `tidemark run` started";
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// The stored Topics with trim that this run has neither found nor paused yet.
+#[derive(Debug, Default)]
+pub struct UndeclaredTrims {
+    stored: BTreeMap<Key, Topic>,
+    /// When they are paused; `None` before the first reading and when none is left.
+    pub due: Option<Instant>,
+}
+
+impl UndeclaredTrims {
+    /// Notes a Topic of an earlier run.
+    pub fn note(&mut self, key: Key, topic: Topic) {
+        let was_trimmed = topic.status.as_ref().is_some_and(|status| status.trim.is_some());
+        if topic.spec.trim.is_some() || was_trimmed {
+            self.stored.insert(key, topic);
+        }
+    }
+
+    /// After a reading of the directory, also one that has failed.
+    pub fn forget(&mut self, is_declared: impl Fn(&Key) -> bool) {
+        self.stored.retain(|key, _| !is_declared(key));
+        self.due = (!self.stored.is_empty()).then(Instant::now);
+    }
+
+    /// Returns the Topics that are paused now, with a status that says so.
+    pub async fn pause_if_due(&mut self, storage: &impl Storage, now_ms: i64) -> Vec<(Key, Topic)> {
+        let mut paused = Vec::new();
+        if self.due.is_none_or(|due| due > Instant::now()) {
+            return paused;
+        }
+        for (key, mut topic) in std::mem::take(&mut self.stored) {
+            match pause_topic(storage, &key, &topic).await {
+                Ok(true) => {
+                    mark_paused(&mut topic, &status::time(now_ms));
+                    paused.push((key, topic));
+                }
+                Ok(false) => {}
+                Err(_) => _ = self.stored.insert(key, topic),
+            }
+        }
+        self.due = (!self.stored.is_empty()).then(|| Instant::now() + RETRY_AFTER);
+        paused
+    }
+}
+
+/// The event of a Topic that [`UndeclaredTrims::pause_if_due`] returns.
+pub fn event() -> TopicEvent {
+    TopicEvent::warning(Reason::Paused.as_str(), "Trim", MESSAGE)
+}
+
+/// `false` where the Topic owns no topic with trim.
+async fn pause_topic(storage: &impl Storage, key: &Key, topic: &Topic) -> Result<bool, StorageError> {
+    let owned = topic
+        .status
+        .as_ref()
+        .and_then(|status| status.topic_name.as_deref());
+    let name = owned.unwrap_or_else(|| topic.topic_name());
+    let Some(found) = storage.observe(name).await?.filter(|found| found.trim.is_some()) else {
+        return Ok(false);
+    };
+    let Some(owner) = found.owner.as_ref().filter(|owner| owner.uid == uid(key)) else {
+        return Ok(false);
+    };
+    if !found.paused {
+        let desired = DesiredTopic {
+            request_id: uuid::Uuid::new_v4().to_string(),
+            ..frozen(owner, &found)
+        };
+        storage.apply(name, &desired).await?;
+    }
+    Ok(true)
+}
+
+fn mark_paused(topic: &mut Topic, now: &str) {
+    let generation = topic.metadata.generation.unwrap_or(0);
+    let all = topic
+        .status
+        .get_or_insert_default()
+        .conditions
+        .get_or_insert_default();
+    let finding = Finding::new(TRIM_ACTIVE, ConditionStatus::False, Reason::Paused, MESSAGE);
+    let paused = conditions::conditions(all, &[finding], generation, now);
+    all.retain(|condition| condition.kind != TRIM_ACTIVE);
+    all.extend(paused);
+}
