@@ -38,7 +38,7 @@ fn log_start(run: &Tidemark, topic: &str) -> i64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn trim_is_paused_until_the_manifest_is_back() {
     let home = TempDir::new("undeclared-trim");
-    let declare = |name: &str| std::fs::write(home.join(&format!("topics/{name}.yaml")), manifest(name));
+    let declare = |name: &str| std::fs::write(home.join(format!("topics/{name}.yaml")), manifest(name));
     let mut run = Tidemark::run(home.path(), &["--check-interval", "1h"]);
     for name in ["orders", "clicks"] {
         declare(name).unwrap();
