@@ -110,8 +110,12 @@ fn routes(readiness: Readiness, metrics: OperatorMetrics) -> Router {
     router
 }
 
+/// Reads the body first: an earlier answer would break the pipe of a proxy that is still sending it.
 #[cfg(feature = "failpoints")]
-async fn arm(axum::extract::Path((point, hits)): axum::extract::Path<(String, u32)>) -> StatusCode {
+async fn arm(
+    axum::extract::Path((point, hits)): axum::extract::Path<(String, u32)>,
+    _: axum::body::Bytes,
+) -> StatusCode {
     if tidemark_core::telemetry::failpoints::arm(point, hits) {
         StatusCode::NO_CONTENT
     } else {

@@ -199,12 +199,15 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
         .until_setting("retention.ms", Some(&(12 * HOUR).to_string()))
         .await;
     running.kill();
+    let starts = |running: &ProcessGuard| running.log().matches("Kafka cluster is reachable").count();
+    let earlier = starts(&running);
     running = managed.run();
     managed
-        .until("the status to report it", async || {
-            managed
-                .status()
-                .is_some_and(|status| status["retention"] == "12h")
+        .until("the new process to report it", async || {
+            starts(&running) > earlier
+                && managed
+                    .status()
+                    .is_some_and(|status| status["retention"] == "12h")
         })
         .await;
     assert_eq!(
