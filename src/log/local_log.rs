@@ -127,8 +127,9 @@ impl LocalLog {
         if let Err(error) = file.set_len(position) {
             tracing::warn!(topic = self.directory.topic, partition = self.directory.partition, %error,
                 "cannot truncate a failed write; the next write overwrites it");
-            self.state.lock().segments.active.trim_needed = true;
         }
+        // Also where it was cut off: that is not durable yet.
+        self.state.lock().segments.active.trim_needed = true;
         Err(self
             .directory
             .error("write", base_offset, SegmentFile::Log, error))
@@ -163,8 +164,9 @@ impl LocalLog {
             false => self.state.lock().segments.active.close(&self.directory),
         });
         if let Err(error) = closed {
-            if !in_place {
-                self.directory.remove_segment(new_base);
+            if !in_place && let Err(error) = self.directory.remove_segment(new_base) {
+                tracing::warn!(%error, "cannot remove a segment whose creation failed; the next append rolls again");
+                self.state.lock().segments.active.must_roll = true;
             }
             return Err(error);
         }

@@ -160,15 +160,24 @@ impl LogWriter {
         clock: &dyn Clock,
     ) -> Result<(), LogError> {
         let directory = &log.directory;
-        let (base_offset, log_end) = {
+        let (base_offset, log_end, is_trimmed) = {
             let mut state = log.state.lock();
             state.phase.check_writable(&directory.path)?;
-            if opened == Some(state.extent()) && log.rebuilt_indexes() == 0 {
+            let is_trimmed = state.segments.active.trim_needed;
+            if opened == Some(state.extent()) && log.rebuilt_indexes() == 0 && !is_trimmed {
                 return Ok(());
             }
             state.segments.active.close(directory)?;
-            (state.segments.active.base_offset, state.segments.log_end)
+            (
+                state.segments.active.base_offset,
+                state.segments.log_end,
+                is_trimmed,
+            )
         };
+        if is_trimmed {
+            // A failed write can leave a whole batch, which a clean start would take without reading it.
+            directory.sync_segment(base_offset, SegmentFile::Log)?;
+        }
         log.flush(FlushScope::All, i64::MAX, clock)?;
         if log_end == 0 {
             return Ok(());

@@ -154,15 +154,21 @@ impl PartitionDirectory {
         Ok(())
     }
 
-    /// Removes what [`Self::create_segment`] created, as far as possible: the next roll empties what is left.
-    pub fn remove_segment(&self, base_offset: i64) {
+    /// Removes what [`Self::create_segment`] created; the log durably. The next roll empties what is left.
+    pub fn remove_segment(&self, base_offset: i64) -> Result<(), LogError> {
         self.close_segment(base_offset);
-        for file in SEGMENT_FILES {
+        for file in SEGMENT_FILES.into_iter().rev() {
             let path = self.segment_path(base_offset, file);
-            if let Err(error) = files::unlink_if_present(self.files.as_ref(), &path) {
-                tracing::warn!(path = %path.display(), %error, "cannot remove the file of a segment whose creation failed");
+            match (files::unlink_if_present(self.files.as_ref(), &path), file) {
+                (Ok(true), SegmentFile::Log) => self.sync()?,
+                (Err(error), SegmentFile::Log) => return Err(error),
+                (Err(error), _) => {
+                    tracing::warn!(%error, "cannot remove an index of a segment whose creation failed")
+                }
+                (Ok(_), _) => {}
             }
         }
+        Ok(())
     }
 
     /// Takes the files of a segment out of the cache, because they are renamed or replaced. Their readers

@@ -25,8 +25,9 @@ use tidemark_core::retention::SegmentProfile;
 use tidemark_core::telemetry::failpoints::fail_point;
 
 use crate::arrival_rate::ArrivalRate;
-use crate::error::{LogError, PathContext};
+use crate::error::LogError;
 use crate::flush_state::FlushState;
+use crate::fs::files;
 use crate::fs::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile};
 use crate::fs::partition_directory::PartitionDirectory;
 use crate::leader_epochs::LeaderEpochs;
@@ -264,7 +265,7 @@ impl<'a> LogLoader<'a> {
         for file in SegmentFile::ALL {
             for offset in loader.live.of(file) {
                 let path = loader.directory.segment_path(offset, file);
-                self.open.files.unlink(&path).at("remove", &path)?;
+                files::unlink_if_present(self.open.files.as_ref(), &path)?;
                 loader.live.forget(file, offset);
             }
         }

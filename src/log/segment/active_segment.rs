@@ -90,6 +90,8 @@ pub(crate) struct ActiveSegment {
     pub bytes_since_entry: i64,
     /// The file may be longer than `size`: preallocated, or a write failed in the middle.
     pub trim_needed: bool,
+    /// A roll failed, and the next segment's file may be on disk. It would hide what is appended here.
+    pub must_roll: bool,
 }
 
 impl ActiveSegment {
@@ -109,6 +111,7 @@ impl ActiveSegment {
             limits,
             bytes_since_entry: 0,
             trim_needed: false,
+            must_roll: false,
         }
     }
 
@@ -161,7 +164,8 @@ impl ActiveSegment {
             _ => now_ms.saturating_sub(self.created_ms),
         };
         let relative = incoming.last_offset.saturating_sub(self.base_offset);
-        self.size_bytes() > settings.segment_bytes.saturating_sub(incoming.size)
+        self.must_roll
+            || self.size_bytes() > settings.segment_bytes.saturating_sub(incoming.size)
             || (self.size > 0 && age_ms > self.age_limit_ms(settings))
             || self.offset_index.is_full()
             || self.time_index.is_full()

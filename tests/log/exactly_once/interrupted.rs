@@ -2,14 +2,16 @@
 use std::fmt;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
+use std::thread::JoinHandle;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_log::fs::files::{DirectoryEntry, FileHandle, FileInfo, Files, OpenMode};
 
 use crate::faulty_files::FaultyFiles;
 
-/// Where the log holds no lock that the interruption needs.
+/// Where the log seldom holds a lock that the interruption needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Point {
     /// Before and after a file is opened for reading: a retention pass can run.
@@ -28,6 +30,7 @@ struct Interruption {
 pub struct InterruptedFiles {
     inner: FaultyFiles,
     planned: Mutex<Option<Interruption>>,
+    running: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl InterruptedFiles {
@@ -35,6 +38,7 @@ impl InterruptedFiles {
         Self {
             inner,
             planned: Mutex::default(),
+            running: Mutex::default(),
         }
     }
 
@@ -43,8 +47,11 @@ impl InterruptedFiles {
         *self.planned.lock() = Some(Interruption { point, skipped, run });
     }
 
+    /// Drops what is planned, and waits for what has begun.
     pub fn cancel(&self) {
         *self.planned.lock() = None;
+        let running = self.running.lock().take();
+        running.into_iter().for_each(|thread| thread.join().unwrap());
     }
 
     fn pass(&self, point: Point) {
@@ -54,7 +61,13 @@ impl InterruptedFiles {
             is_due
         });
         if let Some(interruption) = due {
-            (interruption.run)();
+            let (done, is_done) = mpsc::channel::<()>();
+            *self.running.lock() = Some(std::thread::spawn(move || {
+                (interruption.run)();
+                drop(done);
+            }));
+            // A pass waits for the lock under which a read repairs an index, so the read has to go on.
+            let _ = is_done.recv_timeout(Duration::from_secs(5));
         }
     }
 }

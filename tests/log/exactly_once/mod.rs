@@ -37,6 +37,9 @@ use crate::volatile::VolatileFiles;
 const DIRECTORY: &str = "/data/t-0";
 const PRODUCERS: usize = 3;
 const STEPS: usize = 80;
+/// Seeds of what takes thousands of histories to come up: a clean stop after a write that failed with its whole batch
+/// in the file, a marker after a failed roll, and a log that ends below its start on a full disk.
+const RARE_HISTORIES: [u64; 6] = [32_682, 94_437, 25_372, 88_549, 68_488, 83_561];
 
 /// What the model found; the part before the colon is its kind.
 type Checked = Result<(), String>;
@@ -453,7 +456,7 @@ impl History {
 fn read_committed_gets_every_committed_record_and_no_other() {
     // How many histories ended in each way, and the shortest of them.
     let mut failures: BTreeMap<String, (usize, Vec<String>)> = BTreeMap::new();
-    for seed in rounds(400, 100_000) {
+    for seed in RARE_HISTORIES.into_iter().chain(rounds(400, 100_000)) {
         let mut history = History::new(seed);
         if let Err(failure) = history.run() {
             let kind = failure.split(':').next().unwrap().to_owned();
