@@ -253,6 +253,14 @@ impl KubeApi {
             .run()
     }
 
+    /// Waits until every CRD is served. `kubectl wait` alone fails on one that has no conditions yet.
+    pub fn until_crds_are_served(&self) {
+        let wait = self.kubectl(["wait", "--for=condition=Established", "crd", "--all"]);
+        crate::wait::until("the CRDs to be served", crate::wait::TIMEOUT, || {
+            wait.output().status.success()
+        });
+    }
+
     /// `kubectl apply -f -`.
     #[track_caller]
     pub fn apply(&self, manifest: &str) -> String {

@@ -245,9 +245,7 @@ fn helm_lints() {
 fn a_release_comes_and_goes_and_topics_stay() {
     let kube = KubeApi::start();
     install(&kube);
-    let established = "--for=condition=Established";
-    kube.kubectl(["wait", established, "--timeout=300s", "crd/topics.tidemark.dev"])
-        .run();
+    kube.until_crds_are_served();
     every_example_is_taken(&kube);
 
     let topic = peers::source("deploy/examples/orders.yaml").display().to_string();
@@ -322,14 +320,7 @@ fn install(kube: &KubeApi) {
 pub fn every_example_is_taken(kube: &KubeApi) {
     let definitions = peers::folder("prometheus-crds").display().to_string();
     kube.kubectl(["apply", "--server-side", "-f", &definitions]).run();
-    let wait = [
-        "wait",
-        "--for=condition=Established",
-        "--timeout=300s",
-        "crd",
-        "--all",
-    ];
-    kube.kubectl(wait).run();
+    kube.until_crds_are_served();
     let folder = std::fs::read_dir(peers::source("deploy/helm/tidemark/ci")).expect("a folder");
     let files: Vec<String> = folder
         .map(|file| file.expect("an entry").path().display().to_string())

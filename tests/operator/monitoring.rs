@@ -34,11 +34,7 @@ fn monitoring_is_taken_and_names_what_there_is() {
     install(&kube);
     let definitions = peers::folder("prometheus-crds").display().to_string();
     kube.kubectl(["apply", "--server-side", "-f", &definitions]).run();
-    for kind in ["servicemonitors", "prometheusrules"] {
-        let crd = format!("crd/{kind}.monitoring.coreos.com");
-        kube.kubectl(["wait", "--for=condition=Established", "--timeout=300s", &crd])
-            .run();
-    }
+    kube.until_crds_are_served();
     let folder = peers::source("deploy/monitoring").display().to_string();
     let output = kubectl(&kube, ["apply", "--validate=strict", "-k", &folder]).output();
     let reported = String::from_utf8_lossy(&output.stderr);

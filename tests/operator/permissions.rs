@@ -148,13 +148,7 @@ fn the_component_for_all_namespaces_gives_the_rights_that_it_takes() {
         &kube,
         "resources: [../deploy]\ncomponents: [../deploy/all-namespaces]\n",
     );
-    let crd = [
-        "wait",
-        "--for=condition=Established",
-        "--timeout=300s",
-        "crd/topics.tidemark.dev",
-    ];
-    kube.kubectl(crd).run();
+    kube.until_crds_are_served();
     // What the pod gets is the flag that is given here.
     let set = [
         "get",

@@ -86,14 +86,7 @@ fn install_crds(build: &Build, kube: &KubeApi) -> Vec<String> {
     let crds = build.tidemark(["crd"]).run();
     let applied = kube.kubectl(["apply", "--server-side", "-f", "-", "-o", "name"]);
     let applied = applied.run_with(crds.as_bytes());
-    kube.kubectl([
-        "wait",
-        "--for=condition=Established",
-        "--timeout=300s",
-        "crd",
-        "--all",
-    ])
-    .run();
+    kube.until_crds_are_served();
     applied
         .lines()
         .filter_map(|line| Some(line.split_once('/')?.1.to_owned()))

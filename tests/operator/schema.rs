@@ -221,14 +221,7 @@ fn every_case(kube: &KubeApi) {
         .to_string();
     kube.kubectl(["create", "namespace", NAMESPACE]).run();
     kube.kubectl(["apply", "-f", &file]).run();
-    kube.kubectl([
-        "wait",
-        "--for=condition=Established",
-        "--timeout=60s",
-        "crd",
-        "topics.tidemark.dev",
-    ])
-    .run();
+    kube.until_crds_are_served();
 
     accepted(kube);
     refusals(kube);

@@ -29,16 +29,7 @@ pub fn install(kube: &KubeApi) {
         output.status.success() && !reported.contains("PodSecurity"),
         "{reported}"
     );
-    let crd = [
-        "wait",
-        "--for=condition=Established",
-        "--timeout=300s",
-        "crd/topics.tidemark.dev",
-    ];
-    // `kubectl wait` fails on a CRD that has no conditions yet.
-    until("the CRD to be served", TIMEOUT, || {
-        kube.kubectl(crd).output().status.success()
-    });
+    kube.until_crds_are_served();
 }
 
 /// A running operator.
