@@ -44,7 +44,7 @@ inputs:
     description: Commit that the change is merged into
     default: ${{ github.event.pull_request.base.sha }}
   allow-refused:
-    description: "true: a change that would be refused does not fail the step"
+    description: "true: a change that is blocked does not fail the step"
     default: "false"
 runs:
   using: composite

@@ -10,7 +10,6 @@ use clap::{Args, CommandFactory};
 use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
 use clap_complete::env::Shells;
 use clap_complete::{CompleteEnv, Shell};
-use tidemark_core::reason::Reason;
 use tidemark_operator::resource::topic::Topic;
 
 use super::kubectl::flags::completed_cluster;
@@ -70,9 +69,9 @@ pub fn resource_names() -> ArgValueCandidates {
     ArgValueCandidates::new(|| candidates(names(|topic| topic.metadata.name.clone().unwrap_or_default())))
 }
 
-/// Reasons of conditions.
+/// What `tidemark explain` has a page for.
 pub fn reasons() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| candidates(Reason::ALL.iter().map(Reason::to_string)))
+    ArgValueCandidates::new(|| candidates(crate::explain::pages().map(|(name, _)| name.to_owned())))
 }
 
 fn candidates(names: impl IntoIterator<Item = String>) -> Vec<CompletionCandidate> {
@@ -118,7 +117,7 @@ impl Man {
     /// When the directory cannot be made or written.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         std::fs::create_dir_all(&self.directory)
-            .and_then(|()| clap_mangen::generate_to(Cli::command(), &self.directory))
+            .and_then(|()| clap_mangen::generate_to(crate::help::command::<Cli>(), &self.directory))
             .with_context(|| format!("write the manual pages to {}", self.directory.display()))?;
         Ok(ExitStatus::Done)
     }

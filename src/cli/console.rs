@@ -24,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::ExitStatus;
 use super::output::{Tip, show};
 use crate::flags::backend::{Backend, BackendFlags};
+use crate::flags::given::PlanWords;
 use crate::flags::readers::IgnoredGroups;
 use crate::flags::shared::{StopSignals, read_token, runtime};
 
@@ -210,6 +211,13 @@ impl BoundConsole {
         self
     }
 
+    /// The same with the flags that its commands need to ask the main storage; without any they name a broker.
+    #[must_use]
+    pub fn with_plan_flags(mut self, flags: &str) -> Self {
+        self.extras.plan_flags = (!flags.is_empty()).then(|| flags.to_owned());
+        self
+    }
+
     /// Serves in a task of its own until `stop`.
     pub fn spawn(self, content: ConsoleContent, stop: &CancellationToken) -> JoinHandle<()> {
         tokio::spawn(serve_with(
@@ -240,6 +248,9 @@ impl BoundConsole {
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ConsoleCommand {
+    // First: each later field takes its values out of the matches.
+    #[command(flatten)]
+    typed: PlanWords,
     #[command(flatten)]
     backend: BackendFlags,
     /// A directory of manifests, or one file: its invalid manifests are listed, and with --kafka its
@@ -270,6 +281,9 @@ impl ConsoleCommand {
             };
             if let Some(topics) = &self.topics {
                 console = console.with_manifests(topics);
+            }
+            if self.typed.names_backend {
+                console = console.with_plan_flags(&self.typed.words);
             }
             let engine = match backend {
                 Backend::Engine(engine) => Arc::new(engine.client()?),

@@ -1,4 +1,4 @@
-//! `tidemark explain REASON`: what a condition's reason means and what to do about it.
+//! `tidemark explain`: what the reason of a condition or an event means, and what Tidemark guarantees.
 use anyhow::bail;
 use clap::Args;
 use tidemark_core::reason::Reason;
@@ -9,39 +9,71 @@ use crate::output::terminal_page;
 
 /// Longer lines are hard to read, however wide the terminal is.
 const WIDEST: usize = 100;
+const GUARANTEE: &str = include_str!("../../docs/explanation/guarantee.md");
+/// A section for each event, whose heading has its names.
+const EVENTS: &str = include_str!("../../docs/reference/events.md");
 
-/// Prints what a condition's reason means and what to do about it.
+/// Prints what a reason or an event means and what to do about it.
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  tidemark explain SlowReader")]
+#[command(
+    after_help = "Examples:\n  tidemark explain SlowReader\n  tidemark explain RecordsLost\n  tidemark explain guarantee"
+)]
 pub struct Explain {
-    /// The reason, as in a condition or in `tidemark status`; all reasons are listed when it is left out
+    /// The reason of a condition, an event, or guarantee; all are listed when it is left out
     #[arg(add = super::complete::reasons())]
     reason: Option<String>,
 }
 
 impl Explain {
-    /// Prints the page of the reason, or the names of all. A pipe gets the Markdown.
+    /// Prints one page, or the names of all. A pipe gets the Markdown.
     ///
     /// # Errors
-    /// When there is no such reason.
+    /// When there is no such page.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
-        let Some(reason) = self.reason else {
-            show(
-                &Reason::ALL
-                    .iter()
-                    .map(|reason| format!("{reason}\n"))
-                    .collect::<String>(),
-            )?;
+        let Some(asked) = self.reason else {
+            show(&pages().map(|(name, _)| format!("{name}\n")).collect::<String>())?;
             return Ok(ExitStatus::Done);
         };
-        let mut known = Reason::ALL.iter();
-        match known.find(|known| known.as_str().eq_ignore_ascii_case(&reason)) {
-            Some(known) => match columns() {
-                Some(columns) => show(&terminal_page::render(known.page(), columns.min(WIDEST)))?,
-                None => show(known.page())?,
-            },
-            None => bail!("no condition has the reason {reason:?}; `tidemark explain` lists all of them"),
+        let Some((_, page)) = pages().find(|(name, _)| name.eq_ignore_ascii_case(&asked)) else {
+            bail!("no condition or event has the reason {asked:?}; `tidemark explain` lists all of them");
+        };
+        match columns() {
+            Some(columns) => show(&terminal_page::render(&page, columns.min(WIDEST)))?,
+            None => show(&page)?,
         };
         Ok(ExitStatus::Done)
+    }
+}
+
+/// Every page by its name: reasons, events and the guarantee.
+pub(crate) fn pages() -> impl Iterator<Item = (&'static str, String)> {
+    let reasons = Reason::ALL
+        .iter()
+        .map(|reason| (reason.as_str(), reason.page().to_owned()));
+    let events = EVENTS.split("\n## ").skip(1).flat_map(|section| {
+        let names = section.lines().next().unwrap_or_default().split(", ");
+        names.map(move |name| (name, format!("# {section}")))
+    });
+    reasons.chain(events).chain([("guarantee", GUARANTEE.to_owned())])
+}
+
+#[cfg(test)]
+mod tests {
+    use tidemark_core::contract::EventKind;
+
+    use super::*;
+
+    #[test]
+    fn every_event_has_one_page() {
+        for kind in EventKind::ALL
+            .iter()
+            .filter(|kind| **kind != EventKind::ReadersChanged)
+        {
+            assert_eq!(
+                pages().filter(|(name, _)| *name == kind.as_str()).count(),
+                1,
+                "{kind:?}"
+            );
+        }
     }
 }

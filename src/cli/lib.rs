@@ -1,7 +1,7 @@
 //! The command line: one file for each command, and what they share.
 //!
 //! A command turns its flags into a call of another module, and the result into text and an exit code. Exit
-//! codes are stable: 0 done (for `plan`: applies safely), 1 error, 2 (`plan` only) would be refused.
+//! codes are stable: 0 done (for `plan`: applies), 1 error, 2 (`plan` only) would be blocked.
 use std::ffi::OsString;
 use std::io::IsTerminal;
 use std::process::ExitCode;
@@ -20,6 +20,7 @@ pub mod events;
 pub mod explain;
 pub mod exporter;
 pub mod flags;
+mod help;
 mod import;
 pub mod inspect;
 pub mod kubectl;
@@ -63,35 +64,35 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Show a blocked retention change in under a minute, in a temporary directory
+    /// Show a blocked retention change in under a minute
     Demo(demo::Demo),
-    /// Run the storage engine: serve Kafka clients and enforce retention
+    /// Run the storage engine, which serves Kafka clients
     Engine(Box<engine::EngineCommand>),
-    /// Apply a directory of manifests to an engine in the same process, or to a Kafka cluster
+    /// Apply a directory of manifests to an engine or a Kafka cluster
     Run(run::Run),
-    /// Reconcile the Topics of a Kubernetes cluster with an engine and with Kafka clusters
+    /// Reconcile the Topics of a Kubernetes cluster
     Operator(operator::Operator),
-    /// Check which unread records a manifest would delete; changes nothing
+    /// Check which unread records a change would delete
     Plan(plan::PlanCommand),
     /// Write a Topic manifest for each existing topic
     Import(import::ImportCommand),
-    /// Show size, retention, slowest reader and lowest safe retention of each topic
+    /// Show size, slowest reader and advised retention of each topic
     Topics(topics::TopicsCommand),
-    /// Show the lag of readers, and how long they may stop before they lose a record
+    /// Show the lag of readers, and how long they may stop
     Readers(readers::ReadersCommand),
     /// Show what happened to topics: changes, blocked changes, losses
     Events(events::EventsCommand),
-    /// Serve the topics and readers of a Kafka cluster as Prometheus metrics
+    /// Serve the readers of a Kafka cluster as Prometheus metrics
     Exporter(exporter::ExporterCommand),
-    /// Serve a web console that shows segments, readers, and what a change would delete
+    /// Serve a web console of topics, readers and verdicts
     Console(console::ConsoleCommand),
-    /// Show Topics and their status, as `kubectl get topics.tidemark.dev` does
+    /// Show Topics and their status
     Status(status::Status),
     /// Print the CustomResourceDefinitions of Topic and KafkaCluster
     Crd(crd::Crd),
-    /// Explain the reason of a condition and what to do about it
+    /// Explain a reason, an event or the guarantee
     Explain(explain::Explain),
-    /// Inspect partition directories of Tidemark or Kafka; changes nothing
+    /// Inspect partition directories of Tidemark or Kafka
     Inspect(inspect::Inspect),
     /// Resume retention after a clock jump or a lost state store
     Confirm(confirm::ConfirmCommand),
@@ -152,7 +153,7 @@ fn run_as_named(arguments: &[OsString]) -> anyhow::Result<ExitStatus> {
     if let Some(ended) = kubectl::run(arguments) {
         return ended;
     }
-    match Cli::try_parse_from(arguments) {
+    match help::parse(arguments) {
         Ok(cli) => dispatch(cli),
         Err(message) => Ok(shown(&message)),
     }

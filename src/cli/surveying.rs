@@ -5,8 +5,10 @@ use std::sync::{Arc, OnceLock};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::retention::matches;
 use tidemark_core::survey::{DEFAULT_OUTAGE_MS, Survey, SurveyQuery};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_core::telemetry::text;
 use tidemark_kafka::client::KafkaClient;
 use tidemark_kafka::survey::{SurveyDepth, SurveyError, SurveyRequest, Surveyor};
 use tidemark_operator::backend::engine::ControlClient;
@@ -95,8 +97,17 @@ impl<'a> SurveySource<'a> {
         })
     }
 
-    /// Surveys these topics, or all but the internal ones, with its progress on a terminal.
+    /// Surveys the topics that these patterns match, or all but the internal ones, with its progress on a terminal.
     pub async fn survey(&self, topics: &[String]) -> anyhow::Result<Survey> {
+        if !has_pattern(topics) {
+            return self.survey_named(topics).await;
+        }
+        let mut survey = self.survey_named(&[]).await?;
+        keep_matching(&mut survey.topics, topics, |topic| &topic.name)?;
+        Ok(survey)
+    }
+
+    async fn survey_named(&self, topics: &[String]) -> anyhow::Result<Survey> {
         match &self.connection {
             SurveyConnection::Engine(address, client) => {
                 let url = without_user(&address.control);
@@ -157,4 +168,29 @@ impl<'a> SurveySource<'a> {
             ),
         }
     }
+}
+
+/// Whether `*` is in one of these topic arguments.
+pub(crate) fn has_pattern(topics: &[String]) -> bool {
+    topics.iter().any(|topic| topic.contains('*'))
+}
+
+/// Keeps the entries whose topic one of the patterns matches.
+///
+/// # Errors
+/// A pattern matches none: it may be misspelt.
+pub(crate) fn keep_matching<T>(
+    entries: &mut Vec<T>,
+    patterns: &[String],
+    topic: impl Fn(&T) -> &str,
+) -> anyhow::Result<()> {
+    let is_unmatched = |pattern: &&String| !entries.iter().any(|entry| matches(pattern, topic(entry)));
+    if let Some(pattern) = patterns.iter().find(is_unmatched) {
+        anyhow::bail!(
+            "no topic matches {}; without a name, all are listed",
+            text::shell_word(pattern)
+        );
+    }
+    entries.retain(|entry| patterns.iter().any(|pattern| matches(pattern, topic(entry))));
+    Ok(())
 }

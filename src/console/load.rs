@@ -2,10 +2,14 @@
 use axum::http::StatusCode;
 use maud::Markup;
 use tidemark_core::contract::{
-    EventQuery, ObservedPartition, ObservedTopic, PlanQuery, ReaderQuery, SegmentList, SegmentQuery,
-    TopicOrder, TopicQuery,
+    EventQuery, ObservedPartition, ObservedTopic, PlanQuery, ReaderOverviews, ReaderQuery, SegmentList,
+    SegmentQuery, TopicOrder, TopicOverviews, TopicQuery,
 };
-use tidemark_operator::backend::inspect::InspectStorage;
+use tidemark_core::survey::{SurveyQuery, TopicFinding};
+use tidemark_core::telemetry::text::shell_word;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::engine_survey;
+use tidemark_operator::backend::inspect::{ClusterSurvey, InspectStorage};
 use tidemark_operator::backend::storage::StorageError;
 
 use super::address::PageAddress;
@@ -17,6 +21,8 @@ use super::topic_view::TopicView;
 
 /// Events on the page of a topic.
 const MOST_EVENTS: usize = 8;
+/// An engine with more topics shows no findings: they take a survey of all, with every update of the page.
+const MAX_SURVEYED_TOPICS: usize = 500;
 /// Names that are suggested for an unknown topic.
 const MOST_SIMILAR: usize = 5;
 
@@ -38,6 +44,10 @@ pub enum PageKind {
 #[derive(Debug)]
 pub struct PageLoader<'a> {
     pub storage: &'a dyn InspectStorage,
+    /// The same storage, if it is an engine that serves surveys.
+    pub engine: Option<&'a ControlClient>,
+    /// The flags by which `tidemark plan` reaches it, where the command line gave them.
+    pub plan_flags: Option<&'a str>,
     pub address: &'a PageAddress,
     /// The directory of manifests, where there is one.
     pub folder: Option<&'a FolderReading>,
@@ -54,12 +64,14 @@ impl PageLoader<'_> {
             address,
             folder,
             now_ms,
+            ..
         } = *self;
         let (offset, limit) = (pages::first_row(address), Some(ROWS));
         Ok(match kind {
             PageKind::Topics => {
                 if let Some(cluster) = storage.survey().await? {
-                    return Ok(pages::cluster::page(&cluster, folder, address));
+                    let flags = self.flags(Some(&cluster));
+                    return Ok(pages::cluster::page(&cluster, folder, address, &flags));
                 }
                 let (q, sort) = (address.get("q").to_owned(), pages::topics::order(address));
                 let list = storage
@@ -70,10 +82,16 @@ impl PageLoader<'_> {
                         limit,
                     })
                     .await?;
-                pages::topics::page(&list, folder, address, now_ms)
+                let findings = self.findings_of_engine(&list).await?;
+                pages::topics::page(&list, &findings, folder, address, now_ms)
             }
             PageKind::Readers => {
-                let list = storage.all_readers(ReaderQuery { offset, limit }).await?;
+                let list = match address.get("q") {
+                    "" => storage.all_readers(ReaderQuery { offset, limit }).await?,
+                    search => {
+                        found_readers(storage.all_readers(ReaderQuery::default()).await?, search, offset)
+                    }
+                };
                 pages::readers::page(&list, address, storage.is_exact())
             }
             PageKind::Group(name) => {
@@ -92,6 +110,30 @@ impl PageLoader<'_> {
             }
             PageKind::Topic(name, _) | PageKind::Fragment(name) => self.topic(name, kind).await?,
         })
+    }
+
+    /// What a command needs to ask the same storage.
+    fn flags(&self, cluster: Option<&ClusterSurvey>) -> String {
+        match (self.plan_flags, cluster.map(|cluster| cluster.address.as_str())) {
+            (Some(flags), _) => flags.to_owned(),
+            (None, Some("")) => "--kafka HOST:PORT".to_owned(),
+            (None, Some(address)) => format!("--kafka {}", shell_word(address)),
+            (None, None) => String::new(),
+        }
+    }
+
+    async fn findings_of_engine(&self, list: &TopicOverviews) -> Result<Vec<TopicFinding>, StorageError> {
+        let Some(engine) = self.engine.filter(|_| list.total <= MAX_SURVEYED_TOPICS) else {
+            return Ok(Vec::new());
+        };
+        let query = SurveyQuery {
+            advice: true,
+            ..SurveyQuery::default()
+        };
+        Ok(engine_survey::survey(engine, &query)
+            .await?
+            .survey
+            .findings(&self.flags(None)))
     }
 
     async fn topic(&self, name: &str, kind: &PageKind) -> Result<Page, StorageError> {
@@ -161,7 +203,9 @@ impl PageLoader<'_> {
                 Some(verdict.map_err(|error| error.to_string()))
             }
         };
+        let cluster = storage.survey().await?;
         let mut view = TopicView {
+            plan_flags: self.flags(cluster.as_deref()),
             address: address.clone(),
             has_manifest: topic.owner.is_some()
                 || self.folder.is_some_and(|folder| {
@@ -171,7 +215,7 @@ impl PageLoader<'_> {
             topic,
             partition,
             is_exact: storage.is_exact(),
-            cluster: storage.survey().await?,
+            cluster,
             segments: SegmentList::default(),
             question: question.unwrap_or_default(),
             answer,
@@ -202,5 +246,29 @@ impl PageLoader<'_> {
             view.segments = storage.segments(&view.topic.name, number, &query).await?;
         }
         Ok(view)
+    }
+}
+
+/// One page of the readers that have `search` in their name or in that of their topic.
+fn found_readers(mut all: ReaderOverviews, search: &str, offset: usize) -> ReaderOverviews {
+    if all.omitted > 0 {
+        all.incomplete.push(format!(
+            "{} readers with more headroom were not searched",
+            all.omitted
+        ));
+    }
+    let search = search.to_lowercase();
+    all.readers.retain(|reader| {
+        [&reader.name, &reader.topic]
+            .iter()
+            .any(|name| name.to_lowercase().contains(&search))
+    });
+    let page = ReaderQuery {
+        offset,
+        limit: Some(ROWS),
+    };
+    ReaderOverviews {
+        incomplete: all.incomplete,
+        ..page.select(all.readers)
     }
 }

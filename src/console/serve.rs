@@ -79,6 +79,8 @@ pub struct ConsoleExtras {
     pub api: Router,
     /// The directory that declares the topics of the main storage.
     pub manifests: Option<Arc<ManifestFolder>>,
+    /// The flags by which `tidemark plan` reaches the main storage, as shell words.
+    pub plan_flags: Option<String>,
 }
 
 /// What the pages share.
@@ -86,6 +88,7 @@ pub struct ConsoleExtras {
 struct Console {
     content: ConsoleContent,
     manifests: Option<Arc<ManifestFolder>>,
+    plan_flags: Option<String>,
     /// The last version of pages by address, with its time in ms.
     kept: Cache<String, Arc<(i64, Page)>>,
     engine_loads: Semaphore,
@@ -141,6 +144,7 @@ fn routes(
     let console = Console {
         content,
         manifests: extras.manifests,
+        plan_flags: extras.plan_flags,
         kept: Cache::new(KEPT_PAGES),
         engine_loads: Semaphore::new(MOST_LOADS),
         cluster_loads: Semaphore::new(MOST_LOADS),
@@ -205,6 +209,8 @@ impl Console {
         let loader = PageLoader {
             folder: folder.as_deref(),
             storage: &*storage,
+            engine: self.content.engine.as_deref().filter(|_| storage.is_exact()),
+            plan_flags: self.plan_flags.as_deref(),
             address: &address,
             now_ms,
         };

@@ -16,6 +16,8 @@ use super::timeline::{Axis, MOST_MARKS};
 #[derive(Debug)]
 pub struct TopicView {
     pub address: PageAddress,
+    /// What `tidemark plan` needs to ask the same storage, as shell words.
+    pub plan_flags: String,
     pub topic: ObservedTopic,
     /// Whether a Topic or a file declares it, valid or not.
     pub has_manifest: bool,

@@ -40,6 +40,10 @@ pub struct AgeSettings {
     pub ignore_ahead_ms: i64,
     /// Whether these come from an entry of `partitionConfig`, which a change of `config` may not reach.
     pub has_partition_config: bool,
+    /// Whether these are the settings of a Kafka broker.
+    pub is_of_broker: bool,
+    /// Whether that broker does not know `message.timestamp.after.max.ms`.
+    pub lacks_ahead_key: bool,
 }
 
 impl AgeSettings {
@@ -58,6 +62,8 @@ impl AgeSettings {
             file_delete_delay_ms: settings.file_delete_delay_ms,
             ignore_ahead_ms: settings.ignore_timestamps_ahead_ms,
             has_partition_config: false,
+            is_of_broker: false,
+            lacks_ahead_key: false,
         }
     }
 
@@ -92,6 +98,8 @@ impl AgeSettings {
             file_delete_delay_ms: number("file.delete.delay.ms"),
             ignore_ahead_ms: number("tidemark.ignore.timestamps.ahead.ms"),
             has_partition_config: false,
+            is_of_broker: false,
+            lacks_ahead_key: false,
         }
     }
 

@@ -159,7 +159,7 @@ reasons! {
     TopicMissing => Reconciling, Error;
     /// A timestamp in the future, an open transaction or the like stops trim on a partition.
     TrimBlocked => Settled, Info;
-    /// After a start or an edit, trim observes the readers for one headroom.
+    /// After a start or an edit, trim observes the readers for the safety margin.
     TrimWaiting => Settled, Info;
     /// Trim is active, and every reader is within `olderThan`.
     Trimming => Settled, Info;

@@ -4,6 +4,15 @@
 //! represented as a 64-bit count of milliseconds or bytes is refused, never approximated.
 use thiserror::Error;
 
+pub const MINUTE_MS: i64 = 60_000;
+pub const HOUR_MS: i64 = 60 * MINUTE_MS;
+pub const DAY_MS: i64 = 24 * HOUR_MS;
+
+/// The next multiple of `step` from a `value` on that is not negative.
+pub fn rounded_up(value: i64, step: i64) -> i64 {
+    value.saturating_add(step - 1) / step * step
+}
+
 /// Why a duration or a size could not be read.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum InvalidUnit {

@@ -16,6 +16,7 @@ use crate::apply::managed::ManagedTopic;
 use crate::apply::steps::edits;
 use crate::client::{ClusterClient, ClusterError, Setting, TopicMetadata};
 use crate::observe::settings::{describe_topic, overrides, source};
+use crate::survey::in_the_way::describe_readers;
 use crate::trim::compacted::{TableEdit, guard_compacted_data};
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp, check};
 
@@ -194,7 +195,19 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         change: CheckedChange<'_>,
         policy: &ReadersPolicy,
     ) -> Result<Verdict, PlanError> {
-        check(self.client, self.state, (topic, change), policy, self.now_ms).await
+        let mut verdict = check(self.client, self.state, (topic, change), policy, self.now_ms).await?;
+        if verdict.readers.iter().all(|reader| reader.behind_ms.is_none()) {
+            Box::pin(describe_readers(
+                self.client,
+                self.state,
+                topic,
+                policy,
+                &mut verdict,
+                self.now_ms,
+            ))
+            .await;
+        }
+        Ok(verdict)
     }
 
     async fn creation(&self, topic: &str, desired: &DesiredTopic) -> Verdict {
@@ -253,9 +266,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         if policy.clamps() && can_clamp(&verdict) {
             (verdict.verdict, verdict.reason) = (Outcome::Clamped, Reason::Clamped);
-            verdict
-                .message
-                .insert_str(0, "would be applied as far as readers allow. ");
+            verdict.lead_with("would be applied as far as readers allow");
         }
         Ok(verdict)
     }

@@ -303,13 +303,11 @@ pub fn as_applied(mut verdict: Verdict, desired: &DesiredTopic) -> Verdict {
     }
     if can_clamp(&verdict) && desired.readers.on_loss == OnLoss::Clamp {
         (verdict.verdict, verdict.reason) = (Outcome::Clamped, Reason::Clamped);
-        verdict
-            .message
-            .insert_str(0, "would be applied as far as readers allow. ");
+        verdict.lead_with("would be applied as far as readers allow");
     } else if verdict.verdict != Outcome::Refused
         && let Some(part) = partition_decrease(desired.partitions.unwrap_or(count), count)
     {
-        (verdict.verdict, verdict.reason, verdict.message) = (Outcome::Refused, part.reason, part.message);
+        verdict.refuse(part.reason, part.message);
     }
     verdict
 }

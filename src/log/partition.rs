@@ -531,8 +531,8 @@ impl PartitionLog {
         })
     }
 
-    /// Offset of the last data record within `range`; transaction markers and what compaction has removed are
-    /// no data. If that cannot be read it is the last offset of the range: what is unknown counts as data.
+    /// Offset of the last data record within `range`; transaction markers, aborted records at the end of the log
+    /// and what compaction has removed are no data. If that cannot be read it is the last offset of the range: what is unknown counts as data.
     pub fn last_data(&self, range: Range<i64>) -> Option<i64> {
         self.log.reading(|reader| DataSearch(reader).last(range))
     }

@@ -97,7 +97,7 @@ pub fn paused(verdict: Verdict, is_in_force: bool) -> Verdict {
         ..Verdict::of(outcome, reason, PAUSED_MESSAGE.to_owned())
     };
     if let Some(warning) = broken {
-        spec_rules::warn(&mut paused, warning);
+        paused.add_warning(warning);
     }
     paused
 }

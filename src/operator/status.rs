@@ -321,6 +321,7 @@ fn findings(facts: &Facts<'_>) -> Vec<Finding> {
         all.extend(kind.map(|kind| Finding {
             kind,
             state: ConditionStatus::True,
+            message: finding_of_pending(facts, ready.reason).unwrap_or_else(|| ready.message.clone()),
             ..ready.clone()
         }));
     }
@@ -348,6 +349,12 @@ fn findings(facts: &Facts<'_>) -> Vec<Finding> {
     }
     all.extend(facts.own_topic().and_then(exposed));
     all
+}
+
+/// The first sentence of the verdict on the pending change, if it has this reason.
+fn finding_of_pending(facts: &Facts<'_>, reason: Reason) -> Option<String> {
+    let verdict = &facts.own_topic()?.pending.as_ref()?.verdict;
+    (verdict.reason == reason).then(|| facts.topic.without_name(&verdict.parts().finding).to_owned())
 }
 
 fn exposed(topic: &ObservedTopic) -> Option<Finding> {

@@ -42,6 +42,7 @@ pub mod stand_in;
 pub mod temp;
 pub mod terminal;
 pub mod tidemark;
+pub mod transactions;
 pub mod volume;
 pub mod wait;
 

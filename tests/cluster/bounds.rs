@@ -200,7 +200,7 @@ fn commands(bootstrap: &str) {
     let plan = |setting| run(&["plan", "--topic", "deleted", "--set", setting]);
     let (code, text) = plan("retention.ms=50m");
     assert_eq!(code, Some(2), "{text}");
-    assert!(text.contains("deleted: would be refused (SlowReader)"), "{text}");
+    assert!(text.contains("is blocked (SlowReader)"), "{text}");
     assert!(
         text.contains("group reads-deleted, partition 0: committed offset 3"),
         "{text}"

@@ -138,19 +138,19 @@ fn bounds_and_flags(home: &TempDir, bootstrap: &str, blocked: &Value) {
     );
     for format in ["table", "markdown"] {
         let text = until_printed(
-            &set(&format!("10d -o {format}")),
+            &set(&format!("10d -v -o {format}")),
             2,
-            "Lowest safe value now: retention.ms 361h",
+            "with no time for an outage: retention.ms 361h",
         );
         assert!(text.contains(" about "), "{text}");
     }
-    until_printed(&set("361h"), 0, "applies safely");
+    until_printed(&set("361h"), 0, "leaves little headroom");
     until_printed(&set("361h --headroom 2h"), 2, "(SlowReader)");
     until_printed(&set("1d --ignore-group bill*"), 2, "(NoReadersKnown)");
     until_printed(
         &set("1d --ignore-group bill* --when-none allow"),
         0,
-        "applies safely",
+        "no reader is known",
     );
     until_printed(
         &set("1d --ignore-group bill* --require-group audit"),

@@ -135,7 +135,7 @@ fn write_one(shell: &Shell, file: &str, address: &str, edit: impl FnOnce(&mut Va
 fn recorded_plans(shell: &Shell) {
     for file in ["plan-opentofu.json", "plan-terraform.json"] {
         let flags = format!("-f - -o table -o json=verdicts.json <'RECORDED/{file}'");
-        let printed = prints(shell, &flags, 1, "9 refused, 1 apply, 3 unchanged");
+        let printed = prints(shell, &flags, 1, "9 blocked, 1 safe, 3 unchanged");
         for text in [
             "kafka_topic.unknown is not planned: its config is known only after the apply",
             r#"kafka_topic.each["key-removed"] (-): retention.ms 30d → 7d"#,
@@ -256,7 +256,7 @@ fn other_providers(shell: &Shell) {
         );
         assert!(
             printed
-                .contains("1 refused, 3 not checked (aws_msk_configuration.orders, azurerm_eventhub.orders"),
+                .contains("1 blocked, 3 not checked (aws_msk_configuration.orders, azurerm_eventhub.orders"),
             "{printed}"
         );
     }
@@ -427,7 +427,7 @@ fn real_output(shell: &Shell) {
         }
     }
     write(shell, "one.json", plan);
-    let printed = prints(shell, "-f one.json", 1, "3 refused");
+    let printed = prints(shell, "-f one.json", 1, "3 blocked");
     for text in [
         "comes back empty",
         "gone: deletion blocked",

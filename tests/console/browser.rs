@@ -46,7 +46,7 @@ fn who_loses_what_takes_two_clicks(browser: &mut Browser) {
     browser.open("/", json!({}));
     browser.on("click", "tbody a");
     browser.on("click", "#retention-ms-slider");
-    browser.sees("would be blocked");
+    browser.sees("is blocked");
     browser.on("find", "#verdict tr:has-text('billing'):has-text('250 records')");
     assert_eq!(
         browser.ask(json!({"command": "copied"})),
@@ -72,14 +72,14 @@ fn everything_works_by_keyboard(browser: &mut Browser) {
     browser.on("focus", "#retention-ms-slider");
     for (keys, start, verdict) in [
         ("ArrowRight", 100, "applies safely"),
-        ("ArrowRight", 200, "applies safely"),
-        ("ArrowRight", 300, "would be blocked"),
-        ("ArrowLeft", 200, "applies safely"),
+        ("ArrowRight", 200, "leaves little headroom"),
+        ("ArrowRight", 300, "is blocked"),
+        ("ArrowLeft", 200, "leaves little headroom"),
         // Seen in seven days, and now again.
-        ("Tab Tab End", 900, "would be blocked"),
-        ("Home", 200, "applies safely"),
+        ("Tab Tab End", 900, "is blocked"),
+        ("Home", 200, "leaves little headroom"),
         // retention.bytes, under "More limits".
-        ("Tab Tab Enter Tab End", 1_000, "would be blocked"),
+        ("Tab Tab Enter Tab End", 1_000, "is blocked"),
     ] {
         browser.press(keys);
         browser.sees(&format!("would start at {start}"));
@@ -111,7 +111,7 @@ fn every_page_is_for_everybody() {
     browser.fill("#retention-ms", "4d");
     browser.on("click", "button:text('Check')");
     for figure in [
-        "would be blocked",
+        "is blocked",
         "450 records",
         "billing (250)",
         "750",

@@ -77,12 +77,15 @@ fn a_topic_of_a_cluster_is_shown_with_bounds() {
             "may be deleted",
         ],
     );
-    shows("/topics/orders/what-if?retention.ms=9d", &["applies safely"]);
+    shows(
+        "/topics/orders/what-if?retention.ms=9d",
+        &["leaves little headroom"],
+    );
     let later = shows(
         "/topics/orders/what-if?retention.ms=9d&at=2d",
-        &["would be blocked", "at most "],
+        &["is blocked", "at most "],
     );
-    shows(&lowest_safe(&later), &["applies safely"]);
+    shows(&lowest_safe(&later), &["leaves little headroom"]);
     assert_shows(&address, "/topics/order", 404, &["Did you mean"]);
 
     // A new reader at the log start keeps all, so the rest of the test finds the same log.

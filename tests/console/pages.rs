@@ -4,8 +4,9 @@ use serde_json::json;
 use crate::scene::{HOSTILE, Scene, assert_shows, console_of, lowest_safe};
 use crate::support::tidemark::request_with;
 
-const BLOCKED: &str = "would be blocked";
+const BLOCKED: &str = "is blocked";
 const SAFE: &str = "applies safely";
+const TIGHT: &str = "applies, but leaves little headroom";
 
 /// Path, status and texts. `{}` stands for a hostile text.
 const PAGES: &[(&str, u16, &[&str])] = &[
@@ -70,7 +71,7 @@ const QUESTIONS: &[(&str, &[&str])] = &[
     ),
     ("retention.ms=1h", &[BLOCKED, "would start at 1000"]),
     ("retention.ms=-1", &[SAFE]),
-    ("retention.ms=9d", &[SAFE, "would start at 200"]),
+    ("retention.ms=9d", &[TIGHT, "would start at 200"]),
     ("retention.ms=9d&at=%2B2d", &[BLOCKED, "would start at 400"]),
     ("at=23d", &["delete unread records of billing"]),
     ("retention.bytes=1Ki", &[BLOCKED]),
@@ -111,7 +112,7 @@ fn pages_answer_with_every_figure_and_without_a_script() {
         let page = check(&format!("/topics/orders/what-if?{query}"), 200, texts);
         // A safe size depends on the rate of arrivals, which changes between two requests.
         if texts.contains(&BLOCKED) && !query.contains("bytes") {
-            check(&lowest_safe(&page), 200, &[SAFE]);
+            check(&lowest_safe(&page), 200, &["The change applies"]);
         }
     }
     assert!(!check("/topics/orders?readers=off", 200, &[]).contains("billing (250)"));
@@ -147,7 +148,7 @@ fn the_verdict_follows_the_policy_of_the_topic() {
         &scene.console,
         "/topics/orders?retention.ms=5d",
         200,
-        &["would delete unread records"],
+        &["deletes unread records"],
     );
     // The limits that a clamp puts on partitions must not override the question.
     scene.declare_with("5d", "readers: {onLoss: Clamp}");

@@ -76,7 +76,7 @@ fn pages_stay_small_however_much_there_is() {
         (
             "/topics/long?retention.ms=1h",
             200,
-            &["would be blocked", "<td>777 to 777</td>", "Page 1 of 2"],
+            &["is blocked", "<td>777 to 777</td>", "Page 1 of 2"],
         ),
         ("/readers?page=1", 200, &["Page 2 of 2", "g119"]),
         ("/events", 200, &[]),

@@ -177,7 +177,14 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
     let rows: [(&str, &[&str]); 6] = [
         (
             "#topics tr",
-            &["clicks", "invalid manifest", "90d", "analytics", "37h", "≈ 4."],
+            &[
+                "clicks",
+                "invalid manifest",
+                "90d",
+                "analytics",
+                "5d",
+                "≈ 2.8 MiB",
+            ],
         ),
         (
             "#topics tr:first-child",
@@ -196,7 +203,7 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
         "{page}"
     );
 
-    browser.on("click", "#topics a:text('37h')");
+    browser.on("click", "#topics a:text-is('5d')");
     browser.sees("applies safely");
     browser.on("find", "#partitions tr.chosen:has(a:text-is('4'))");
     browser.on("click", "#partitions a:text-is('0')");
@@ -213,7 +220,7 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
         &[("#partitions tr.chosen", unknown), ("#readers tr", unknown)],
     );
     browser.on("click", "a:text('Check it')");
-    browser.sees("would be blocked");
+    browser.sees("is blocked");
 
     browser.open("/readers", json!({"width": 1280}));
     has_rows(

@@ -106,7 +106,7 @@ async fn readers_that_lose_nothing_are_not_named() {
         (10, 5)
     );
     assert_eq!(verdict.readers_at_risk[0].name, "slow-0");
-    assert!(verdict.message.contains("5 more"), "{}", verdict.message);
+    assert!(verdict.message.contains("12 more"), "{}", verdict.message);
     let listed: ReaderList = scene.control.get("/v1/topics/t/readers").await.unwrap();
     let at_risk = listed.readers.iter().filter(|reader| reader.at_risk);
     assert_eq!(at_risk.count(), 15, "{listed:?}");

@@ -192,11 +192,11 @@ fn the_console_of_the_plugin_has_the_cluster(node: &Node) {
         trap "kill $!" EXIT
         url=$(grep -m1 ^http <&3)
         curl -sSf --noproxy '*' "$url/" "$url/groups/ledger" "$url/topics/invoices/what-if?retention.ms=1s" |
-            grep -o 'Lowest safe retention.ms\|age of its oldest\|Closest to a loss</dt>\|would be blocked' | xargs"#;
+            grep -o 'Advised retention.ms\|age of its oldest\|Closest to a loss</dt>\|is blocked' | xargs"#;
     prints(
         node,
         line,
         0,
-        "Closest to a loss</dt> age of its oldest Lowest safe retention.ms would be blocked",
+        "Closest to a loss</dt> age of its oldest Advised retention.ms is blocked",
     );
 }

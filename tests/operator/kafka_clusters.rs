@@ -252,7 +252,7 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     ready(kube, "clicks", "True/Applied");
     cluster.kafka.start_again();
     ready(kube, "orders", "False/SlowReader");
-    a_blocked_change_is_described_once(kube);
+    each_condition_of_a_blocked_change_names_the_reader(kube);
 
     // Sooner than the resync, which is longer than the test waits.
     kubectl(kube, ["delete", "kafkacluster", "prod"]).run();
@@ -442,11 +442,12 @@ fn a_pause_lets_others_lower(kube: &KubeApi, cluster: &Cluster) {
     pause(kube, "orders", false);
 }
 
-fn a_blocked_change_is_described_once(kube: &KubeApi) {
+fn each_condition_of_a_blocked_change_names_the_reader(kube: &KubeApi) {
     let conditions = topic(kube, "orders")["status"]["conditions"].to_string();
+    // Ready, Stalled and RetentionApplied.
     assert_eq!(
         conditions.matches("blocked: group billing").count(),
-        1,
+        3,
         "{conditions}"
     );
     assert!(!conditions.contains("orders: "), "{conditions}");

@@ -61,3 +61,28 @@ fn help_of_every_command_of_the_kubectl_plugin() {
     std::os::unix::fs::symlink(binary(), &plugin).unwrap();
     assert_snapshots(&plugin, &[]);
 }
+
+#[test]
+fn the_summary_of_every_command_fits_a_screen() {
+    let commands = commands_in(&help(Path::new(binary()), &[]));
+    for command in commands
+        .iter()
+        .map(|command| Some(command.as_str()))
+        .chain([None])
+    {
+        let mut summary = Command::new(binary());
+        let output = summary
+            .args(command)
+            .arg("-h")
+            .env_clear()
+            .env("COLUMNS", "80")
+            .output()
+            .unwrap();
+        let text = String::from_utf8(output.stdout).unwrap();
+        let fits = text.lines().count() <= 30 && text.lines().all(|line| line.chars().count() <= 80);
+        assert!(
+            output.status.success() && text.contains("Usage:") && fits,
+            "{text}"
+        );
+    }
+}

@@ -313,7 +313,7 @@ fn a_plan_shows_changes_beside_the_settings() {
         "partitions 1 → 12, deletionPolicy Retain → Delete, readers.onLoss Refuse → Allow",
         "readers.ignored (new) → billing",
         "access (new) → User:* may Delete",
-        "2 apply",
+        "2 safe",
     ] {
         assert!(code == 0 && text.contains(change), "{text}");
     }

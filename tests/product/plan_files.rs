@@ -277,7 +277,7 @@ fn nothing_changes_only_if_nothing_that_may_declare_a_topic_did() {
     }
     let patched = [("flux.yaml", flux.as_str()), orders];
     let plan = repository.plan(&patched, &[patched[0], ("orders.yaml", &longer)]);
-    let heading = "1 apply, 1 not checked (Kustomization shop)";
+    let heading = "1 safe, 1 not checked (Kustomization shop)";
     for format in ["table", "json", "markdown", "github", "sarif", "junit"] {
         let plan = plan.clone().args(["-o", format]);
         ends_with(&plan, 0, heading).unwrap();

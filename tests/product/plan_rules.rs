@@ -101,11 +101,12 @@ fn settings_are_planned_without_a_manifest_and_with_flags_on_readers() {
         let set = |flags: &str| plan(&format!("--topic orders --set retention.ms={flags}"));
         // Only the setting that is named changes.
         let expected = [
-            "(--set): retention.ms 30d → 1d orders: would be refused",
-            "now: retention.ms 361h",
+            "(--set): retention.ms 30d → 1d is blocked (SlowReader)",
+            "or choose retention.ms 19d",
+            "outage: retention.ms 361h",
         ];
-        assert_ends(set("1d"), 2, &expected);
-        assert_ends(set("361h"), 0, &["applies safely"]);
+        assert_ends(set("1d -v"), 2, &expected);
+        assert_ends(set("361h"), 0, &["leaves little headroom"]);
         assert_ends(set("361h --headroom 2h"), 2, &["SlowReader"]);
         // At offset 0, such a group has read the oldest record.
         assert_ends(set("10d"), 2, &["SlowReader"]);
@@ -150,7 +151,7 @@ fn flags_on_readers_are_defaults_of_manifests_and_no_change_of_them() {
     let ignoring = "--ignore-group console-consumer-*";
     let expected = [
         "it passes only with the flags on readers; an apply reports SlowReader",
-        "unchanged: t1, t2, t3, t4, t5 and 2 more 1 apply, 7 unchanged; asked the engine at 127.0.0.1",
+        "unchanged: t1, t2, t3, t4, t5 and 2 more 1 warning, 7 unchanged; asked the engine at 127.0.0.1",
     ];
     let text = assert_ends(plan("", ignoring), 0, &expected);
     assert!(

@@ -40,7 +40,7 @@ fn plan(home: &Path, asked: [&str; 2], format: &str, name: &str, spec: &str) -> 
     let text =
         format!("apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: {name}}}\nspec:\n{spec}");
     std::fs::write(home.join("topic.yaml"), text).unwrap();
-    let output = tidemark(["plan", "-f", "topic.yaml", "-o", format])
+    let output = tidemark(["plan", "-v", "-f", "topic.yaml", "-o", format])
         .args(asked)
         .directory(home)
         .output();
@@ -151,7 +151,7 @@ async fn topics_proposes_a_trim_whose_lines_plan_takes_and_import_keeps() {
     for words in [
         " after 3d   12d ",
         "on, after 20d ",
-        "    spec:\n      trim:\n        olderThan: 3d\n",
+        "its Topic:\n  trim:\n    olderThan: 3d\n",
     ] {
         assert!(table.contains(words), "{words}: {table}");
     }
@@ -163,7 +163,7 @@ async fn topics_proposes_a_trim_whose_lines_plan_takes_and_import_keeps() {
         imported.contains("  trim:\n    olderThan: 20d\n  maxAge: 40d\n"),
         "{imported}"
     );
-    assert!(run("plan -f imported").starts_with("trimmed: changes nothing\n"));
+    assert!(run("plan -f imported").starts_with("✓ trimmed (imported/trimmed.yaml) changes nothing\n"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,7 +8,7 @@ pub fn redacted(text: &str) -> String {
         (r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z", "[TIME]"),
         (r"(engine at http://127.0.0.1:)\d+", "${1}[PORT]"),
         (r#"(topicId"?: )"?[\w-]+"?"#, "${1}[ID]"),
-        (r#"((volumeBytes|behindMs)"?: )\d+"#, "${1}[NUMBER]"),
+        (r#"((volumeBytes|behindMs|headroomMs)"?: )\d+"#, "${1}[NUMBER]"),
         // The lowest safe retention grows with the age of the records.
         (r#"("retention.ms",\s+"value": )\d+"#, "${1}[NUMBER]"),
         (r##""# (\w+)\\n.*""##, "[PAGE OF $1]"),

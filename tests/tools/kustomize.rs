@@ -99,7 +99,7 @@ fn overlays_are_planned_as_they_are_rendered() {
     repository.prints("overlays/prod", &lowered, 2, title);
     let annotated = repository.plan("-f new/overlays/prod -o github");
     ends_with(&annotated, 2, "::error file=new/base/orders.yaml,line=9,").unwrap();
-    let printed = repository.prints("", &lowered, 2, "2 refused");
+    let printed = repository.prints("", &lowered, 2, "2 blocked");
     assert!(!printed.contains("Conflict"), "{printed}");
     let invalid = topic("orders", "1.5d");
     let error = "new/base/orders.yaml: line 9: spec.config.retention.ms";

@@ -277,6 +277,11 @@ impl Groups {
         self.runtime.coordinator().held_bytes()
     }
 
+    /// The clients of a group's members.
+    pub fn clients_of(&self, group: &str) -> Vec<Arc<ClientIdentity>> {
+        self.runtime.coordinator().clients_of(group)
+    }
+
     /// Every group that reads a topic.
     pub fn groups_on(&self, topic: &str) -> Vec<GroupReader> {
         self.runtime.coordinator().readers_of(topic)

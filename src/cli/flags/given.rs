@@ -85,7 +85,11 @@ impl Args for GivenFlags {
 /// The typed flags that `tidemark plan` needs to ask the same backend about the same readers, as shell words.
 /// Flatten it before those flags, as [`GivenFlags`].
 #[derive(Debug)]
-pub struct PlanWords(pub String);
+pub struct PlanWords {
+    pub words: String,
+    /// Whether they say where the backend is, which a variable may do instead.
+    pub names_backend: bool,
+}
 
 impl FromArgMatches for PlanWords {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
@@ -116,7 +120,12 @@ impl FromArgMatches for PlanWords {
                 words.push(format!("--{} {}", id.replace('_', "-"), text::shell_word(value)));
             }
         }
-        Ok(Self(words.join(" ")))
+        Ok(Self {
+            words: words.join(" "),
+            names_backend: ["kafka", "command_config", "control"]
+                .iter()
+                .any(|id| given.has(id)),
+        })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

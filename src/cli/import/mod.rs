@@ -104,7 +104,7 @@ impl ImportCommand {
         if written == 0 {
             return summary;
         }
-        let next = format!("next: tidemark plan -f {out} {}", self.typed.0);
+        let next = format!("next: tidemark plan -f {out} {}", self.typed.words);
         _ = writeln!(summary, "{}", next.trim_end());
         if matches!(backend, Backend::Kafka(_)) && self.cluster_ref.is_none() {
             summary.push_str(

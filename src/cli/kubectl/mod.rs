@@ -64,7 +64,7 @@ enum PluginCommand {
     /// Check which unread records manifests would delete; changes nothing
     #[command(after_help = "Example:\n  kustomize build . | kubectl tidemark plan -f -")]
     Plan(PlanView),
-    /// Explain the reason of a condition and what to do about it
+    /// Explain a reason, an event or the guarantee
     #[command(after_help = "Example:\n  kubectl tidemark explain SlowReader")]
     Explain(Explain),
     /// Show what happened to topics: changes, blocked changes, losses
@@ -82,7 +82,7 @@ pub fn run(arguments: &[OsString]) -> Option<anyhow::Result<ExitStatus>> {
     if name == COMPLETER {
         return Some(complete(arguments));
     }
-    (name == PLUGIN).then(|| match Plugin::try_parse_from(arguments) {
+    (name == PLUGIN).then(|| match crate::help::parse::<Plugin>(arguments) {
         Ok(plugin) => plugin.run(),
         Err(message) => Ok(super::shown(&message)),
     })

@@ -7,9 +7,19 @@ use tidemark_operator::backend::storage::Storage as _;
 
 use super::storages::Installation;
 use crate::readers::{self, PolledRows};
+use crate::surveying::{has_pattern, keep_matching};
 
 /// The readers of these topics, or of all. A cluster that does not answer is a problem beside the other rows.
 pub(super) async fn poll(installation: &Installation, topics: &[String]) -> anyhow::Result<PolledRows> {
+    if !has_pattern(topics) {
+        return poll_named(installation, topics).await;
+    }
+    let mut polled = poll_named(installation, &[]).await?;
+    keep_matching(&mut polled.rows, topics, |row| &row.topic)?;
+    Ok(polled)
+}
+
+async fn poll_named(installation: &Installation, topics: &[String]) -> anyhow::Result<PolledRows> {
     let storages = installation.storages().await?;
     let mut polled = PolledRows::default();
     let mut missing: BTreeSet<&String> = topics.iter().collect();

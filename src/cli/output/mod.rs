@@ -77,10 +77,11 @@ pub fn list(heading: &str, entries: Vec<String>, rest: &str) -> String {
     }
     let columns = columns().unwrap_or(usize::MAX);
     let mut text = format!("\n{}\n", painted(Style::new().bold(), heading));
-    for line in entries.iter().take(MAX_ENTRIES).flat_map(|entry| entry.lines()) {
-        let words = line.trim_start();
-        let indent = " ".repeat(2 + line.len() - words.len());
-        text.push_str(&(wrapped(&indent, words, columns) + "\n"));
+    for entry in entries.iter().take(MAX_ENTRIES) {
+        let mut lines = entry.lines();
+        text.push_str(&(wrapped("  ", lines.next().unwrap_or_default(), columns) + "\n"));
+        // Commands and YAML, which have to stay as they are when they are copied.
+        text.extend(lines.map(|line| format!("  {line}\n")));
     }
     if entries.len() > MAX_ENTRIES {
         text.push_str(&format!("  and {} more; {rest}\n", entries.len() - MAX_ENTRIES));

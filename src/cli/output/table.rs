@@ -4,7 +4,9 @@ use tidemark_core::telemetry::text;
 use super::width;
 
 /// Columns go before a name is shortened to fewer characters than this.
-const SHORT_NAME: usize = 28;
+pub const SHORT_NAME: usize = 28;
+/// What is left of a name in the narrowest terminal.
+const SHORTEST_NAME: usize = 10;
 
 /// Lays `rows` out under `headers`.
 pub fn table<const COLUMNS: usize>(headers: [&str; COLUMNS], rows: &[[String; COLUMNS]]) -> String {
@@ -17,17 +19,15 @@ pub fn continued<R: AsRef<[String]>>(printed: &[R], rows: &[R]) -> String {
     lines.skip(printed.len()).map(|line| line + "\n").collect()
 }
 
-/// Lays out `rows`, of which the first has the headers, in `columns`. Long names in the first column lose their
+/// Lays out `rows`, of which the first has the headers, in `columns`. Long cells in the columns of `names` lose their
 /// middle, and the columns with the `dispensable` headers go, in that order, until it fits.
-pub fn fitted(mut rows: Vec<Vec<String>>, dispensable: &[&str], columns: usize) -> String {
-    let excess = |rows: &[Vec<String>]| {
-        let widest = continued(&[], rows).lines().map(width).max();
-        widest.unwrap_or(0).saturating_sub(columns)
-    };
-    let names = rows.iter().filter_map(|row| row.first());
-    let longest = names.map(|name| width(name)).max().unwrap_or(0);
+pub fn fitted(mut rows: Vec<Vec<String>>, names: &[&str], dispensable: &[&str], columns: usize) -> String {
+    if columns == usize::MAX {
+        return continued(&[], &rows);
+    }
+    let fits = |rows: &[Vec<String>]| continued(&[], rows).lines().all(|line| width(line) <= columns);
     for header in dispensable {
-        if excess(&rows) <= longest.saturating_sub(SHORT_NAME) {
+        if fits(&shortened(&rows, names, SHORT_NAME)) {
             break;
         }
         if let Some(place) = rows
@@ -37,15 +37,31 @@ pub fn fitted(mut rows: Vec<Vec<String>>, dispensable: &[&str], columns: usize) 
             rows.iter_mut().for_each(|row| _ = row.remove(place));
         }
     }
-    let room = longest.saturating_sub(excess(&rows)).max(SHORT_NAME / 2);
-    for name in rows.iter_mut().filter_map(|row| row.first_mut()) {
-        *name = without_middle(name, room);
+    let rooms: Vec<usize> = (SHORTEST_NAME..=columns.max(SHORTEST_NAME)).collect();
+    let fitting = rooms.partition_point(|room| fits(&shortened(&rows, names, *room)));
+    continued(&[], &shortened(&rows, names, rooms[fitting.saturating_sub(1)]))
+}
+
+/// The rows with at most `room` characters in each cell of the columns of `names`.
+pub fn shortened(rows: &[Vec<String>], names: &[&str], room: usize) -> Vec<Vec<String>> {
+    let mut rows = rows.to_vec();
+    if let Some((headers, rows)) = rows.split_first_mut() {
+        for row in rows {
+            let named = row
+                .iter_mut()
+                .zip(&*headers)
+                .filter(|(_, header)| names.contains(&header.as_str()));
+            // A cell with colours is no name.
+            for (cell, _) in named.filter(|(cell, _)| !cell.contains('\u{1b}')) {
+                *cell = without_middle(cell, room);
+            }
+        }
     }
-    continued(&[], &rows)
+    rows
 }
 
 /// `name` in at most `room` characters. Names often differ only at their ends.
-fn without_middle(name: &str, room: usize) -> String {
+pub fn without_middle(name: &str, room: usize) -> String {
     let count = name.chars().count();
     if count <= room {
         return name.to_owned();
@@ -84,6 +100,7 @@ mod tests {
         let fit = |columns| {
             fitted(
                 rows.map(|row| row.map(str::to_owned).to_vec()).to_vec(),
+                &["TOPIC"],
                 &["SIZE"],
                 columns,
             )

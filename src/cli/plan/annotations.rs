@@ -1,5 +1,5 @@
 //! What a plan marks at a line of a manifest, for GitHub's annotations and for SARIF.
-use tidemark_core::contract::Outcome;
+use tidemark_core::contract::{Attention, Outcome};
 use tidemark_core::reason::Reason;
 
 use super::planned::Planned;
@@ -14,23 +14,25 @@ pub struct LineFinding {
     pub message: String,
 }
 
-/// The finding of one Topic: a blocked change, else a broken `maxAge`, else a trim that starts or changes. Its
-/// message has the others among its warnings.
+/// The finding of one Topic: a blocked change, else a broken `maxAge`, else a trim that starts or changes,
+/// else a deletion or a warning. Its message has the others among its warnings.
 pub fn of(one: &Planned) -> Option<LineFinding> {
     let (level, reason, line) = match (one.verdict.verdict, one.broken_max_age()) {
         (Outcome::Refused, _) | (Outcome::Clamped, Some(_)) => ("error", one.reason(), one.line_of_change()),
         (Outcome::Clamped, None) => ("warning", one.reason(), one.line_of_change()),
         (_, Some(_)) => ("error", one.reason(), one.line_of("maxAge")),
-        (_, None) => (
-            "warning",
-            one.notable_trim()?.reason,
-            one.line_of("trim.olderThan"),
-        ),
+        (_, None) => match (one.notable_trim(), one.attention()) {
+            (Some(trim), _) => ("warning", trim.reason, one.line_of("trim.olderThan")),
+            (None, Attention::Deletion | Attention::Warning) => {
+                ("warning", one.reason(), one.line_of_change())
+            }
+            (None, _) => return None,
+        },
     };
     Some(LineFinding {
         level,
         reason,
         line,
-        message: one.verdict.message.clone(),
+        message: one.message(),
     })
 }

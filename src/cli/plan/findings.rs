@@ -4,7 +4,6 @@ use tidemark_core::telemetry::text;
 use super::declared::ManifestError;
 use super::planned::{self, Planned};
 use super::question::{PlanNote, Subject};
-use super::render;
 
 /// Of what is not checked, the names in a heading.
 const MAX_NAMED: usize = 3;
@@ -37,7 +36,7 @@ impl PlanOutput {
         self.notes.iter().map(|note| note.sentence.clone()).collect()
     }
 
-    /// All in one line: `1 refused, 2 apply, 1 not checked (main.tf)`.
+    /// All in one line: `1 blocked, 2 safe, 1 not checked (main.tf)`.
     pub fn heading(&self) -> String {
         let mut parts = planned::counts(&self.planned);
         if !self.errors.is_empty() {
@@ -65,7 +64,7 @@ impl PlanOutput {
         let settings = self
             .planned
             .iter()
-            .filter(|one| render::has_unchecked_setting(&one.verdict))
+            .filter(|one| one.verdict.has_unchecked_setting())
             .map(|one| format!("a setting of {}", one.resource));
         let mut names: Vec<String> = notes
             .map(|note| text::shortened(&note.name))

@@ -1,5 +1,6 @@
 //! A plan as a test report, which GitLab and Jenkins show beside a merge request.
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use tidemark_core::contract::Attention;
 use tidemark_core::spec_rules::trim_summary;
 
 use super::planned::Planned;
@@ -21,9 +22,7 @@ pub fn report(
         let mut status = TestCaseStatus::success();
         if one.fails() {
             status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-            status
-                .set_type(one.reason().as_str())
-                .set_message(one.verdict.message.as_str());
+            status.set_type(one.reason().as_str()).set_message(one.message());
         }
         let mut case = TestCase::new(one.title(), status);
         case.set_classname(one.topic.as_str());
@@ -34,6 +33,8 @@ pub fn report(
                 &one.verdict.warnings
             };
             case.set_system_out(sentences.join("\n"));
+        } else if matches!(one.attention(), Attention::Deletion | Attention::Warning) {
+            case.set_system_out(one.message());
         }
         suite.add_test_case(case);
     }

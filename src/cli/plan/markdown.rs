@@ -1,14 +1,20 @@
 //! A plan as a comment on a pull request.
 use std::fmt::Write;
 
+use tidemark_core::contract::Attention;
+use tidemark_core::reason::Reason;
+
 use super::findings::PlanOutput;
-use super::planned::{Planned, unchanged};
-use super::render;
+use super::planned::{self, Planned, unchanged};
+use super::render::Layout;
+use super::screen;
 
 /// The first line, by which a later run finds the comment that it replaces.
 const MARKER: &str = "<!-- tidemark-plan -->";
 /// The longest comment, bytes: GitHub takes 65,536 characters.
 const LONGEST: usize = 60_000;
+/// More safe changes than these are folded.
+const MAX_SAFE_ROWS: usize = 10;
 /// Notes that are listed; more would push the verdicts out of the comment.
 const MAX_NOTES: usize = 20;
 
@@ -28,29 +34,32 @@ pub fn document(report: &PlanOutput) -> String {
     if let more @ 1.. = report.notes.len().saturating_sub(MAX_NOTES) {
         let _ = writeln!(text, "⚠️ {more} more notes; `tidemark plan` prints them.\n");
     }
-    let listed: Vec<&Planned> = planned.iter().filter(|one| !one.is_plainly_unchanged()).collect();
-    if !listed.is_empty() {
-        text.push_str("| | Topic | Changes | Reason |\n|---|---|---|---|\n");
-    }
-    for one in &listed {
-        let mark = match one {
-            _ if one.fails() => "❌",
-            _ if one.is_deletion || one.notable_trim().is_some() => "⚠️",
-            _ if !one.verdict.readers_at_risk.is_empty() || render::has_unchecked_setting(&one.verdict) => {
-                "⚠️"
-            }
-            _ => "✅",
-        };
-        let cells = [one.resource.as_str(), &one.changes(), one.reason().as_str()].map(cell);
-        let [resource, changes, reason] = cells;
-        let _ = writeln!(text, "| {mark} | {resource} | {changes} | {reason} |");
+    let listed = planned::listed(planned);
+    let notable = listed
+        .iter()
+        .take_while(|one| one.attention() < Attention::Safe)
+        .count();
+    if listed.len() - notable <= MAX_SAFE_ROWS {
+        text.push_str(&table(&listed));
+    } else {
+        let (notable, safe) = listed.split_at(notable);
+        let (count, rows) = (safe.len(), table(safe));
+        text.push_str(&table(notable));
+        let _ = writeln!(
+            text,
+            "\n<details><summary>✅ {count} topics apply safely</summary>\n\n{rows}</details>"
+        );
     }
     if let Some(unchanged) = unchanged(planned) {
         let _ = writeln!(text, "\n{}", cell(&unchanged));
     }
+    let shared = screen::shared_caveats(&listed);
+    if !shared.is_empty() {
+        let _ = writeln!(text, "\n{}.", cell(&shared.join(". ")));
+    }
     let mut left_out = 0;
     for one in listed.iter().filter(|one| !one.verdict.message.is_empty()) {
-        let section = section(one);
+        let section = section(one, &shared);
         if text.len() + section.len() > LONGEST - 100 {
             left_out += 1;
         } else {
@@ -72,19 +81,59 @@ pub fn document(report: &PlanOutput) -> String {
     text
 }
 
-fn section(one: &Planned) -> String {
-    let open = if one.fails() || one.notable_trim().is_some() {
+fn table(listed: &[&Planned]) -> String {
+    let mut text = String::new();
+    if !listed.is_empty() {
+        text.push_str("| | Topic | Changes | Reason |\n|---|---|---|---|\n");
+    }
+    for one in listed {
+        let mark = match one.attention() {
+            Attention::Blocked => "❌",
+            Attention::Deletion | Attention::Warning => "⚠️",
+            Attention::Safe | Attention::Unchanged => "✅",
+        };
+        let reason = match (one.attention(), one.reason()) {
+            (Attention::Warning, Reason::Applied) => one.verdict.summary().1,
+            (_, reason) => reason.as_str(),
+        };
+        let changes = one.untold().unwrap_or_else(|| one.changes());
+        let [resource, changes, reason] = [one.resource.as_str(), &changes, reason].map(cell);
+        let _ = writeln!(text, "| {mark} | {resource} | {changes} | {reason} |");
+    }
+    text
+}
+
+/// What needs attention is open, with its partitions and proofs folded.
+fn section(one: &Planned, shared_caveats: &[String]) -> String {
+    let mut caveats = one.verdict.parts().caveats;
+    caveats.retain(|caveat| !shared_caveats.contains(caveat));
+    let layout = Layout::new(None, false);
+    let body = layout.body(&one.verdict, one.next_step().as_slice()) + &layout.sentences(&caveats);
+    let (body, details) = (fenced(&body), layout.details(&one.verdict));
+    let details = match details.trim_start_matches('\n') {
+        "" => String::new(),
+        details => format!(
+            "<details><summary>Partitions and proofs</summary>\n\n{}</details>\n",
+            fenced(details)
+        ),
+    };
+    let open = if one.attention() < Attention::Safe {
         " open"
     } else {
         ""
     };
-    let title = escaped(&one.title());
-    let body = render::verdict(&one.resource, &one.verdict, None);
-    let body = anstream::adapter::strip_str(&body).to_string();
+    format!(
+        "\n<details{open}><summary>{}</summary>\n\n{body}{details}</details>\n",
+        escaped(&one.title())
+    )
+}
+
+fn fenced(text: &str) -> String {
+    let text = anstream::adapter::strip_str(text).to_string();
     // A fence that is longer than any run of backticks in the text cannot be closed by it.
-    let longest = body.split(|c| c != '`').map(str::len).max().unwrap_or(0);
+    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     let fence = "`".repeat(longest.max(2) + 1);
-    format!("\n<details{open}><summary>{title}</summary>\n\n{fence}text\n{body}{fence}\n</details>\n")
+    format!("{fence}text\n{text}{fence}\n")
 }
 
 /// Text that stays text in a table cell.
@@ -125,7 +174,7 @@ mod tests {
     fn a_comment_can_be_found_again_and_no_name_becomes_markup() {
         let text = document(&report(examples::three()));
         assert!(
-            text.starts_with("<!-- tidemark-plan -->\n### Retention plan: 1 refused, 1 apply, 1 unchanged\n")
+            text.starts_with("<!-- tidemark-plan -->\n### Retention plan: 1 blocked, 1 safe, 1 unchanged\n")
         );
         assert!(
             text.contains("| ❌ | orders | retention.ms 30d → 5d | SlowReader |\n"),

@@ -36,6 +36,7 @@ mod reader_flags;
 pub mod render;
 mod report;
 mod sarif;
+mod screen;
 mod selector;
 mod settings;
 mod subject;
@@ -71,7 +72,7 @@ On an Apache Kafka cluster:
   tidemark plan --kafka localhost:9092 -f topics/ --ignore-group 'console-consumer-*'
   tofu show -json plan.bin | tidemark plan --kafka localhost:9092 -f -
 
-Exit code: 0 everything applies safely, 2 something would be blocked, applied in part only, or keep records past its maxAge, 1 error.";
+Exit code: 0 everything applies, also with a warning, 2 something would be blocked, applied in part only, or keep records past its maxAge, 1 error.";
 
 /// How verdicts are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -105,6 +106,9 @@ pub struct PlanView {
     /// repeatable
     #[arg(short, long, default_value = "table", value_name = "FORMAT")]
     output: Vec<Output>,
+    /// List every change, with its partitions and proofs
+    #[arg(short, long)]
+    verbose: bool,
     /// Exit with 1 if something that may change a topic was not checked
     #[arg(long)]
     strict: bool,
@@ -181,7 +185,7 @@ impl PlanCommand {
                 }
             }
         })?;
-        report.print(&self.view.output, self.view.strict)
+        report.print(&self.view.output, self.view.strict, self.view.verbose)
     }
 
     async fn at_rest(&self, data: &Path) -> anyhow::Result<PlanOutput> {
@@ -265,7 +269,7 @@ impl PlanView {
     ) -> anyhow::Result<ExitStatus> {
         let subject = self.read(Kinds::Topic, namespace)?;
         let report = report(planner, &self.given_readers()?, asked, &subject).await?;
-        report.print(&self.output, self.strict)
+        report.print(&self.output, self.strict, self.verbose)
     }
 
     fn read(&self, kinds: Kinds, namespace: &str) -> anyhow::Result<Subject> {

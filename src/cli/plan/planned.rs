@@ -3,9 +3,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde::Serialize;
-use tidemark_core::contract::{ObservedMaxAge, ObservedTrim, Outcome, SettingChange, Verdict};
+use tidemark_core::contract::{
+    Attention, ObservedMaxAge, ObservedTrim, Outcome, ReaderKind, SettingChange, Verdict,
+};
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text;
 use tidemark_core::{spec_rules, units};
+use tidemark_operator::resource::kafka_topic::READERS_ANNOTATION;
+
+use super::render;
 
 /// Unchanged Topics that are named.
 const MAX_NAMED: usize = 5;
@@ -34,6 +40,8 @@ pub struct Planned {
     /// Whether the change is the deletion of the topic with its records.
     #[serde(skip)]
     pub is_deletion: bool,
+    #[serde(skip)]
+    pub written_in: WrittenIn,
     /// Lines of its settings, by key.
     #[serde(skip)]
     pub setting_lines: BTreeMap<String, usize>,
@@ -42,21 +50,13 @@ pub struct Planned {
     pub verdict: Verdict,
 }
 
-/// A setting with its unit, as it is written in a manifest.
-fn shown(key: &str, value: &str) -> String {
-    match (key.rsplit('.').next(), value.parse::<i64>()) {
-        (Some("ms"), Ok(ms)) => units::show_duration_ms(ms),
-        (Some("bytes"), Ok(bytes)) => units::show_bytes(bytes),
-        _ => value.to_owned(),
-    }
-}
-
-fn change(change: &SettingChange) -> String {
-    let SettingChange { key, from, to, .. } = change;
-    let of = change
-        .partition
-        .map_or_else(String::new, |partition| format!(" of partition {partition}"));
-    format!("{key}{of} {} → {}", shown(key, from), shown(key, to))
+/// Where a user writes the settings of a topic and its readers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WrittenIn {
+    Topic,
+    KafkaTopic,
+    Terraform,
+    Flags,
 }
 
 impl Planned {
@@ -67,9 +67,16 @@ impl Planned {
             .clone()
             .or_else(|| self.deletion())
             .into_iter()
-            .chain(self.verdict.changes.iter().map(change))
+            .chain(self.verdict.changes.iter().map(SettingChange::shown))
             .collect();
         changes.join(", ")
+    }
+
+    /// What happens, where the changes of settings do not tell: a topic is created, kept or handed over.
+    pub fn untold(&self) -> Option<String> {
+        let finding = self.verdict.parts().finding;
+        (self.attention() == Attention::Safe && (self.verdict.created || self.changes().is_empty()))
+            .then(|| text::without_topic(&self.topic, &finding).to_owned())
     }
 
     /// `deletes the topic with 1.2 GiB`, of a deletion.
@@ -101,6 +108,68 @@ impl Planned {
             .find(|overlay| !Path::new(&self.file).starts_with(overlay));
         let overlay = overlay.map_or_else(String::new, |overlay| format!(", in {overlay}"));
         format!("{} ({}{overlay}){separator}{changes}", self.resource, self.file)
+    }
+
+    pub fn attention(&self) -> Attention {
+        match self.verdict.summary().0 {
+            Attention::Blocked => Attention::Blocked,
+            _ if self.is_deletion => Attention::Deletion,
+            attention => attention,
+        }
+    }
+
+    /// The change and what becomes of it: `orders (orders.yaml): retention.ms 30d → 3d is blocked (SlowReader)`.
+    pub fn headline(&self) -> String {
+        let (title, reason) = (text::escaped(&self.title()), render::reason(&self.verdict));
+        match (self.attention(), self.verdict.summary().1) {
+            (Attention::Deletion, _) => format!("{title}{reason}"),
+            (_, words) if self.is_deletion => format!("{title}, which {words}{reason}"),
+            (_, words) => format!("{title} {words}{reason}"),
+        }
+    }
+
+    /// The message of its verdict, with the next step.
+    pub fn message(&self) -> String {
+        let mut verdict = self.verdict.clone();
+        if let Some(step) = self.next_step() {
+            verdict.add_next_step(&step);
+        }
+        verdict.message
+    }
+
+    /// What to do about slow readers, in the fields that this user has.
+    pub fn next_step(&self) -> Option<String> {
+        let readers = &self.verdict.readers;
+        let can_catch_up =
+            !readers.is_empty() && readers.iter().all(|reader| reader.kind != ReaderKind::Declared);
+        if self.verdict.reason != Reason::SlowReader || !can_catch_up {
+            return None;
+        }
+        let whom = if readers.len() == 1 { "it" } else { "them" };
+        let mut steps = vec![format!("Wait for {whom}")];
+        if readers
+            .iter()
+            .any(|reader| reader.kind.can_be_listed() && reader.kind != ReaderKind::Required)
+        {
+            let place = match self.written_in {
+                WrittenIn::Topic => "under spec.readers.ignored".to_owned(),
+                WrittenIn::KafkaTopic => format!("under ignored in the annotation {READERS_ANNOTATION}"),
+                WrittenIn::Terraform | WrittenIn::Flags => "with --ignore-group".to_owned(),
+            };
+            steps.push(format!("leave an abandoned reader out {place}"));
+        }
+        if let Some(ms) = self.verdict.advised_retention_ms(&self.topic) {
+            let shown = units::show_duration_ms(ms);
+            steps.push(match self.written_in {
+                WrittenIn::Topic | WrittenIn::Flags => format!("choose retention.ms {shown}"),
+                WrittenIn::KafkaTopic | WrittenIn::Terraform => format!("choose retention.ms {ms} ({shown})"),
+            });
+        }
+        let last = steps.pop()?;
+        Some(match steps.is_empty() {
+            true => last,
+            false => format!("{}, or {last}", steps.join(", ")),
+        })
     }
 
     /// Whether an apply would leave the Topic not ready.
@@ -142,7 +211,7 @@ impl Planned {
     /// Whether there is no more to say of it than that it is unchanged.
     pub fn is_plainly_unchanged(&self) -> bool {
         let verdict = &self.verdict;
-        verdict.verdict == Outcome::Unchanged && verdict.warnings.is_empty() && verdict.not_checked.is_empty()
+        self.attention() == Attention::Unchanged && verdict.not_checked.is_empty()
     }
 
     /// The line to annotate: that of the first changed setting, else of the document.
@@ -165,26 +234,30 @@ pub fn unchanged(planned: &[Planned]) -> Option<String> {
     (!named.is_empty()).then(|| format!("unchanged: {}{more}", named.join(", ")))
 }
 
-/// `1 refused`, `2 apply`, `5 unchanged`.
+/// Those with something to say, the gravest first.
+pub fn listed(planned: &[Planned]) -> Vec<&Planned> {
+    let mut listed: Vec<&Planned> = planned.iter().filter(|one| !one.is_plainly_unchanged()).collect();
+    listed.sort_by_cached_key(|one| one.attention());
+    listed
+}
+
+/// `1 blocked`, `1 deletion`, `2 warnings`, `70 safe`, `5 unchanged`.
 pub fn counts(planned: &[Planned]) -> Vec<String> {
-    let count = |outcomes: &[Outcome]| {
-        let counted = planned
-            .iter()
-            .filter(|one| outcomes.contains(&one.verdict.verdict));
-        counted.count()
-    };
-    let parts = [
-        (count(&[Outcome::Refused]), "refused"),
-        (count(&[Outcome::Clamped]), "applied in part"),
-        (count(&[Outcome::Applied]), "apply"),
-        (count(&[Outcome::Unchanged]), "unchanged"),
-        (
-            planned.iter().filter_map(Planned::broken_max_age).count(),
-            "past maxAge",
-        ),
-    ];
-    let parts = parts.iter().filter(|(count, _)| *count > 0);
-    parts.map(|(count, what)| format!("{count} {what}")).collect()
+    let mut counts: BTreeMap<Attention, usize> = BTreeMap::new();
+    for one in planned {
+        *counts.entry(one.attention()).or_default() += 1;
+    }
+    let counted = counts.into_iter().map(|(attention, count)| {
+        let plural = if count == 1 { "" } else { "s" };
+        match attention {
+            Attention::Blocked => format!("{count} blocked"),
+            Attention::Deletion => format!("{count} deletion{plural}"),
+            Attention::Warning => format!("{count} warning{plural}"),
+            Attention::Safe => format!("{count} safe"),
+            Attention::Unchanged => format!("{count} unchanged"),
+        }
+    });
+    counted.collect()
 }
 
 #[cfg(test)]
@@ -205,6 +278,7 @@ pub(super) mod examples {
             address: None,
             replaced: None,
             is_deletion: false,
+            written_in: WrittenIn::Topic,
             setting_lines: [("retention.ms".to_owned(), 9)].into(),
             verdict: Verdict::of(verdict, reason, message.to_owned()),
         };
@@ -266,6 +340,6 @@ mod tests {
         );
         assert_eq!(three[2].title(), "audit (topics/orders.yaml)");
         assert_eq!((three[0].line_of_change(), three[2].line_of_change()), (9, 4));
-        assert_eq!(counts(&three), ["1 refused", "1 apply", "1 unchanged"]);
+        assert_eq!(counts(&three), ["1 blocked", "1 safe", "1 unchanged"]);
     }
 }

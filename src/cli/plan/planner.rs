@@ -7,7 +7,6 @@ use anyhow::Context;
 use futures::stream::{self, StreamExt as _};
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
-use tidemark_core::spec_rules;
 use tidemark_operator::plan::PAUSED_MESSAGE;
 use tidemark_operator::preview;
 
@@ -135,11 +134,11 @@ async fn replacement(
         if is_new || (is_another && verdict.verdict == Outcome::Applied) {
             let mut creation = declaration(planner, created).await?;
             if is_new || creation.verdict == Outcome::Refused {
-                spec_rules::warn(&mut creation, replaced.sentence());
+                creation.add_warning(replaced.sentence());
                 return Ok(creation);
             }
         }
     }
-    verdict.message = format!("{}. {}", replaced.sentence(), verdict.message);
+    verdict.lead_with(&replaced.sentence());
     Ok(verdict)
 }

@@ -6,7 +6,7 @@ use tidemark_core::reason::Reason;
 use tidemark_operator::preview;
 
 use super::declared::{Declared, EarlierVersion, ManifestError, Origin, UNKNOWN_NAME};
-use super::planned::Planned;
+use super::planned::{Planned, WrittenIn};
 
 /// A topic to plan.
 #[derive(Debug)]
@@ -112,6 +112,11 @@ impl Question {
                     verdict.verdict != Outcome::Unchanged && preview::kept(&manifest.topic).is_none()
                 }
                 Self::Declared(_) | Self::Settled(..) => false,
+            },
+            written_in: match manifest.origin {
+                Origin::Topic => WrittenIn::Topic,
+                Origin::KafkaTopic => WrittenIn::KafkaTopic,
+                Origin::Terraform(_) => WrittenIn::Terraform,
             },
             setting_lines,
             verdict,

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 use tidemark_core::contract::{OnLoss, Outcome, ReadersPolicy, Verdict};
+use tidemark_core::retention::ALLOW_LOSS;
 use tidemark_core::spec_rules;
 use tidemark_operator::resource::reader_rules::ReaderRules;
 use tidemark_operator::resource::waiver::Waiver;
@@ -92,7 +93,8 @@ impl<'a> GivenReaders<'a> {
 
 fn offer(topic: &str, change: &Waiver, verdict: &mut Verdict) {
     if Waiver::can_lift(verdict) {
-        verdict.add_sentence(&format!(
+        verdict.remove_next_step(ALLOW_LOSS);
+        verdict.add_next_step(&format!(
             "To accept the loss, add this to the file of --readers: - {{topics: [\"{topic}\"], acceptLoss: \"{change}\"}}"
         ));
     }
@@ -168,14 +170,14 @@ fn compared(mut flagged: Verdict, plain: Verdict, manifest: &Declared) -> Verdic
              KafkaCluster, says the same",
             plain.reason
         );
-        spec_rules::warn(&mut flagged, warning);
+        flagged.add_warning(warning);
     }
     if let (Some(with_flags), Some(applied)) = (&flagged.trim, &plain.trim)
         && with_flags.readers != applied.readers
         && let Some(sentence) = spec_rules::trim_summary(applied).first()
     {
         let warning = format!("an apply does not see the flags on readers; without them, {sentence}");
-        spec_rules::warn(&mut flagged, warning);
+        flagged.add_warning(warning);
     }
     flagged.changes = plain.changes;
     flagged

@@ -1,75 +1,167 @@
-//! A verdict as text: the records that would be deleted, and their readers.
-use std::fmt::Write;
-
-use tidemark_core::contract::{Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict};
-use tidemark_core::keys::effects::effect;
+//! A verdict as text: a headline, the readers with their totals, and what to do. Partitions and proofs are for those
+//! who ask.
+use tidemark_core::contract::{Attention, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict};
 use tidemark_core::reason::Reason;
-use tidemark_core::spec_rules::{broken_max_age, has_gaps, is_policy_field};
+use tidemark_core::spec_rules::{broken_max_age, has_gaps};
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 
 use super::trim;
-use crate::output;
-use crate::output::table::{indented, table};
-use crate::output::{BAD, GOOD, PARTLY, painted};
+use crate::output::table::{fitted, indented};
+use crate::output::{self, BAD, GOOD, PARTLY, painted};
 
-/// What `tidemark plan` prints about one topic.
+/// What `tidemark plan --verbose` prints about one topic.
 ///
 /// Sentences are broken to `columns`, where that is known.
 pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String {
-    let fitted = |sentence: &str| {
-        columns.map_or_else(
-            || sentence.to_owned(),
-            |columns| output::wrapped("", sentence, columns),
-        )
-    };
-    let mut text = String::new();
-    let _ = match verdict.verdict {
-        Outcome::Applied if !verdict.readers_at_risk.is_empty() => {
-            writeln!(
-                text,
-                "{topic}: {} ({})",
-                painted(PARTLY, "applies and deletes unread records"),
-                verdict.reason
-            )
+    let layout = Layout::new(columns, true);
+    let (attention, words) = verdict.summary();
+    let headline = layout.headline(attention, &format!("{topic} {words}{}", reason(verdict)));
+    headline + &layout.body(verdict, &[]) + &layout.sentences(&verdict.parts().caveats)
+}
+
+/// The reason that a headline names, in parentheses after a space.
+pub(super) fn reason(verdict: &Verdict) -> String {
+    match verdict.reason {
+        Reason::Applied if broken_max_age(verdict).is_some() => {
+            format!(" ({})", Reason::WorstCaseExceedsMaxAge)
         }
-        Outcome::Applied | Outcome::Unchanged if broken_max_age(verdict).is_some() => {
-            let words = painted(BAD, "records can outlive maxAge");
-            writeln!(text, "{topic}: {words} ({})", Reason::WorstCaseExceedsMaxAge)
-        }
-        Outcome::Applied if has_unchecked_setting(verdict) => {
-            writeln!(
-                text,
-                "{topic}: {}",
-                painted(PARTLY, "applies, but a setting was not checked")
-            )
-        }
-        Outcome::Unchanged if trims_records(verdict) => {
-            writeln!(
-                text,
-                "{topic}: {}",
-                painted(PARTLY, "trim deletes records that are read")
-            )
-        }
-        Outcome::Unchanged if !verdict.not_checked.is_empty() => {
-            writeln!(text, "{topic}: {}", painted(PARTLY, "changes no setting"))
-        }
-        Outcome::Applied | Outcome::Unchanged if verdict.reason == Reason::Applied => {
-            writeln!(text, "{topic}: {}", headline(verdict.verdict))
-        }
-        outcome => writeln!(text, "{topic}: {} ({})", headline(outcome), verdict.reason),
-    };
-    let without_warnings = trim::message(verdict);
-    let message = without_warnings.unwrap_or(&verdict.message);
-    if !message.is_empty() {
-        let _ = writeln!(text, "{}", fitted(message));
+        Reason::Applied => String::new(),
+        reason => format!(" ({reason})"),
     }
-    let moved = verdict
-        .partitions
-        .iter()
-        .map(|one| partition(one, has_gaps(verdict)));
-    let moved: Vec<[String; 5]> = moved.collect();
-    if !moved.is_empty() {
+}
+
+/// How verdicts are laid out.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Layout {
+    columns: usize,
+    /// Whether partitions and proofs are shown.
+    pub is_verbose: bool,
+}
+
+impl Layout {
+    pub fn new(columns: Option<usize>, is_verbose: bool) -> Self {
+        Self {
+            columns: columns.unwrap_or(usize::MAX),
+            is_verbose,
+        }
+    }
+
+    pub fn headline(self, attention: Attention, words: &str) -> String {
+        let mark = match attention {
+            Attention::Blocked => painted(BAD, "✗"),
+            Attention::Deletion | Attention::Warning => painted(PARTLY, "!"),
+            Attention::Safe | Attention::Unchanged => painted(GOOD, "✓"),
+        };
+        self.line(&format!("{mark} "), words)
+    }
+
+    /// All below the headline but the caveats. `steps` come before those of the verdict.
+    pub fn body(self, verdict: &Verdict, steps: &[String]) -> String {
+        let words = verdict.parts();
+        let mut text = String::new();
+        if words.sums_up_readers {
+            text.push_str(&self.totals(verdict));
+        } else {
+            text.push_str(&self.sentences(std::slice::from_ref(&words.finding)));
+        }
+        text.push_str(&self.sentences(&words.notes));
+        // A message that has no parts has these already.
+        if verdict.is_in_parts() {
+            let closest = verdict.closest_reader.iter().map(|reader| reader.sentence());
+            let summary = trim::summary(verdict);
+            let warnings = verdict
+                .warnings
+                .iter()
+                .filter(|warning| !summary.contains(warning));
+            let warnings = warnings.map(|warning| format!("Warning: {warning}"));
+            text.push_str(
+                &self.sentences(&closest.chain(summary.clone()).chain(warnings).collect::<Vec<_>>()),
+            );
+        }
+        let others = verdict
+            .not_applied
+            .iter()
+            .filter(|part| part.message != words.finding);
+        let others = others.map(|part| format!("Not applied: {} ({})", part.message, part.reason));
+        text.push_str(&self.sentences(&others.collect::<Vec<_>>()));
+        text.push_str(&self.sentences(steps));
+        // These may have a command, which has to stay on one line to be copied.
+        text.push_str(&Self::new(None, false).sentences(&words.next_steps));
+        if self.is_verbose {
+            text.push_str(&self.details(verdict));
+        }
+        text
+    }
+
+    /// Each on lines of its own, below a headline.
+    pub fn sentences(self, sentences: &[String]) -> String {
+        let sentences = sentences.iter().filter(|sentence| !sentence.is_empty());
+        sentences.map(|sentence| self.line("  ", sentence)).collect()
+    }
+
+    pub fn line(self, lead: &str, sentence: &str) -> String {
+        output::wrapped(lead, sentence, self.columns) + "\n"
+    }
+
+    /// A table below a headline; nothing without rows.
+    pub fn table<const COLUMNS: usize>(
+        self,
+        headers: [&str; COLUMNS],
+        rows: impl Iterator<Item = [String; COLUMNS]>,
+        dispensable: &[&str],
+    ) -> String {
+        let rows: Vec<Vec<String>> = std::iter::once(headers.map(str::to_owned))
+            .chain(rows)
+            .map(Vec::from)
+            .collect();
+        let room = if self.columns == usize::MAX {
+            usize::MAX
+        } else {
+            self.columns.saturating_sub(2)
+        };
+        match rows.len() {
+            1 => String::new(),
+            _ => indented(&fitted(rows, &["READER", "COUNTED READER"], dispensable, room)),
+        }
+    }
+
+    fn totals(self, verdict: &Verdict) -> String {
+        let rows = verdict.readers.iter().map(|reader| {
+            [
+                text::name(&reader.name),
+                reader.state().to_owned(),
+                reader
+                    .behind_ms
+                    .map_or_else(|| "-".to_owned(), units::about_duration_ms),
+                reader.partitions.to_string(),
+                reader.shown_records(),
+            ]
+        });
+        let headers = ["READER", "STATE", "BEHIND", "PARTITIONS", "WOULD LOSE"];
+        let more = (verdict.more_readers > 0).then(|| format!("and {} more readers", verdict.more_readers));
+        let details = verdict.readers.iter();
+        let details = details.filter_map(|reader| {
+            Some(format!(
+                "{}: {}",
+                text::name(&reader.name),
+                reader.detail.as_ref()?
+            ))
+        });
+        self.table(headers, rows, &["PARTITIONS", "STATE"])
+            + &self.sentences(&more.into_iter().chain(details).collect::<Vec<_>>())
+    }
+
+    /// Proofs, and the figures of each partition.
+    pub fn details(self, verdict: &Verdict) -> String {
+        self.sentences(&verdict.parts().details) + &self.partitions(verdict)
+    }
+
+    fn partitions(self, verdict: &Verdict) -> String {
+        let moved = verdict
+            .partitions
+            .iter()
+            .map(|one| partition(one, has_gaps(verdict)));
         let headers = [
             "PARTITION",
             "START NOW",
@@ -77,11 +169,11 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
             "RECORDS GONE",
             "BYTES GONE",
         ];
-        let _ = write!(text, "\n{}", indented(&table(headers, &moved)));
-    }
-    let at_risk: Vec<[String; 6]> = verdict.readers_at_risk.iter().map(reader).collect();
-    if !at_risk.is_empty() {
-        let has_details = at_risk.iter().any(|[.., why]| !why.is_empty());
+        let moved = self.table(headers, moved, &["START NOW", "BYTES GONE"]);
+        let has_details = verdict
+            .readers_at_risk
+            .iter()
+            .any(|reader| reader.detail.is_some());
         let why = if has_details { "WHY" } else { "" };
         let headers = [
             "READER",
@@ -91,49 +183,29 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
             "BEHIND BY",
             why,
         ];
-        let _ = write!(text, "\n{}", indented(&table(headers, &at_risk)));
+        let mut at_risk = self.table(
+            headers,
+            verdict.readers_at_risk.iter().map(reader),
+            &[why, "BEHIND BY", "POSITION"],
+        );
+        if verdict.more_readers_at_risk > 0 {
+            at_risk.push_str(&format!("  and {} more\n", verdict.more_readers_at_risk));
+        }
+        let limits = verdict
+            .lowest_safe
+            .iter()
+            .map(safe_limit)
+            .reduce(|one, other| format!("{one}, {other}"));
+        let lowest =
+            limits.map(|limits| format!("Lowest that passes now, with no time for an outage: {limits}"));
+        let blocks = [moved, at_risk, self.sentences(lowest.as_slice())]
+            .into_iter()
+            .chain(trim::tables(verdict, self));
+        blocks
+            .filter(|block| !block.is_empty())
+            .map(|block| format!("\n{block}"))
+            .collect()
     }
-    if verdict.more_readers_at_risk > 0 {
-        let _ = writeln!(text, "  and {} more readers", verdict.more_readers_at_risk);
-    }
-    if !verdict.lowest_safe.is_empty() {
-        let limits: Vec<String> = verdict.lowest_safe.iter().map(safe_limit).collect();
-        let sentence = format!("Lowest safe value now: {}", limits.join(", "));
-        let _ = writeln!(text, "\n{}", fitted(&sentence));
-    }
-    for part in verdict
-        .not_applied
-        .iter()
-        .filter(|part| part.message != verdict.message)
-    {
-        let sentence = format!("Not applied: {} ({})", part.message, part.reason);
-        let _ = writeln!(text, "\n{}", fitted(&sentence));
-    }
-    if without_warnings.is_some() {
-        text.push_str(&trim::section(verdict, fitted));
-    }
-    text
-}
-
-/// Whether a setting changes of which it is unknown what it deletes.
-pub(super) fn has_unchecked_setting(verdict: &Verdict) -> bool {
-    let is_unknown = |key: &str| key != "partitions" && !is_policy_field(key) && effect(key).is_none();
-    !verdict.not_checked.is_empty() && verdict.changes.iter().any(|change| is_unknown(&change.key))
-}
-
-fn trims_records(verdict: &Verdict) -> bool {
-    let mut partitions = verdict.trim.iter().flat_map(|trim| &trim.partitions);
-    partitions.any(|one| one.start_after > one.log_start)
-}
-
-fn headline(outcome: Outcome) -> String {
-    let (style, words) = match outcome {
-        Outcome::Applied => (GOOD, "applies safely"),
-        Outcome::Unchanged => (GOOD, "changes nothing"),
-        Outcome::Refused => (BAD, "would be refused"),
-        Outcome::Clamped => (PARTLY, "would be applied in part"),
-    };
-    painted(style, words)
 }
 
 fn partition(partition: &PartitionVerdict, has_gaps: bool) -> [String; 5] {
@@ -214,7 +286,7 @@ mod tests {
 
     fn refused() -> Verdict {
         let mut refused = examples::three().remove(0).verdict;
-        refused.message = "group billing would lose 350 records".to_owned();
+        refused.restate("group billing would lose 350 records");
         refused.readers_at_risk[0].name = "billing".to_owned();
         refused
     }
@@ -233,17 +305,17 @@ mod tests {
             value: 8 * 86_400_000 + 1,
         }];
         let expected = "\
-orders: would be refused (SlowReader)
-group billing would lose 350 records
+✗ orders is blocked (SlowReader)
+  group billing would lose 350 records
 
   PARTITION   START NOW   START AFTER   RECORDS GONE   BYTES GONE
   0           0           600           600            3.0 MiB
 
   READER          PARTITION   POSITION   RECORDS LOST   BEHIND BY
   group billing   0           250        350            8d
-  and 2 more readers
+  and 2 more
 
-Lowest safe value now: retention.ms 193h
+  Lowest that passes now, with no time for an outage: retention.ms 193h
 ";
         assert_eq!(plain(&refused), expected);
     }
@@ -252,9 +324,9 @@ Lowest safe value now: retention.ms 193h
     fn a_change_of_an_unknown_setting_is_not_called_safe() {
         let mut applied = examples::three().remove(1).verdict;
         applied.add_not_checked("readers without commits");
-        assert!(plain(&applied).starts_with("orders: applies safely\n"));
+        assert!(plain(&applied).starts_with("✓ orders applies safely\n"));
         applied.changes[0].key = "vendor.expiry.ms".to_owned();
-        assert!(plain(&applied).starts_with("orders: applies, but a setting was not checked\n"));
+        assert!(plain(&applied).starts_with("! orders applies, but a setting was not checked\n"));
     }
 
     #[test]

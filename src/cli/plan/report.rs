@@ -1,19 +1,20 @@
 //! What a plan found, in each format that is asked for.
-use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::str::FromStr;
 
 use anyhow::Context;
 use clap::ValueEnum;
 use serde::Serialize;
+use tidemark_core::contract::Attention;
 use tidemark_core::telemetry::text;
 
 use super::findings::PlanOutput;
-use super::planned::{self, Planned};
-use super::{PlanFormat, github, job_log, junit, markdown, render, sarif};
+use super::planned::Planned;
+use super::render::Layout;
+use super::{PlanFormat, github, job_log, junit, markdown, sarif, screen};
 use crate::ExitStatus;
 use crate::flags::backend::announce;
-use crate::output::{self, PARTLY, painted, show};
+use crate::output::{self, show};
 
 /// A format, and the file that it goes to; standard output without one.
 #[derive(Debug, Clone)]
@@ -42,10 +43,15 @@ impl FromStr for Output {
 
 /// An element of the JSON list.
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 struct PlannedJson<'a> {
     #[serde(flatten)]
     planned: &'a Planned,
     asked: Option<&'a str>,
+    attention: Attention,
+    /// The `retention.ms` to choose instead of one that is blocked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    advised_retention_ms: Option<i64>,
 }
 
 impl PlanOutput {
@@ -53,9 +59,10 @@ impl PlanOutput {
     ///
     /// # Errors
     /// There are such manifests, the plan `is_strict` and has not checked something, or an output cannot be written.
-    pub fn print(&self, outputs: &[Output], is_strict: bool) -> anyhow::Result<ExitStatus> {
+    pub fn print(&self, outputs: &[Output], is_strict: bool, is_verbose: bool) -> anyhow::Result<ExitStatus> {
         for Output { format, file } in outputs {
-            let text = self.text(*format, file.is_none().then(output::columns).flatten())?;
+            let columns = file.is_none().then(output::columns).flatten();
+            let text = self.text(*format, Layout::new(columns, is_verbose))?;
             match file {
                 None => _ = show(&job_log::inert_output(*format, text))?,
                 Some(file) => {
@@ -94,17 +101,22 @@ impl PlanOutput {
         Ok(ExitStatus::Done)
     }
 
-    fn text(&self, format: PlanFormat, columns: Option<usize>) -> anyhow::Result<String> {
+    fn text(&self, format: PlanFormat, layout: Layout) -> anyhow::Result<String> {
         let Self { planned, errors, .. } = self;
         let notes = self.note_lines();
         let heading = self.partial_heading();
         Ok(match format {
-            PlanFormat::Table => self.table(columns),
+            PlanFormat::Table => screen::text(self, layout),
             PlanFormat::Json => {
                 let asked = self.asked.as_deref();
                 let list: Vec<_> = planned
                     .iter()
-                    .map(|planned| PlannedJson { planned, asked })
+                    .map(|planned| PlannedJson {
+                        planned,
+                        asked,
+                        attention: planned.attention(),
+                        advised_retention_ms: planned.verdict.advised_retention_ms(&planned.topic),
+                    })
                     .collect();
                 text::escaped_json(&serde_json::to_string_pretty(&list)?) + "\n"
             }
@@ -122,45 +134,5 @@ impl PlanOutput {
             }
             PlanFormat::Junit => junit::report(heading.as_deref(), planned, &self.error_lines(), &notes)?,
         })
-    }
-
-    fn table(&self, columns: Option<usize>) -> String {
-        let planned = &self.planned;
-        let is_alone = planned.len() == 1;
-        let shown = planned
-            .iter()
-            .filter(|one| is_alone || !one.is_plainly_unchanged());
-        let sections = shown.map(|one| {
-            let verdict = render::verdict(&one.topic, &one.verdict, columns);
-            // The title of the only Topic may add nothing.
-            if is_alone && one.changes().is_empty() && one.resource == one.topic {
-                return verdict;
-            }
-            format!("{}\n{verdict}", text::escaped(&one.title()))
-        });
-        let mut sections: Vec<String> = sections.collect();
-        let mut end = String::new();
-        let lead = format!("{} ", painted(PARTLY, "note:"));
-        for note in &self.notes {
-            let note = output::wrapped(
-                &lead,
-                &text::escaped(&note.sentence),
-                columns.unwrap_or(usize::MAX),
-            );
-            _ = writeln!(end, "{note}");
-        }
-        if let Some(unchanged) = planned::unchanged(planned).filter(|_| !is_alone) {
-            _ = writeln!(end, "{unchanged}");
-        }
-        // The only verdict needs no sum, and errors are listed after the table.
-        let has_sum = !is_alone && (!planned.is_empty() || self.errors.is_empty());
-        let sum = self.partial_heading().or_else(|| has_sum.then(|| self.heading()));
-        let asked = self.asked.as_ref().map(|asked| format!("asked {asked}"));
-        let last: Vec<String> = sum.into_iter().chain(asked).collect();
-        if !last.is_empty() {
-            _ = writeln!(end, "{}", last.join("; "));
-        }
-        sections.extend((!end.is_empty()).then_some(end));
-        sections.join("\n")
     }
 }

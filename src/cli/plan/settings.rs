@@ -3,14 +3,18 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, anyhow};
 use clap::Args;
-use tidemark_core::contract::{DesiredTopic, Verdict};
+use tidemark_core::contract::{DesiredTopic, TrimPolicy, Verdict};
 use tidemark_core::telemetry::text;
+use tidemark_core::units::parse_duration_ms;
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::resource::waiver::Waiver;
 
-use super::planned::Planned;
+use super::planned::{Planned, WrittenIn};
 use super::reader_flags::GivenReaders;
 use crate::complete::topic_names;
+
+/// The one field beside the settings that `--set` takes.
+const TRIM_KEY: &str = "trim.olderThan";
 
 /// The topic and its new settings.
 #[derive(Debug, Args)]
@@ -18,7 +22,7 @@ pub struct SettingsFlags {
     /// Plan a change of this topic, without a manifest
     #[arg(long, value_name = "TOPIC", requires = "settings", group = "subject", add = topic_names())]
     pub topic: Option<String>,
-    /// A setting to change in the plan, with the units of a manifest; repeatable
+    /// A setting to change in the plan, or trim.olderThan, with the units of a manifest; repeatable
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting, requires = "topic", conflicts_with = "files")]
     settings: Vec<(String, String)>,
 }
@@ -55,7 +59,14 @@ impl SettingsFlags {
     ) -> anyhow::Result<Option<Planned>> {
         let Some(topic) = &self.topic else { return Ok(None) };
         let mut settings = BTreeMap::new();
+        let mut trim = None;
         for (key, value) in &self.settings {
+            if key == TRIM_KEY {
+                let older_than_ms = parse_duration_ms(value)
+                    .map_err(|why| anyhow!("--set {TRIM_KEY}: {} {why}", text::shortened(value)))?;
+                trim = Some(TrimPolicy { older_than_ms });
+                continue;
+            }
             let parsed = P::TARGET
                 .setting(key, value)
                 .map_err(|why| anyhow!("--set {why}"))?;
@@ -69,6 +80,7 @@ impl SettingsFlags {
         })?;
         let change = Waiver::of_settings(&settings);
         desired.config.extend(settings);
+        desired.trim = trim.or(desired.trim);
         desired.readers = readers.over(topic, desired.readers, Some(&change));
         let verdict = planner.settings(topic, &desired).await;
         let mut verdict = verdict.with_context(|| format!("plan {topic}"))?;
@@ -83,6 +95,7 @@ impl SettingsFlags {
             address: None,
             replaced: None,
             is_deletion: false,
+            written_in: WrittenIn::Flags,
             verdict,
         }))
     }

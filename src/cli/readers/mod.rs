@@ -15,7 +15,7 @@ use tidemark_kafka::survey::SurveyDepth;
 
 use super::ExitStatus;
 use super::complete::topic_names;
-use super::output::{note, show};
+use super::output::{columns, note, show};
 use crate::flags::backend::{Backend, BackendFlags};
 use crate::flags::engine_flags::duration;
 use crate::flags::readers::IgnoredGroups;
@@ -59,7 +59,7 @@ pub enum ReadersFormat {
 /// Which readers are shown, and how.
 #[derive(Debug, Clone, Args)]
 pub struct ReadersView {
-    /// The topics; all except internal topics when left out
+    /// The topics, in which * stands for any characters; all except internal topics when left out
     #[arg(value_name = "TOPIC", add = topic_names())]
     pub topics: Vec<String>,
     /// Show only readers of this name, in which * stands for any characters; repeatable
@@ -203,12 +203,13 @@ impl ReadersView {
 
     fn text(&self, rows: &[ReaderRow]) -> anyhow::Result<String> {
         let below_ms = self.below.map(millis);
+        let columns = columns().unwrap_or(usize::MAX);
         Ok(match self.output {
             ReadersFormat::Json => text::escaped_json(&serde_json::to_string_pretty(rows)?) + "\n",
             ReadersFormat::Table if self.partitions || !std::io::stdout().is_terminal() => {
-                tables::by_partition(rows, below_ms)
+                tables::by_partition(rows, below_ms, columns)
             }
-            ReadersFormat::Table => tables::by_reader(rows, below_ms),
+            ReadersFormat::Table => tables::by_reader(rows, below_ms, columns),
         })
     }
 }

@@ -1,6 +1,6 @@
 //! A reader on a partition, as `readers` prints it.
 use serde::Serialize;
-use tidemark_core::contract::ReaderKind;
+use tidemark_core::contract::{OpenTransaction, ReaderKind};
 use tidemark_core::survey::{PositionSurvey, ReaderSurvey, Survey};
 
 /// One reader on one partition.
@@ -56,6 +56,9 @@ pub struct ReaderRow {
     /// Whether it is a MirrorMaker 2.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub mirror: bool,
+    /// The transaction that is open at its next record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open_transaction: Option<OpenTransaction>,
     /// Why figures are absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unknown: Option<String>,
@@ -110,6 +113,7 @@ fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderR
         headroom_bytes: position.headroom_bytes,
         at_risk: reader.at_risk || position.headroom_ms == Some(0),
         kept_bytes: position.kept_bytes,
+        open_transaction: position.open_transaction,
         live: reader.live,
         expires_after_ms: reader.expires_after_ms,
         mirror: reader.kind == ReaderKind::Mirror,

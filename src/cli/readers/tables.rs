@@ -1,20 +1,23 @@
 //! Readers as text: a row for each partition, or one for each reader and topic.
 use std::collections::BTreeMap;
 
+use tidemark_core::contract::ReaderKind;
 use tidemark_core::survey::Urgency;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::{about_bytes, about_duration_ms, show_duration_ms};
 
 use super::ReaderRow;
-use crate::output::table::continued;
+use crate::output::table::fitted;
 use crate::output::{BAD, PARTLY, list, painted};
 
 /// The longest cause in a cell, characters. The notes and JSON have all of it.
 const MAX_CAUSE: usize = 100;
+/// The columns that a narrow terminal does without, the least important first.
+const DISPENSABLE: [&str; 6] = ["PARTITIONS", "KEPT", "POSITION", "LAG", "BEHIND", "STATE"];
 const UNKNOWN: &str = "unknown";
 
 /// A row for each reader and partition, in the given order.
-pub fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
+pub fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>, columns: usize) -> String {
     let headers = [
         "TOPIC",
         "PARTITION",
@@ -36,6 +39,10 @@ pub fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
             .map(text::escaped)
             .into_iter()
             .chain(is_bound(row).then(|| "compacted: lag is an upper bound".to_owned()))
+            .chain(
+                row.open_transaction
+                    .map(|open| format!("before an open transaction of producer {}", open.producer_id)),
+            )
             .chain(cause)
             .collect();
         vec![
@@ -53,11 +60,15 @@ pub fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
             },
         ]
     };
-    laid_out(&headers, rows.iter().map(|row| (row, cells(row))).collect())
+    laid_out(
+        &headers,
+        rows.iter().map(|row| (row, cells(row))).collect(),
+        columns,
+    )
 }
 
 /// A row for each reader and topic, the worst first, and below them why figures are unknown.
-pub fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
+pub fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>, columns: usize) -> String {
     let mut readers: BTreeMap<_, Vec<&ReaderRow>> = BTreeMap::new();
     for row in rows {
         readers
@@ -92,7 +103,7 @@ pub fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
         let state = match (sum.ignored, sum.live) {
             (true, _) => "ignored".to_owned(),
             (false, Some(true)) => "live".to_owned(),
-            (false, Some(false)) => "empty".to_owned(),
+            (false, Some(false)) => "stopped".to_owned(),
             (false, None) => text::escaped(sum.state.as_deref().unwrap_or("-")),
         };
         let lag = match sum.lag {
@@ -128,7 +139,22 @@ pub fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>) -> String {
             text::escaped(cause)
         ))
     });
-    laid_out(&headers, cells.collect()) + &list("Unknown", causes.collect(), "--partitions lists all")
+    let transactions = readers.iter().filter_map(|(_, rows)| {
+        let (row, open) = rows.iter().find_map(|row| Some((row, row.open_transaction?)))?;
+        Some(format!(
+            "{}: {}\n  next: {}",
+            text::name(&row.topic),
+            open.finding(ReaderKind::Group, &row.reader, row.partition),
+            open.next_step(&row.topic, row.partition)
+        ))
+    });
+    laid_out(&headers, cells.collect(), columns)
+        + &list("Unknown", causes.collect(), "--partitions lists all")
+        + &list(
+            "Open transactions",
+            transactions.collect(),
+            "--partitions lists all",
+        )
 }
 
 /// The rows of one reader on one topic as one: sums, and the worst of each other figure.
@@ -156,7 +182,7 @@ fn summed(rows: &[&ReaderRow]) -> Option<ReaderRow> {
 }
 
 /// The table. It has the columns CLUSTER and KEPT only where a row has something for them.
-fn laid_out(headers: &[&str], rows: Vec<(&ReaderRow, Vec<String>)>) -> String {
+fn laid_out(headers: &[&str], rows: Vec<(&ReaderRow, Vec<String>)>, columns: usize) -> String {
     let has_clusters = rows.iter().any(|(row, _)| row.cluster.is_some());
     let has_trim = rows.iter().any(|(row, _)| row.kept_bytes.is_some());
     let after_headroom = headers.iter().take_while(|header| **header != "HEADROOM").count() + 1;
@@ -179,7 +205,12 @@ fn laid_out(headers: &[&str], rows: Vec<(&ReaderRow, Vec<String>)>) -> String {
             row.kept_bytes.map_or_else(|| "-".to_owned(), about_bytes),
         ));
     }
-    continued(&[], &lines)
+    fitted(
+        lines,
+        &["CLUSTER", "READER", "TOPIC", "STATE"],
+        &DISPENSABLE,
+        columns,
+    )
 }
 
 /// Whether gaps of a compacted log may be among the offsets of its lag.
@@ -270,12 +301,12 @@ mod tests {
             lost,
         ];
         assert_eq!(
-            anstream::adapter::strip_str(&by_reader(&rows, Some(7_200_000))).to_string(),
+            anstream::adapter::strip_str(&by_reader(&rows, Some(7_200_000), 100)).to_string(),
             "\
-READER    TOPIC    STATE   PARTITIONS   LAG          BEHIND   HEADROOM
-export    orders   empty   1            2            23h      1h, lost 6, below 2h
-audit     orders   empty   2            at least 1   1h       23h, partly unknown
-billing   orders   live    2            12           22h      2h
+READER    TOPIC    STATE     PARTITIONS   LAG          BEHIND   HEADROOM
+export    orders   stopped   1            2            23h      1h, lost 6, below 2h
+audit     orders   stopped   2            at least 1   1h       23h, partly unknown
+billing   orders   live      2            12           22h      2h
 
 Unknown
   audit on orders, partition 1: no leader

@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use tidemark_console::serve::ConsoleContent;
+use tidemark_core::telemetry::text::shell_word;
 use tidemark_engine::{Engine, EngineError, Platform, Starting};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::metrics::OperatorMetrics;
@@ -167,6 +168,13 @@ impl Run {
         };
         let stop = CancellationToken::new();
         let browse = console.as_ref().map(|console| console.address);
+        let console = console.map(|console| match control {
+            USUAL_CONTROL => console,
+            _ => console.with_plan_flags(&format!(
+                "--control {}",
+                shell_word(&reachable(control).to_string())
+            )),
+        });
         let browsing = console.map(|console| console.spawn(ConsoleContent::of(Arc::clone(&client)), &stop));
         let source = DirectorySource::new(settings, client, clock, reporter());
         let reconcile = source.run(stop.clone());

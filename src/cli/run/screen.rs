@@ -3,7 +3,7 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use tidemark_core::telemetry::text::shell_word;
+use tidemark_core::telemetry::text::{shell_word, without_topic};
 use tidemark_operator::resource::manifest;
 use tidemark_operator::resource::status::TopicStatus;
 use tidemark_operator::source::SourceReport;
@@ -128,7 +128,7 @@ pub fn line(report: &SourceReport, columns: Option<usize>) -> Option<String> {
     // The line names the Topic already.
     let note = |topic: &str, note: &str| {
         let name = topic.rsplit('/').next().unwrap_or(topic);
-        note.strip_prefix(&format!("{name}: ")).unwrap_or(note).to_owned()
+        without_topic(name, note).to_owned()
     };
     let text = match report {
         SourceReport::InvalidManifest { file, error } => format!("! {file}: {error}"),

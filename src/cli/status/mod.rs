@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::{Args, ValueEnum};
 use kube::api::ObjectMeta;
+use tidemark_core::retention::matches;
 use tidemark_operator::resource::topic::Topic;
 
 use super::complete::resource_names;
@@ -49,7 +50,7 @@ pub enum StatusFormat {
 /// Which Topics are shown, and how.
 #[derive(Debug, Clone, Args)]
 pub struct StatusView {
-    /// Show this Topic only: NAME, or NAMESPACE/NAME
+    /// Show these Topics only: NAME or NAMESPACE/NAME, in which * stands for any characters
     #[arg(add = resource_names())]
     name: Option<String>,
     /// Output format
@@ -137,7 +138,7 @@ impl StatusView {
     }
 
     fn screen(&self) -> Screen {
-        Screen::new(self.output, self.name.is_some() || self.watch)
+        Screen::new(self.output, self.is_of_one() || self.watch)
     }
 
     pub(crate) fn is_for_people(&self) -> bool {
@@ -149,7 +150,7 @@ impl StatusView {
     }
 
     pub(crate) fn is_of_one(&self) -> bool {
-        self.name.is_some()
+        self.name.as_ref().is_some_and(|name| !name.contains('*'))
     }
 
     pub(crate) fn wants(&self, metadata: &ObjectMeta) -> bool {
@@ -158,8 +159,8 @@ impl StatusView {
         self.name
             .as_deref()
             .is_none_or(|wanted| match wanted.split_once('/') {
-                Some(wanted) => wanted == (namespace, name),
-                None => wanted == name,
+                Some((namespaces, names)) => matches(namespaces, namespace) && matches(names, name),
+                None => matches(wanted, name),
             })
     }
 }

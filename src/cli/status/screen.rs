@@ -12,7 +12,7 @@ use tidemark_operator::resource::topic::Topic;
 
 use super::StatusFormat;
 use crate::output;
-use crate::output::table::continued;
+use crate::output::table::{SHORT_NAME, continued, without_middle};
 use crate::output::{BAD, GOOD, PARTLY, painted};
 
 /// The columns that a narrow terminal does without, the least important first.
@@ -69,6 +69,8 @@ pub struct StatusTable {
     columns: Vec<Column>,
     /// The headers and the first rows; empty until they are shown.
     first: Vec<Vec<String>>,
+    /// The most characters of a cell.
+    name_room: usize,
 }
 
 impl Screen {
@@ -128,23 +130,32 @@ impl StatusTable {
         Self {
             columns,
             first: Vec::new(),
+            name_room: usize::MAX,
         }
     }
 
     /// [`Self::rows`] with the columns that fit the terminal the first time.
     fn fitted_rows(&mut self, topics: &Shown) -> anyhow::Result<String> {
-        if let (true, Some(width)) = (self.first.is_empty(), output::columns()) {
-            for optional in OPTIONAL {
-                let rows = self.rows(topics)?;
-                if rows.lines().all(|line| output::width(line) <= width) {
-                    return Ok(rows);
-                }
-                self.columns
-                    .retain(|column| !column.name.eq_ignore_ascii_case(optional));
-                self.first.clear();
+        let Some(width) = output::columns().filter(|_| self.first.is_empty()) else {
+            return self.rows(topics);
+        };
+        let mut optional = OPTIONAL.into_iter();
+        self.name_room = width;
+        loop {
+            let rows = self.rows(topics)?;
+            if rows.lines().all(|line| output::width(line) <= width) {
+                return Ok(rows);
             }
+            if self.name_room > SHORT_NAME {
+                self.name_room = SHORT_NAME.max(self.name_room - 8);
+            } else if let Some(name) = optional.next() {
+                self.columns
+                    .retain(|column| !column.name.eq_ignore_ascii_case(name));
+            } else {
+                return Ok(rows);
+            }
+            self.first.clear();
         }
-        self.rows(topics)
     }
 
     /// [`Self::rows`] without the columns that no Topic uses the first time.
@@ -180,9 +191,11 @@ impl StatusTable {
         let topic = serde_json::to_value(topic).context("read a Topic")?;
         let cells = self.columns.iter().map(|column| match column.cell(&topic) {
             state if column.name == "Ready" && !state.is_empty() => ready_in_colour(&state),
-            cell => cell,
+            cell => without_middle(&cell, self.name_room),
         });
-        Ok(std::iter::once(name).chain(cells).collect())
+        Ok(std::iter::once(without_middle(&name, self.name_room))
+            .chain(cells)
+            .collect())
     }
 }
 

@@ -69,7 +69,7 @@ pub struct TopicsCommand {
     // First: each later field takes its values out of the matches.
     #[command(flatten)]
     typed: PlanWords,
-    /// The topics; all except internal topics when left out
+    /// The topics, in which * stands for any characters; all except internal topics when left out
     #[arg(value_name = "TOPIC", add = topic_names())]
     topics: Vec<String>,
     /// The order of the rows
@@ -116,7 +116,7 @@ impl TopicsCommand {
             }
             anyhow::Ok((survey, source.name().to_owned()))
         })?;
-        let (topics, findings) = (self.sort.sorted(&survey), survey.findings(&self.typed.0));
+        let (topics, findings) = (self.sort.sorted(&survey), survey.findings(&self.typed.words));
         show(&match self.output {
             TopicsFormat::Table => table::text(&topics, &findings, columns(), self.all),
             TopicsFormat::Json => {

@@ -119,7 +119,7 @@ impl<'a> TopicEntry<'a> {
             proposed_trim: topic.trim_advice.map(|advice| TrimEntry {
                 older_than_ms: advice.older_than_ms,
                 estimated_saving_bytes: advice.saving_bytes,
-                manifest: advice.manifest_lines().join("\n") + "\n",
+                manifest: format!("spec:\n{}\n", topic.trim_manifest(advice).join("\n")),
             }),
             unknown: topic.first_unknown(),
         }

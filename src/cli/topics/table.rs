@@ -53,7 +53,7 @@ pub fn text(
             let rows = std::iter::once(HEADERS.map(str::to_owned)).chain(rows);
             let rows = rows.map(|row| ON_A_TERMINAL.map(|place| row[place].clone()).to_vec());
             let columns = if is_whole { usize::MAX } else { columns };
-            fitted(rows.collect(), &DISPENSABLE, columns)
+            fitted(rows.collect(), &["TOPIC"], &DISPENSABLE, columns)
         }
     };
     let has_estimate = page.contains('~');
@@ -130,11 +130,14 @@ fn trims(topics: &[&TopicSurvey]) -> Vec<String> {
     let mut saving: Vec<_> = saving.collect();
     saving.sort_by_key(|(bytes, ..)| Reverse(*bytes));
     let entries = saving.into_iter().map(|(bytes, advice, topic)| {
-        let lines = advice.manifest_lines().map(|line| format!("\n  {line}")).concat();
+        // The list indents each line as far as the fields of `spec` are.
+        let lines = topic.trim_manifest(advice);
+        let lines: Vec<&str> = lines.iter().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
         format!(
-            "{}: frees about {} that every known reader has read, and keeps what is unread; add to its Topic:{lines}",
+            "{}: frees about {} that every known reader has read, and keeps what is unread; add to the spec of its Topic:\n{}",
             text::name(&topic.name),
-            about_bytes(bytes)
+            about_bytes(bytes),
+            lines.join("\n")
         )
     });
     entries.collect()

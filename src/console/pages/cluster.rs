@@ -4,46 +4,38 @@ use std::cmp::Reverse;
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::reason::Progress;
-use tidemark_core::survey::{NoSafeValue, ReaderSurvey, Survey, TopicSurvey};
+use tidemark_core::survey::{NoSafeValue, ReaderSurvey, TopicSurvey};
 use tidemark_core::units;
 use tidemark_operator::backend::inspect::{ClusterSurvey, TopicDeclaration};
 
-use super::figures::{self, Tone, column, plural};
-use super::{Page, ROWS, first_row, manifests, max_age, pager, trim};
+use super::figures::{self, Tone, plural};
+use super::{Page, ROWS, findings, first_row, manifests, max_age, pager, trim};
 use crate::address::PageAddress;
 use crate::manifests::FolderReading;
 
 /// The first is the default.
-const ORDERS: [&str; 5] = ["headroom", "lag", "size", "saving", "name"];
-/// The findings that are listed.
-const MAX_FINDINGS: usize = 5;
-const DAY_MS: i64 = 86_400_000;
+const ORDERS: [&str; 6] = ["headroom", "lag", "size", "saving", "trim", "name"];
 
-/// One page of the list.
-pub fn page(cluster: &ClusterSurvey, folder: Option<&FolderReading>, address: &PageAddress) -> Page {
+/// One page of the list. `flags` is what a command needs to ask the same cluster.
+pub fn page(
+    cluster: &ClusterSurvey,
+    folder: Option<&FolderReading>,
+    address: &PageAddress,
+    flags: &str,
+) -> Page {
     let survey = &cluster.survey;
     let order = ORDERS
         .into_iter()
         .find(|word| *word == address.get("sort"))
         .unwrap_or(ORDERS[0]);
     let topics = selected(cluster, address.get("q"), order);
+    let sort = |label, word| figures::sorting(label, word, order, address);
     let content = html! {
-        div.row.spread {
-            div {
-                h1 { "Topics" }
-                p.note {
-                    "Kafka cluster " (figures::name(&cluster.cluster_id)) " · " (plural(cluster.brokers, "broker"))
-                }
-            }
-            nav.choice aria-label="Order" {
-                span { "Sort by" }
-                @for word in ORDERS {
-                    (figures::choice(&address.with("sort", word).with("page", ""), word, word == order))
-                }
-            }
-        }
+        h1 { "Topics" }
+        p.note { "Kafka cluster " (figures::name(&cluster.cluster_id)) " · " (plural(cluster.brokers, "broker")) }
         (totals(cluster, folder, address))
         (manifests::invalid(folder))
+        (findings::section(&survey.findings(flags), address))
         div.card {
             (figures::incomplete(&survey.all_problems()))
             @if survey.topics.is_empty() {
@@ -53,9 +45,12 @@ pub fn page(cluster: &ClusterSurvey, folder: Option<&FolderReading>, address: &P
             } @else {
                 div.scroll tabindex="0" { table #topics {
                     thead { tr {
-                        th { "Topic" } th { "State" } th { "Limits" } (column("Size", "tidemark_topic_size_bytes"))
-                        th { "Slowest reader" } (column("Headroom", "tidemark_reader_headroom_seconds"))
-                        (column("Lowest safe", "tidemark_lowest_safe_retention_seconds")) th.number { "Would free" }
+                        th { (sort("Topic", "name")) } th.wide { "State" } th.wide { "Limits" }
+                        th.number.wide { (sort("Size", "size")) }
+                        th.wide { (sort("Slowest reader", "lag")) }
+                        th.number { (sort("Headroom", "headroom")) }
+                        th.number.wide { (sort("Advised", "saving")) }
+                        th.number.wide { (sort("Trim frees", "trim")) }
                     } }
                     tbody { @for topic in topics.iter().skip(first_row(address)).take(ROWS) {
                         (row(topic, cluster, folder, address))
@@ -64,7 +59,6 @@ pub fn page(cluster: &ClusterSurvey, folder: Option<&FolderReading>, address: &P
             }
         }
         (pager(topics.len(), address))
-        @if address.get("q").is_empty() { (findings(survey, address)) }
         (figures::bounds_note())
     };
     Page::new(StatusCode::OK, "Topics", content).following("")
@@ -85,7 +79,10 @@ fn selected<'a>(cluster: &'a ClusterSurvey, search: &str, order: &str) -> Vec<&'
     match order {
         "lag" => topics.sort_by_cached_key(|topic| Reverse(topic.counted().map(ReaderSurvey::unread).max())),
         "size" => topics.sort_by_cached_key(|topic| Reverse(topic.size_bytes())),
-        "saving" => topics.sort_by_key(|topic| Reverse(topic.saving_bytes)),
+        "saving" => topics.sort_by_key(|topic| Reverse(advised_saving(topic))),
+        "trim" => {
+            topics.sort_by_key(|topic| Reverse(topic.trim_advice.and_then(|advice| advice.saving_bytes)))
+        }
         "name" => {}
         _ => topics.sort_by_cached_key(|topic| (!is_pending(topic), topic.urgency())),
     }
@@ -117,9 +114,7 @@ fn totals(cluster: &ClusterSurvey, folder: Option<&FolderReading>, address: &Pag
                 @if without_size == 0 { "on all replicas" } @else { "without " (plural(without_size, "topic")) " of unknown size" }
             }))
             @if is_complete {
-                (figures::tile("Read by all", &html! { (saving(sum(|topic| topic.saving_bytes))) }, &html! {
-                    "freed at the lowest safe values"
-                }))
+                (figures::tile("Read by all", &html! { (saving(sum(advised_saving))) }, &html! { "freed at the advised values" }))
             } @else {
                 (figures::tile("Read by all", &html! { "unknown" }, &html! { "readers may be missing" }))
             }
@@ -150,7 +145,7 @@ fn row(
                 a href=(address.topic(&topic.name, partition.as_ref().map(|number| number as _))) { (figures::name(&topic.name)) }
                 small { (plural(topic.partitions.len(), "partition")) @if topic.replicas > 1 { " × " (topic.replicas) } }
             }
-            td {
+            td.wide {
                 @match declared.and_then(|declared| declared.pending.as_ref()) {
                     Some((reason, _)) if reason.progress() == Progress::Reconciling => (Tone::Partly.mark(reason.as_str())),
                     Some((reason, _)) => (Tone::Bad.mark(reason.as_str())),
@@ -159,25 +154,28 @@ fn row(
                     None => span.quiet { "not declared" },
                 }
             }
-            td {
+            td.wide {
                 (limits(topic, declared))
                 @if topic.compacted { small { "compacted" } }
                 (trim::floor_note(trim))
                 (max_age::note(declared.and_then(|declared| declared.max_age.as_ref())))
             }
-            td.number { (figures::size(topic.size_bytes())) (trim::kept_note(trim)) }
-            td.name { (slowest(topic, address)) }
+            td.number.wide { (figures::size(topic.size_bytes())) (trim::kept_note(trim)) }
+            td.name.wide { (slowest(topic, address)) }
             td.number {
                 (headroom(topic.counted()))
                 (figures::gauge(topic.headroom_ms(), retention_ms))
             }
-            td.number {
-                (lowest_safe(topic, address))
-                @if let Some(ms) = topic.lowering_ms().filter(|ms| *ms > DAY_MS && ms % DAY_MS != 0) {
-                    small { (units::about_duration_ms(ms)) }
+            td.number.wide {
+                (advised(topic, address))
+                @if let Some(bytes @ 1..) = advised_saving(topic) { small { "frees " (saving(Some(bytes))) } }
+            }
+            td.number.wide {
+                (saving(topic.trim_advice.and_then(|advice| advice.saving_bytes)))
+                @if let Some(advice) = topic.trim_advice.filter(|advice| advice.saving_bytes > Some(0)) {
+                    small { "after " (units::show_duration_ms(advice.older_than_ms)) }
                 }
             }
-            td.number { (saving(topic.saving_bytes)) }
         }
     }
 }
@@ -254,22 +252,41 @@ fn headroom<'a>(readers: impl Iterator<Item = &'a ReaderSurvey>) -> Markup {
     }
 }
 
-/// The lowest safe `retention.ms`, as a link to its verdict.
-fn lowest_safe(topic: &TopicSurvey, address: &PageAddress) -> Markup {
+/// The advised `retention.ms`, as a link to its verdict.
+fn advised(topic: &TopicSurvey, address: &PageAddress) -> Markup {
     html! {
-        @match (&topic.lowest_safe_ms, topic.lowering_ms()) {
-            (_, Some(lowest_ms)) => {
-                @let value = units::show_duration_ms(lowest_ms);
+        @match topic.advice {
+            Some(advice) => {
+                @let value = units::show_duration_ms(advice.retention_ms);
                 @let partition = closest_partition(topic).map(|number| number.to_string()).unwrap_or_default();
                 a href=(address.topic(&topic.name, Some(&"what-if")).with("retention.ms", &value).with("partition", &partition)) { (value) }
             },
-            (Ok(_), None) => span.quiet { "no lower" },
-            (Err(why @ (NoSafeValue::Unknown(_) | NoSafeValue::IncompleteReaders)), _) => {
-                abbr.quiet title=(figures::sentence(&why.to_string())) { "unknown" }
+            None => abbr.quiet title=(advice_note(topic)) {
+                @match &topic.lowest_safe_ms {
+                    _ if topic.looks_like_state().is_some() => "state",
+                    Err(NoSafeValue::Unknown(_) | NoSafeValue::IncompleteReaders) => "unknown",
+                    _ => "–",
+                }
             },
-            (Err(why), _) => abbr.quiet title=(figures::sentence(&why.to_string())) { "–" },
         }
     }
+}
+
+/// What the advice allows for, or why there is none.
+fn advice_note(topic: &TopicSurvey) -> String {
+    match (topic.advice, topic.looks_like_state(), &topic.lowest_safe_ms) {
+        (Some(advice), ..) => format!(
+            "lets every reader stop for {}",
+            units::show_duration_ms(advice.outage_ms)
+        ),
+        (None, Some(why), _) => format!("nothing is advised: {why}"),
+        (None, None, Err(why)) => figures::sentence(&why.to_string()),
+        (None, None, Ok(_)) => "readers need all that is kept to survive an outage".to_owned(),
+    }
+}
+
+fn advised_saving(topic: &TopicSurvey) -> Option<i64> {
+    topic.advice?.saving_bytes
 }
 
 fn saving(bytes: Option<i64>) -> Markup {
@@ -283,11 +300,6 @@ fn saving(bytes: Option<i64>) -> Markup {
 
 /// The figures of the list, at the top of a topic's page.
 pub fn tiles(topic: &TopicSurvey, address: &PageAddress) -> Markup {
-    let why = match (&topic.lowest_safe_ms, topic.lowering_ms()) {
-        (Err(why), _) => figures::sentence(&why.to_string()),
-        (Ok(_), None) => "readers need all that is kept".to_owned(),
-        (Ok(_), Some(_)) => "add the longest outage of a reader".to_owned(),
-    };
     html! {
         dl #totals .tiles {
             (figures::tile("Size", &html! { (figures::size(topic.size_bytes())) }, &html! {
@@ -299,33 +311,8 @@ pub fn tiles(topic: &TopicSurvey, address: &PageAddress) -> Markup {
                     None => "no reader is known",
                 }
             }))
-            (figures::tile("Lowest safe retention.ms", &lowest_safe(topic, address), &html! { (why) }))
-            (figures::tile("It would free", &saving(topic.saving_bytes), &html! { "estimated, in whole segments" }))
-        }
-    }
-}
-
-fn findings(survey: &Survey, address: &PageAddress) -> Markup {
-    let findings = survey.findings("--kafka HOST:PORT");
-    html! {
-        @if !findings.is_empty() {
-            section #findings .card {
-                h2 { "Findings" }
-                ul.findings { @for finding in findings.iter().take(MAX_FINDINGS) {
-                    li {
-                        p {
-                            a href=(address.topic(&finding.topic, None)) { (figures::name(&finding.topic)) }
-                            ": " (figures::sentence(&finding.message))
-                        }
-                        small { "Next: " (figures::sentence(&finding.next_step)) }
-                    }
-                } }
-                @if findings.len() > MAX_FINDINGS {
-                    p.note {
-                        "and " (findings.len() - MAX_FINDINGS) " more; " code { "tidemark topics -o json" } " has all."
-                    }
-                }
-            }
+            (figures::tile("Advised retention.ms", &advised(topic, address), &html! { (advice_note(topic)) }))
+            (figures::tile("It would free", &saving(advised_saving(topic)), &html! { "estimated, in whole segments" }))
         }
     }
 }

@@ -5,11 +5,11 @@ use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, ObservedTrim};
 use tidemark_core::reason::{Progress, Reason};
 pub use tidemark_core::telemetry::text::name;
-use tidemark_core::telemetry::text::{escaped, truncated};
+use tidemark_core::telemetry::text::{escaped, truncated, without_topic};
 use tidemark_core::{keys, units};
 use tidemark_operator::backend::engine::segment;
 use tidemark_operator::backend::storage_view;
-use tidemark_operator::resource::conditions::READY;
+use tidemark_operator::resource::conditions::{READY, RECONCILING, RETENTION_APPLIED, STALLED};
 
 use crate::address::PageAddress;
 
@@ -25,11 +25,7 @@ pub fn sentence(text: &str) -> String {
 
 /// A message about a topic that the page names already.
 pub fn sentence_about(topic: &str, text: &str) -> String {
-    sentence(
-        text.strip_prefix(topic)
-            .and_then(|rest| rest.strip_prefix(": "))
-            .unwrap_or(text),
-    )
+    sentence(without_topic(topic, text))
 }
 
 /// The message of a condition, with a link to the page of its reason.
@@ -156,6 +152,15 @@ pub fn column(label: &str, metric: &str) -> Markup {
     html! { th.number { abbr title=(metric) { (label) } } }
 }
 
+/// The head of a column as a link that sorts by it; `order` is its word in an address.
+pub fn sorting(label: &str, order: &str, chosen: &str, address: &PageAddress) -> Markup {
+    choice(
+        &address.with("sort", order).with("page", ""),
+        label,
+        order == chosen,
+    )
+}
+
 /// The note on the figures in the pages of a Kafka cluster.
 pub fn bounds_note() -> Markup {
     html! {
@@ -216,7 +221,11 @@ pub fn ready(topic: &ObservedTopic) -> (Tone, Reason, String) {
         Progress::Reconciling => Tone::Partly,
         Progress::Settled | Progress::Stalled => Tone::Bad,
     };
-    (tone, reason, ready.message.clone())
+    // These have the same message without the advice for the command line.
+    let twins = [RETENTION_APPLIED, STALLED, RECONCILING].into_iter();
+    let mut twins = twins.filter_map(|kind| shown.status.as_ref()?.condition(kind));
+    let twin = twins.find(|twin| twin.reason == ready.reason);
+    (tone, reason, twin.unwrap_or(ready).message.clone())
 }
 
 #[cfg(test)]

@@ -62,6 +62,15 @@ pub fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_exact: b
                 p.note { "The figures leave out " (plural(found.omitted, "topic")) " with more headroom." }
             }
         }
+        @if !first.clients.is_empty() {
+            section #members .card {
+                h2 { "Members" }
+                ul.findings { @for client in &first.clients { li { (figures::name(client)) } } }
+                @if let more @ 1.. = (first.members as usize).saturating_sub(first.clients.len()) {
+                    p.note { "and " (more) " more" }
+                }
+            }
+        }
         (figures::lag_note())
         @if !is_exact { (figures::bounds_note()) }
     };

@@ -4,6 +4,7 @@ mod compaction;
 pub mod error_pages;
 pub mod events;
 mod figures;
+mod findings;
 pub mod group;
 mod manifests;
 mod max_age;
@@ -36,7 +37,7 @@ const PAGES: [(&str, &str, char); 3] = [
 ];
 
 const KEYS: [(&str, &str); 7] = [
-    ("/", "Search topics"),
+    ("/", "Search topics or readers"),
     ("j k", "Next and previous row"),
     ("g t", "Go to topics"),
     ("g r", "Go to readers"),
@@ -168,10 +169,10 @@ fn header(frame: &PageFrame) -> Markup {
                     a href="" title="Reload" { (figures::time(data.at_ms, "%-d %b %H:%M:%S UTC")) }
                 }
             }
-            form action="/" role="search" {
-                (address.page("/").hidden_fields())
-                input #search type="search" name="q" value=(address.get("q")) placeholder="Search topics"
-                    aria-label="Search topics";
+            @let (list, label) = if here == "/readers" { (here, "Search readers") } else { ("/", "Search topics") };
+            form action=(list) role="search" {
+                (address.page(list).hidden_fields())
+                input #search type="search" name="q" value=(address.get("q")) placeholder=(label) aria-label=(label);
             }
             button.scripted popovertarget="help" aria-label="Keys" { "?" }
         }

@@ -18,11 +18,15 @@ pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Pa
         p.note { "Least headroom first: how long a reader may stop before it loses a record." }
         div.card {
             (figures::incomplete(&list.incomplete))
-            @if list.readers.is_empty() { p.note { "No reader is known." } } @else {
+                        @if list.readers.is_empty() && !address.get("q").is_empty() {
+                p.note { "No reader or topic has “" (figures::name(address.get("q"))) "” in its name." }
+            } @else if list.readers.is_empty() {
+                p.note { "No reader is known." } } @else {
                 div.scroll tabindex="0" { table {
                     thead { tr {
-                        th { "Reader" } th { "Topic" } (column("Lag", "tidemark_reader_lag_records"))
-                        (column("Headroom", "tidemark_reader_headroom_seconds")) th.number { "On partition" }
+                        th { "Reader" } th { "Topic" }
+                        th.number.wide { abbr title="tidemark_reader_lag_records" { "Lag" } }
+                        (column("Headroom", "tidemark_reader_headroom_seconds")) th.number.wide { "On partition" }
                         @if has_trim { (kept_column()) }
                     } }
                     tbody { @for reader in &list.readers {
@@ -34,15 +38,15 @@ pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Pa
                                 }
                             }
                             @if reader.position.is_none() {
-                                td.number { "unknown" } td.number { "unknown" } td {}
+                                td.number.wide { "unknown" } td.number { "unknown" } td.wide {}
                             } @else {
-                                td.number { @if reader.unknown.is_some() { "≥ " } (reader.lag) }
+                                td.number.wide { @if reader.unknown.is_some() { "≥ " } (reader.lag) }
                                 td.number {
                                     @if reader.unknown.is_some() { "unknown" }
                                     @else if !is_exact && reader.lag == 0 { span.quiet { "–" } }
                                     @else { (figures::headroom(reader.headroom_ms, reader.headroom_bytes, is_exact)) }
                                 }
-                                td.number { (reader.partition) }
+                                td.number.wide { (reader.partition) }
                             }
                             @if has_trim { td.number { (figures::kept(reader.kept_bytes, is_exact)) } }
                         }
@@ -135,12 +139,13 @@ pub(super) fn ignored(reader: &ObservedReader) -> Option<String> {
     })
 }
 
-/// Of a group. A Kafka cluster is asked only whether it has members.
+/// Of a group. A Kafka cluster is not asked whether it rebalances.
 pub(super) fn group_state(reader: &ObservedReader, is_exact: bool) -> Option<String> {
+    let members = figures::plural(reader.members, "member");
     Some(match reader.state.as_deref()? {
-        state if is_exact => format!("{state}, {}", figures::plural(reader.members, "member")),
-        "Empty" => "no members".to_owned(),
-        _ => "live".to_owned(),
+        "Empty" => "stopped".to_owned(),
+        state if is_exact => format!("{state}, {members}"),
+        _ => format!("live, {members}"),
     })
 }
 

@@ -8,7 +8,7 @@ use tidemark_operator::resource::desired;
 use tidemark_operator::resource::topic::Topic;
 
 use super::figures::{self, MOMENT, Tone};
-use super::{Page, cluster, events, max_age, partitions, picture, readers, topics, trim, what_if};
+use super::{Page, cluster, events, max_age, partitions, picture, readers, topics, trim, verdict, what_if};
 use crate::manifests::FolderReading;
 use crate::topic_view::TopicView;
 
@@ -54,10 +54,6 @@ pub fn fragment(view: &TopicView) -> Markup {
 fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
     let topic = &view.topic;
     let (tone, reason, message) = figures::ready(topic);
-    // The link replaces the advice for the command line.
-    let message = message
-        .rsplit_once(" What to do: ")
-        .map_or(&*message, |(message, _)| message);
     // Nothing is applied to such a topic, so it has no condition.
     let is_only_observed = !view.is_exact && topic.owner.is_none();
     let is_watched = view
@@ -89,12 +85,15 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
             }
             @if let Some((_, manifest)) = manifest.filter(|_| is_only_observed) { (not_in_effect(view, manifest)) }
             @if tone != Tone::Good && !is_only_observed {
-                p class={ "banner " (tone.class()) } {
-                    @if let Some(pending) = &topic.pending {
-                        strong { "Pending since " (figures::time(pending.since_ms, MOMENT)) " UTC. " }
+                div class={ "banner " (tone.class()) } {
+                    @let verdict = topic.pending.as_ref().map(|pending| &pending.verdict).filter(|verdict| verdict.reason == reason);
+                    p {
+                        @if let Some(pending) = &topic.pending {
+                            strong { "Pending since " (figures::time(pending.since_ms, MOMENT)) " UTC. " }
+                        }
+                        (figures::explained(&topic.name, &verdict.map_or(message, |verdict| verdict.parts().finding), reason, &view.address))
                     }
-                    (figures::sentence_about(&topic.name, message)) " "
-                    a href=(view.address.page(&format!("/reasons/{reason}"))) { "Explain" }
+                    @if let Some(verdict) = verdict { (verdict::sentences(verdict)) }
                 }
             }
         }

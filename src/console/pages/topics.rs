@@ -3,10 +3,11 @@ use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOverviews};
 use tidemark_core::settings::CleanupPolicy;
+use tidemark_core::survey::TopicFinding;
 use tidemark_core::units;
 
-use super::figures::{self, column, plural};
-use super::{Page, manifests, max_age, pager, trim};
+use super::figures::{self, plural};
+use super::{Page, findings, manifests, max_age, pager, trim};
 use crate::address::PageAddress;
 use crate::manifests::FolderReading;
 
@@ -28,22 +29,21 @@ pub fn order(address: &PageAddress) -> TopicOrder {
 /// One page of the list.
 pub fn page(
     list: &TopicOverviews,
+    found: &[TopicFinding],
     folder: Option<&FolderReading>,
     address: &PageAddress,
     now_ms: i64,
 ) -> Page {
+    let chosen = ORDERS
+        .iter()
+        .find(|(sort, _)| *sort == order(address))
+        .map_or("", |(_, word)| word);
+    let sort = |label, word| figures::sorting(label, word, chosen, address);
     let content = html! {
-        div.row.spread {
-            div { h1 { "Topics" } (totals(list, now_ms)) }
-            nav.choice aria-label="Order" {
-                span { "Sort by" }
-                @for (sort, word) in ORDERS.iter() {
-                    @let link = address.with("sort", word).with("page", "");
-                    (figures::choice(&link, word, *sort == order(address)))
-                }
-            }
-        }
+        h1 { "Topics" }
+        (totals(list, now_ms))
         (manifests::invalid(folder))
+        (findings::section(found, address))
         div.card {
             (figures::incomplete(&list.incomplete))
             @if list.total == 0 {
@@ -53,9 +53,10 @@ pub fn page(
             } @else {
                 div.scroll tabindex="0" { table {
                     thead { tr {
-                        th { "Topic" } th { "Ready" } th { "Limits" } th { "Segments" }
-                        (column("Size", "tidemark_log_size_bytes")) th { "Slowest reader" }
-                        (column("Headroom", "tidemark_reader_headroom_seconds"))
+                        th { (sort("Topic", "name")) } th { "Ready" } th.wide { "Limits" } th.wide { "Segments" }
+                        th.number.wide { (sort("Size", "size")) }
+                        th.wide { (sort("Slowest reader", "lag")) }
+                        th.number { (sort("Headroom", "headroom")) }
                     } }
                     tbody {
                         @for topic in &list.topics { (row(topic, address)) }
@@ -108,10 +109,11 @@ fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
                 small { (plural(overview.partition_count, "partition")) }
             }
             td { (tone.mark(reason.as_str())) }
-            td { (limits(topic)) @if policy(topic).compact { small { "compacted" } } (trim::floor_note(topic.trim.as_ref())) (max_age::note(topic.max_age.as_ref())) }
-            td { (strip(overview)) }
-            td.number { (units::about_bytes(overview.size_bytes)) (trim::kept_note(topic.trim.as_ref())) }
-            td.name {
+                        td.wide {
+                (limits(topic)) @if policy(topic).compact { small { "compacted" } } (trim::floor_note(topic.trim.as_ref())) (max_age::note(topic.max_age.as_ref())) }
+            td.wide { (strip(overview)) }
+            td.number.wide { (units::about_bytes(overview.size_bytes)) (trim::kept_note(topic.trim.as_ref())) }
+            td.name.wide {
                 @match &topic.readers.slowest {
                     Some(slowest) => {
                         (figures::reader_link(&slowest.name, address))

@@ -1,17 +1,14 @@
 //! The guard's answer to the what-if question.
-use std::collections::BTreeSet;
-
 use maud::{Markup, html};
-use tidemark_core::contract::{Outcome, SafeLimit, Verdict};
+use tidemark_core::contract::{Attention, Outcome, SafeLimit, Verdict};
 use tidemark_core::reason::Reason;
+use tidemark_core::survey::DEFAULT_OUTAGE_MS;
+use tidemark_core::units::{HOUR_MS, MINUTE_MS};
 use tidemark_core::{keys, units};
 
 use super::figures::{self, MOMENT, Tone, plural};
 use crate::question::LimitField;
 use crate::topic_view::TopicView;
-
-const MINUTE_MS: i64 = 60_000;
-const HOUR_MS: i64 = 60 * MINUTE_MS;
 
 /// The verdict, or why there is none.
 pub fn answer(view: &TopicView) -> Markup {
@@ -31,7 +28,12 @@ pub fn answer(view: &TopicView) -> Markup {
                         (figures::explained(&view.topic.name, &max_age.message, max_age.reason, &view.address))
                     }
                 }
-                @if !verdict.readers_at_risk.is_empty() { (readers_at_risk(view, verdict)) }
+                @if verdict.explanation.sums_up_readers {
+                    (totals(view, verdict))
+                    details { summary { "By partition" } (readers_at_risk(view, verdict)) }
+                } @else if !verdict.readers_at_risk.is_empty() {
+                    (readers_at_risk(view, verdict))
+                }
                 @if !view.question.limits.is_empty() { (next_steps(view)) }
             },
         }
@@ -39,19 +41,15 @@ pub fn answer(view: &TopicView) -> Markup {
 }
 
 fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
-    let (tone, words) = match verdict.verdict {
-        Outcome::Applied if verdict.reason == Reason::LossAccepted => {
-            (Tone::Bad, "would delete unread records")
-        }
-        Outcome::Applied if verdict.reason == Reason::NoReadersKnown => {
-            (Tone::Partly, "applies; no reader is known")
-        }
-        Outcome::Applied => (Tone::Good, "applies safely"),
-        Outcome::Unchanged => (Tone::Good, "changes no setting"),
-        Outcome::Refused => (Tone::Bad, "would be blocked"),
-        Outcome::Clamped => (Tone::Partly, "would be applied in part"),
+    let (attention, words) = verdict.summary();
+    let tone = match attention {
+        _ if verdict.verdict == Outcome::Clamped => Tone::Partly,
+        _ if verdict.reason == Reason::LossAccepted => Tone::Bad,
+        Attention::Blocked => Tone::Bad,
+        Attention::Deletion | Attention::Warning => Tone::Partly,
+        Attention::Safe | Attention::Unchanged => Tone::Good,
     };
-    let at_risk: BTreeSet<_> = verdict.readers_at_risk.iter().map(|one| &one.name).collect();
+    let at_risk = verdict.readers.len() + verdict.more_readers as usize;
     let freed = verdict
         .partitions
         .iter()
@@ -59,10 +57,10 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
         .fold(0, i64::saturating_add);
     html! {
         div class={ "banner " (tone.class()) } {
-            p { (tone.mark(words)) " " (figures::sentence_about(&view.topic.name, &verdict.message)) }
+            p { (tone.mark(&format!("The change {words}"))) " " (figures::sentence_about(&view.topic.name, &verdict.parts().finding)) }
+            (sentences(verdict))
             p.note {
-                @if verdict.more_readers_at_risk > 0 { "at least " }
-                (at_risk.len()) " of " (plural(verdict.readers_checked, "reader")) " at risk"
+                (at_risk) " of " (plural(verdict.readers_checked, "reader")) " at risk"
                 @if freed > 0 { " · frees " @if !view.is_exact { "about " } (units::about_bytes(freed)) }
                 @if let Some(projected) = view.projected() {
                     @let start = projected.would_be_start;
@@ -73,8 +71,55 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
                 }
             }
             @if view.question.later_ms > 0 { (by_then(view)) }
+            @if let Some(ms) = verdict.advised_retention_ms(&view.topic.name) {
+                @let value = units::show_duration_ms(ms);
+                p {
+                    "Advised: " a #advised href=(view.address.with("retention.ms", &value)) { "retention.ms " (value) }
+                    ", which lets every reader stop for " (units::show_duration_ms(DEFAULT_OUTAGE_MS)) "."
+                }
+            }
             @if !verdict.lowest_safe.is_empty() { (lowest_safe(view, &verdict.lowest_safe)) }
         }
+    }
+}
+
+/// What a verdict says beside its finding, with the proofs folded.
+pub fn sentences(verdict: &Verdict) -> Markup {
+    let words = verdict.parts();
+    html! {
+        @for note in &words.notes { p { (figures::sentence(note)) "." } }
+        @if verdict.is_in_parts() {
+            @if let Some(reader) = &verdict.closest_reader { p { (reader.sentence()) "." } }
+            @for warning in &verdict.warnings { p { "Warning: " (figures::sentence(warning)) "." } }
+        }
+        @for step in &words.next_steps { p { (figures::sentence(step)) "." } }
+        @if !words.details.is_empty() || !words.caveats.is_empty() {
+            details {
+                summary { @if words.caveats.is_empty() { "Details" } @else { "Details, and what was not checked" } }
+                @for sentence in words.details.iter().chain(&words.caveats) { p.note { (figures::sentence(sentence)) "." } }
+            }
+        }
+    }
+}
+
+fn totals(view: &TopicView, verdict: &Verdict) -> Markup {
+    html! {
+        div.scroll tabindex="0" { table #reader-totals {
+            thead { tr {
+                th { "Reader at risk" } th.wide { "State" } th.number { "Behind by" } th.number.wide { "Partitions" }
+                th.number { "Would lose" }
+            } }
+            tbody { @for reader in &verdict.readers {
+                tr {
+                    th.name scope="row" { (figures::reader_link(&reader.name, &view.address)) }
+                    td.wide { (reader.state()) }
+                    td.number { @if let Some(ms) = reader.behind_ms { (units::about_duration_ms(ms)) } }
+                    td.number.wide { (reader.partitions) }
+                    td.number { (plural(reader.shown_records(), "record")) }
+                }
+            } }
+        } }
+        @if verdict.more_readers > 0 { p.note { "and " (plural(verdict.more_readers, "more reader")) } }
     }
 }
 
@@ -143,7 +188,7 @@ fn lowest_safe(view: &TopicView, limits: &[SafeLimit]) -> Markup {
     html! {
         p {
             @if !texts.is_empty() {
-                "Lowest safe " (if view.question.later_ms > 0 { "then" } else { "now" }) ": "
+                "Lowest that passes " (if view.question.later_ms > 0 { "then" } else { "now" }) ": "
                 a #lowest-safe href=(link) { (texts.join(", ")) }
             }
             @if texts.len() < limits.len() { " Overrides of other partitions are too low." }
@@ -189,17 +234,18 @@ fn next_steps(view: &TopicView) -> Markup {
         .map_or(&view.topic.name, |owner| &owner.name);
     // It is pasted into a shell.
     let file = name.replace(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c), "_");
-    let command = if view.is_exact {
-        format!("tidemark plan -f {file}.yaml")
-    } else if view.has_manifest {
-        format!("tidemark plan -f {file}.yaml --kafka HOST:PORT")
+    let flags = &view.plan_flags;
+    let command = if view.is_exact || view.has_manifest {
+        format!("tidemark plan -f {file}.yaml {flags}")
+            .trim_end()
+            .to_owned()
     } else {
         let limits = view.question.limits.iter();
         let set = |(field, value): &(LimitField, String)| {
             format!(" --set {}={}", field.key(), keys::shown(field.key(), value))
         };
         format!(
-            "tidemark plan --kafka HOST:PORT --topic {file}{}",
+            "tidemark plan {flags} --topic {file}{}",
             limits.map(set).collect::<String>()
         )
     };

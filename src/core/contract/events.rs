@@ -14,6 +14,8 @@ macro_rules! event_kinds {
         }
 
         impl EventKind {
+            pub const ALL: &[Self] = &[$(Self::$kind,)*];
+
             /// Its name, as in the control API.
             pub fn as_str(self) -> &'static str {
                 match self {
@@ -66,6 +68,8 @@ event_kinds! {
     Trimmed,
     /// The offsets of a group with unread records expired or were deleted; names its last positions.
     ReaderVanished,
+    /// A change passes the guard, and is not applied because the Kafka cluster is only observed.
+    WouldApply,
 }
 
 impl EventKind {

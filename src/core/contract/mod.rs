@@ -8,11 +8,13 @@ mod as_desired;
 mod compaction;
 mod desired;
 mod events;
+mod explanation;
 mod observed;
 mod overview;
 mod pass;
 mod problem;
 mod queries;
+mod reader_total;
 mod trim;
 mod verdict;
 
@@ -22,6 +24,7 @@ pub use self::desired::{
     ReadersPolicy, WhenNone, merged,
 };
 pub use self::events::{EngineEvent, EventKind, EventList};
+pub use self::explanation::{Attention, Explanation};
 pub use self::observed::{
     Health, ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, OwnedTopic, ReaderList,
     ReaderOverview, ReaderOverviews, ReaderPosition, ReadersSummary, SegmentList, SlowestReader, TopicList,
@@ -31,6 +34,7 @@ pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews
 pub use self::pass::{PartitionPass, PassReport};
 pub use self::problem::{Problem, ProblemCode};
 pub use self::queries::{EventQuery, PlanQuery, PositionQuery, ReaderQuery, SegmentQuery};
+pub use self::reader_total::{OpenTransaction, ReaderTotal};
 pub use self::trim::{KeptBytes, ObservedMaxAge, ObservedTrim, PartitionTrim, TrimPolicy};
 pub use self::verdict::{
     ClosestReader, EffectiveConfig, InForce, MOST_READERS_LISTED, NotApplied, Outcome, PartitionInForce,

@@ -271,6 +271,9 @@ pub struct ObservedReader {
     /// Number of members of the group.
     #[serde(default)]
     pub members: u32,
+    /// The first of them, each as its client id and address.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clients: Vec<String>,
     pub positions: Vec<ReaderPosition>,
 }
 

@@ -5,12 +5,14 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::desired::{IgnoredReader, PartitionConfig};
+use super::explanation::Explanation;
+use super::reader_total::ReaderTotal;
 use super::trim::{ObservedMaxAge, ObservedTrim};
 use crate::keys;
 use crate::reason::Reason;
 use crate::settings::EffectiveValue;
 use crate::telemetry::text;
-use crate::units::{about_bytes, about_duration_ms};
+use crate::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms};
 
 /// The most readers at risk that a verdict lists; the rest is a count.
 pub const MOST_READERS_LISTED: usize = 10;
@@ -105,6 +107,11 @@ fn yes() -> bool {
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "the form that serde asks for")]
 fn is_yes(value: &bool) -> bool {
     *value
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "the form that serde asks for")]
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }
 
 /// Where a reader is known from.
@@ -208,6 +215,43 @@ pub struct ClosestReader {
     pub headroom_ms: i64,
     /// The limit that ends it: `retention.ms`, or `retention.bytes` at the present rate of growth.
     pub limit: String,
+    /// Whether it has unread records and less than a day left, or less than half of a shorter `retention.ms`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_endangered: bool,
+    /// Whether the group has members; absent for a reader that is no group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub live: Option<bool>,
+}
+
+impl ClosestReader {
+    /// The one of these with least time left, an endangered one before all others.
+    pub fn of(readers: impl Iterator<Item = Self>) -> Option<Self> {
+        readers.min_by_key(|reader| (!reader.is_endangered, reader.headroom_ms))
+    }
+
+    /// `group export is stopped and loses its first record in 58m (partition 0, retention.ms)`.
+    pub fn warning(&self) -> String {
+        let (name, left) = (text::name(&self.name), about_duration_ms(self.headroom_ms));
+        let loss = match self.live {
+            Some(false) => format!("is stopped and loses its first record in {left}"),
+            _ => format!("loses its first record in {left} unless it advances"),
+        };
+        format!(
+            "{} {name} {loss} (partition {}, {})",
+            self.kind.noun(),
+            self.partition,
+            self.limit
+        )
+    }
+
+    /// What the message of a verdict says of it.
+    pub fn sentence(&self) -> String {
+        if self.is_endangered {
+            format!("Warning: {}", self.warning())
+        } else {
+            format!("Closest to a loss: {self}")
+        }
+    }
 }
 
 impl fmt::Display for ClosestReader {
@@ -256,11 +300,20 @@ pub struct Verdict {
     pub reason: Reason,
     /// The same in a sentence with the figures.
     pub message: String,
+    /// The parts that the message is made of.
+    #[serde(default)]
+    pub explanation: Explanation,
     pub readers_checked: u32,
+    /// Each reader at risk with its totals, those with most to lose first, at most [`MOST_READERS_LISTED`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub readers: Vec<ReaderTotal>,
+    /// How many more readers are at risk.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub more_readers: u32,
     /// Every partition whose log start would move, or that a reader at risk is on.
     #[serde(default)]
     pub partitions: Vec<PartitionVerdict>,
-    /// The readers at risk, those with most to lose first, at most [`MOST_READERS_LISTED`].
+    /// A reader at risk on a partition, those with most to lose first, at most [`MOST_READERS_LISTED`].
     #[serde(default)]
     pub readers_at_risk: Vec<ReaderAtRisk>,
     /// How many more there are.
@@ -292,7 +345,7 @@ pub struct Verdict {
     /// In the answer to a plan with readers at risk: the limits that would lose nothing instead.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lowest_safe: Vec<SafeLimit>,
-    /// The warnings that end the message, one by one.
+    /// The warnings of the message, one by one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// What the check left out or had to assume, one sentence each; the message has them too.
@@ -337,6 +390,27 @@ pub struct SettingChange {
     pub to: String,
 }
 
+impl SettingChange {
+    /// `retention.ms 30d → 5d`.
+    pub fn shown(&self) -> String {
+        let value = |value: &str| match (self.key.rsplit('.').next(), value.parse::<i64>()) {
+            (Some("ms"), Ok(ms)) => show_duration_ms(ms),
+            (Some("bytes"), Ok(bytes)) => show_bytes(bytes),
+            _ => value.to_owned(),
+        };
+        let of = self
+            .partition
+            .map(|partition| format!(" of partition {partition}"));
+        format!(
+            "{}{} {} → {}",
+            self.key,
+            of.unwrap_or_default(),
+            value(&self.from),
+            value(&self.to)
+        )
+    }
+}
+
 impl fmt::Display for SettingChange {
     /// `retention.ms is 30d, declared 7d`.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -360,8 +434,14 @@ impl Verdict {
         Self {
             verdict: outcome,
             reason,
+            explanation: Explanation {
+                finding: message.clone(),
+                ..Explanation::default()
+            },
             message,
             readers_checked: 0,
+            readers: Vec::new(),
+            more_readers: 0,
             partitions: Vec::new(),
             readers_at_risk: Vec::new(),
             more_readers_at_risk: 0,
@@ -380,39 +460,6 @@ impl Verdict {
             trim: None,
             max_age: None,
         }
-    }
-
-    /// Blocks the change: outcome, reason and message change together.
-    pub fn refuse(&mut self, reason: Reason, message: impl Into<String>) {
-        (self.verdict, self.reason, self.message) = (Outcome::Refused, reason, message.into());
-        self.closest_reader = None;
-    }
-
-    /// Adds a sentence, without its full stop, to the message; the warnings stay at the end.
-    pub fn add_sentence(&mut self, sentence: &str) {
-        let warnings: String = self
-            .warnings
-            .iter()
-            .map(|warning| format!(". Warning: {warning}"))
-            .collect();
-        let body = self.message.strip_suffix(&warnings).unwrap_or(&self.message);
-        let end = body.strip_suffix('.').unwrap_or(body).len();
-        self.message.insert_str(end, &format!(". {sentence}"));
-    }
-
-    /// Reports something that the check left out, once: `. Not checked: WHAT`.
-    pub fn add_not_checked(&mut self, what: impl Into<String>) {
-        let what = what.into();
-        if !self.not_checked.contains(&what) {
-            self.add_sentence(&format!("Not checked: {what}"));
-            self.not_checked.push(what);
-        }
-    }
-
-    /// Names the reader with least time left: `. Closest to a loss: group billing, …`.
-    pub fn set_closest_reader(&mut self, reader: ClosestReader) {
-        self.add_sentence(&format!("Closest to a loss: {reader}"));
-        self.closest_reader = Some(reader);
     }
 
     /// With changes that need no check, such as more partitions.

@@ -6,6 +6,9 @@ use crate::keys;
 use crate::settings::{CleanupPolicy, Overrides};
 use crate::units::show_duration_ms;
 
+/// What limits timestamps before Kafka 3.6, in both directions.
+const DIFFERENCE_KEY: &str = "message.timestamp.difference.max.ms";
+
 /// Edits after which no partition or broker exceeds `maxAge`. None raises the largest value of a setting.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MaxAgeAdvice {
@@ -19,6 +22,8 @@ pub struct MaxAgeAdvice {
     pub in_partition_config: bool,
     /// Whether it ends compaction.
     pub ends_compaction: bool,
+    /// Whether values are written in milliseconds: a KafkaTopic and Kafka's own tools take no units.
+    pub in_milliseconds: bool,
 }
 
 impl MaxAgeAdvice {
@@ -33,9 +38,14 @@ impl MaxAgeAdvice {
         };
         let retention_ms = largest(|one| one.retention_ms)?;
         let mut check_interval_ms = largest(|one| one.check_interval_ms)?;
+        let ahead_key = if settings.iter().any(|one| one.lacks_ahead_key) {
+            DIFFERENCE_KEY
+        } else {
+            "message.timestamp.after.max.ms"
+        };
         let mut terms = [
             ("segment.ms", largest(|one| one.segment_ms)?),
-            ("message.timestamp.after.max.ms", largest(|one| one.ahead_ms)?),
+            (ahead_key, largest(|one| one.ahead_ms)?),
             ("file.delete.delay.ms", largest(|one| one.file_delete_delay_ms)?),
         ];
         let sum = |terms: &[(&str, i64)]| terms.iter().fold(0_i64, |sum, (_, ms)| sum.saturating_add(*ms));
@@ -86,6 +96,7 @@ impl MaxAgeAdvice {
         }
         Self {
             config,
+            in_milliseconds: settings.iter().any(|one| one.is_of_broker),
             ends_compaction: settings.iter().any(|one| one.cleanup_policy.compact),
             ..Self::default()
         }
@@ -106,7 +117,11 @@ impl fmt::Display for MaxAgeAdvice {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let config = self.config.iter();
         let mut edits: Vec<String> = config
-            .map(|(key, value)| format!("{key}: {}", keys::shown(key, value)))
+            .map(|(key, value)| match keys::shown("retention.ms", value) {
+                shown if !key.ends_with(".ms") || shown == *value => format!("{key}: {value}"),
+                shown if self.in_milliseconds => format!("{key}: {value} ({shown})"),
+                shown => format!("{key}: {shown}"),
+            })
             .collect();
         if let Some(ms) = self.trim_older_than_ms {
             edits.push(format!("trim.olderThan: {}", show_duration_ms(ms)));
@@ -125,6 +140,9 @@ impl fmt::Display for MaxAgeAdvice {
         }
         if self.in_partition_config {
             formatter.write_str(", also where partitionConfig has these keys")?;
+        }
+        if self.config.iter().any(|(key, _)| *key == DIFFERENCE_KEY) {
+            formatter.write_str("; these brokers then also reject timestamps that lie as far in the past")?;
         }
         if self.ends_compaction {
             formatter.write_str("; without compact, the latest value of a key expires too")?;

@@ -194,11 +194,17 @@ fn notes_come_once_and_before_the_warnings() {
         partition: 0,
         headroom_ms: 3 * DAY,
         limit: "retention.ms".to_owned(),
+        is_endangered: false,
+        live: None,
     });
     verdict.add_not_checked("readers without commits");
     verdict.add_not_checked("readers without commits");
-    let notes = "deleted. Closest to a loss: group g, partition 0, with 3d left (retention.ms). Not checked: readers \
-                 without commits. Warning: ";
+    let notes = "deleted. Closest to a loss: group g, partition 0, with 3d left (retention.ms). Warning: ";
+    assert!(
+        verdict
+            .message
+            .ends_with("seconds. Not checked: readers without commits")
+    );
     assert!(verdict.message.contains(notes), "{}", verdict.message);
 }
 

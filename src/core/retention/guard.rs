@@ -19,8 +19,8 @@ use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions
 use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown, is_known_reader};
 use super::rules::Rules;
 use crate::contract::{
-    IgnoredReader, OnLoss, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, ReadersPolicy, Verdict,
-    WhenNone,
+    IgnoredReader, MOST_READERS_LISTED, OnLoss, PartitionVerdict, ReaderAtRisk, ReaderKind, ReadersPolicy,
+    Verdict, WhenNone,
 };
 use crate::reason::Reason;
 
@@ -454,15 +454,17 @@ impl GuardVerdict {
     /// was none ([`Outcome::Unchanged`]), what is in force, whether it is pending, the topic's id and
     /// partitions, and how old records are.
     pub fn verdict(&self) -> Verdict {
+        self.verdict_with(&self.subject(), &AtRisk::sentence)
+    }
+
+    /// The same with the caller's words for the change and for each reader, for changes that move no log start.
+    pub fn verdict_with(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> Verdict {
         let more = self.losses.len().saturating_sub(self.at_risk.len());
-        let outcome = match self.decision {
-            Decision::Apply => Outcome::Applied,
-            Decision::Refuse => Outcome::Refused,
-            Decision::Clamp => Outcome::Clamped,
-        };
+        let totals = self.losses.totals();
         Verdict {
             readers_checked: count(self.readers_checked),
-            warnings: self.warnings(),
+            more_readers: count(totals.len().saturating_sub(MOST_READERS_LISTED)),
+            readers: totals.into_iter().take(MOST_READERS_LISTED).cloned().collect(),
             partitions: self.partitions.clone(),
             readers_at_risk: self
                 .at_risk
@@ -481,7 +483,7 @@ impl GuardVerdict {
                 .collect(),
             more_readers_at_risk: count(more),
             ignored: self.ignored.clone(),
-            ..Verdict::of(outcome, self.reason, self.message())
+            ..self.worded(subject, sentence)
         }
     }
 }

@@ -2,6 +2,7 @@
 use super::plan::PassView;
 use super::projected_partition::ExpiryTimes;
 use super::rules::Rules;
+use crate::units::DAY_MS;
 
 /// How far a reader is from losing a record under some settings, if nothing changes but the one thing named.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -11,6 +12,12 @@ pub struct Headroom {
     pub ms: Option<i64>,
     /// Bytes that may arrive before the size rule takes it; 0 for now, `None` for any number.
     pub bytes: Option<i64>,
+}
+
+/// Whether a reader with unread records is close to a loss: it has less than a day left, or less than half of the
+/// limit by age if that is shorter.
+pub fn is_short_headroom(headroom_ms: i64, age_limit_ms: Option<i64>) -> bool {
+    headroom_ms < age_limit_ms.map_or(DAY_MS, |limit_ms| DAY_MS.min(limit_ms / 2))
 }
 
 impl Headroom {

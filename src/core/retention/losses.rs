@@ -1,10 +1,12 @@
 //! The readers that would lose records by a change, in little memory: there can be a million pairs of reader
 //! and partition, of which messages name a few.
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::readers::{CountedPosition, Reading};
-use crate::contract::{MOST_READERS_LISTED, ReaderKind};
+use crate::contract::{MOST_READERS_LISTED, ReaderKind, ReaderTotal};
 
 /// A reader that would lose records on a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,6 +53,8 @@ pub struct Losses {
     readers: Vec<(Arc<str>, Reading)>,
     partitions: Vec<i32>,
     pairs: Vec<Pair>,
+    /// By the reader's place.
+    totals: BTreeMap<usize, ReaderTotal>,
 }
 
 /// What one reader would lose on one partition.
@@ -112,6 +116,19 @@ impl Losses {
         })
     }
 
+    /// The sums of each reader, in the order of [`Worst`].
+    pub fn totals(&self) -> Vec<&ReaderTotal> {
+        let mut totals: Vec<_> = self.totals.iter().collect();
+        totals.sort_by_key(|(reader, total)| {
+            let can_catch_up = self
+                .readers
+                .get(**reader)
+                .is_none_or(|(_, reading)| *reading != Reading::FromStart);
+            (can_catch_up, Reverse(total.records_at_risk), &total.name)
+        });
+        totals.into_iter().map(|(_, total)| total).collect()
+    }
+
     /// How many readers and partitions there are.
     pub(super) fn places(&self) -> (usize, usize) {
         (self.readers.len(), self.partitions.len())
@@ -124,6 +141,26 @@ impl Losses {
 
     /// Adds the reader with this place in the list that these losses were made of.
     pub(super) fn push(&mut self, reader: usize, risk: &AtRisk) {
+        let total = self.totals.entry(reader).or_insert_with(|| ReaderTotal {
+            kind: risk.kind,
+            name: risk.name.to_string(),
+            partitions: 0,
+            records_at_risk: 0,
+            records_at_least: 0,
+            live: None,
+            behind_ms: None,
+            detail: None,
+        });
+        total.partitions = total.partitions.saturating_add(1);
+        total.records_at_risk = total.records_at_risk.saturating_add(risk.records());
+        // A reader whose position is unknown may have read them all.
+        if !risk.counted_position.is_unknown() {
+            let certain = risk.records_at_least().unwrap_or(risk.records());
+            total.records_at_least = total.records_at_least.saturating_add(certain);
+        }
+        if total.detail.is_none() {
+            total.detail = risk.detail();
+        }
         let partition = self.partitions.len().saturating_sub(1);
         if let (Ok(reader), Ok(partition)) = (u32::try_from(reader), u32::try_from(partition)) {
             self.pairs.push(Pair {
@@ -147,7 +184,7 @@ impl Worst {
     pub fn offer(&mut self, risk: AtRisk) {
         let key = |risk: &AtRisk| {
             let can_catch_up = risk.reading != Reading::FromStart;
-            (can_catch_up, std::cmp::Reverse(risk.records()), risk.partition)
+            (can_catch_up, Reverse(risk.records()), risk.partition)
         };
         let before = |one: &AtRisk, other: &AtRisk| {
             key(one)

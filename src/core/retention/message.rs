@@ -1,4 +1,4 @@
-//! Verdicts in one sentence: what changes, who blocks it, where, and how many records are at stake.
+//! Verdicts in words: what changes, who blocks it, where, and how many records are at stake.
 use std::fmt::{self, Write as _};
 
 use super::guard::{Decision, GuardVerdict};
@@ -6,11 +6,15 @@ use super::losses::AtRisk;
 use super::projected_partition::{Proposed, ShortStop};
 use super::readers::{CountedPosition, Reading, Unknown};
 use super::rules::Rules;
-use crate::contract::ReaderKind;
+use crate::contract::{Outcome, ReaderKind, ReaderTotal, Verdict};
 use crate::reason::Reason;
 use crate::telemetry::text;
 use crate::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms};
 
+/// Readers that a finding names.
+const MAX_NAMED: usize = 3;
+/// The longest name of a reader in it, characters: the first total has to fit where `kubectl` cuts.
+const MAX_NAME: usize = 48;
 const FROM_START: &str = "reads from the log start at each restart (behindAtMost: -1)";
 
 impl fmt::Display for Unknown {
@@ -181,15 +185,53 @@ impl GuardVerdict {
         }
     }
 
-    /// The verdict in words, with at most
-    /// [`MOST_READERS_LISTED`](crate::contract::MOST_READERS_LISTED) readers and a count of the
-    /// rest.
+    /// The verdict in words.
     pub fn message(&self) -> String {
-        self.message_with(&self.subject(), &AtRisk::sentence)
+        self.verdict().message
     }
 
-    /// The same with the caller's words for the change and for each reader, for changes that move no log start.
-    pub fn message_with(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> String {
+    /// A verdict that has only the words: the caller's for the change and for a reader on a partition.
+    pub(super) fn worded(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> Verdict {
+        let outcome = match self.decision {
+            Decision::Apply => Outcome::Applied,
+            Decision::Refuse => Outcome::Refused,
+            Decision::Clamp => Outcome::Clamped,
+        };
+        let mut verdict = Verdict::of(outcome, self.reason, self.finding(subject, sentence));
+        if let Some(worst) = self.at_risk.first().filter(|_| self.losses.len() > 1) {
+            verdict.explanation.sums_up_readers = self.reason != Reason::NoReadersKnown;
+            verdict.add_detail(&format!("Most at risk: {}", sentence(worst)));
+        }
+        if self.decision == Decision::Refuse
+            && self.at_risk.iter().any(|risk| risk.reading == Reading::FromStart)
+        {
+            verdict
+                .add_sentence("Waiting does not help: such a reader blocks every lowering and the deletion");
+        }
+        if !self.already_lost.is_empty() {
+            let lost = self
+                .already_lost
+                .iter()
+                .map(|lost| lost.records)
+                .fold(0, i64::saturating_add);
+            verdict.add_sentence(&format!(
+                "{} below the log start were deleted earlier",
+                unread_records(lost)
+            ));
+        }
+        if let Some((partition, bytes)) = self.arrivals {
+            verdict.add_detail(&format!(
+                "The check of retention.bytes includes {} that may arrive on partition {partition} within readers.headroom",
+                about_bytes(bytes)
+            ));
+        }
+        self.warnings()
+            .into_iter()
+            .for_each(|warning| verdict.add_warning(warning));
+        verdict
+    }
+
+    fn finding(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> String {
         let mut text = subject.to_owned();
         _ = match (self.decision, self.reason) {
             (Decision::Apply, Reason::NoReadersKnown) if self.readers_checked > 0 => {
@@ -231,32 +273,6 @@ impl GuardVerdict {
                 self.list(sentence)
             ),
         };
-        if self.decision == Decision::Refuse
-            && self.at_risk.iter().any(|risk| risk.reading == Reading::FromStart)
-        {
-            text.push_str(". Waiting does not help: such a reader blocks every lowering and the deletion");
-        }
-        if !self.already_lost.is_empty() {
-            let lost = self
-                .already_lost
-                .iter()
-                .fold(0_i64, |sum, lost| sum.saturating_add(lost.records));
-            _ = write!(
-                text,
-                ". {} below the log start were deleted earlier",
-                unread_records(lost)
-            );
-        }
-        if let Some((partition, bytes)) = self.arrivals {
-            _ = write!(
-                text,
-                ". The check of retention.bytes includes {} that may arrive on partition {partition} within readers.headroom",
-                about_bytes(bytes)
-            );
-        }
-        for warning in self.warnings() {
-            _ = write!(text, ". Warning: {warning}");
-        }
         text
     }
 
@@ -268,15 +284,33 @@ impl GuardVerdict {
         short_stop.into_iter().chain(seconds).collect()
     }
 
+    /// One reader on one partition with its offsets, else the totals of the first readers.
     fn list(&self, sentence: &dyn Fn(&AtRisk) -> String) -> String {
-        let listed: Vec<String> = self.at_risk.iter().map(sentence).collect();
-        let more = self.losses.len().saturating_sub(listed.len());
-        let mut text = listed.join("; ");
-        if more > 0 {
-            _ = write!(text, "; and {more} more");
+        if let [only] = self.at_risk.as_slice() {
+            return sentence(only);
         }
-        text
+        let totals = self.losses.totals();
+        let mut listed: Vec<String> = totals
+            .iter()
+            .take(MAX_NAMED)
+            .map(|total| total_sentence(total))
+            .collect();
+        if totals.len() > listed.len() {
+            listed.push(format!("and {} more", totals.len() - listed.len()));
+        }
+        listed.join("; ")
     }
+}
+
+fn total_sentence(total: &ReaderTotal) -> String {
+    let name = text::name(&text::truncated(&total.name, MAX_NAME));
+    let detail = total.detail.as_ref().map(|detail| format!(" ({detail})"));
+    format!(
+        "{} {name} {}{}",
+        total.kind.noun(),
+        total.loss(),
+        detail.unwrap_or_default()
+    )
 }
 
 /// `retention.ms 30d → 5d, segment.ms 7d → 1d`; empty where both are the same.

@@ -33,7 +33,7 @@ mod future_tests;
 
 pub use clamp::{Clamped, EarlierClamp, clamp, step};
 pub use guard::{AlreadyLost, BlockedPartition, Decision, GuardVerdict, LastData, check_readers};
-pub use headroom::Headroom;
+pub use headroom::{Headroom, is_short_headroom};
 pub use losses::{AtRisk, Loss, Losses};
 pub use plan::{Blocked, Deletion, DeletionReason, FutureTime, PassView, Plan};
 pub use profile::{CLOCK_TOLERANCE_MS, SegmentFacts, SegmentProfile, WithoutFuture};
@@ -46,6 +46,6 @@ pub use readers::{
     is_known_reader, matches,
 };
 pub use rules::Rules;
-pub use table::{KeyRetention, TableChange};
+pub use table::{ALLOW_LOSS, KeyRetention, TableChange};
 pub use vanished::{LastPosition, VanishCause, VanishedGroup, expiry_warning, released_by_absence};
 pub use watch::Watch;

@@ -234,20 +234,16 @@ impl Review {
                 verdict.not_applied.push(part);
             }
         }
-        if let Some(part) = verdict.not_applied.first()
+        if let Some(part) = verdict.not_applied.first().cloned()
             && matches!(verdict.verdict, Outcome::Applied | Outcome::Unchanged)
         {
-            (verdict.verdict, verdict.reason) = (Outcome::Refused, part.reason);
-            verdict.message.clone_from(&part.message);
+            verdict.refuse(part.reason, part.message);
             if !verdict.changes.is_empty() {
-                verdict
-                    .message
-                    .push_str(". The settings are applied all the same");
+                verdict.add_sentence("The settings are applied all the same");
             }
-            verdict.closest_reader = None;
         }
         for warning in self.warnings {
-            warn(&mut verdict, warning);
+            verdict.add_warning(warning);
         }
         if let Some(ceiling) = &self.ceiling {
             ceiling.describe(&mut verdict);
@@ -256,14 +252,6 @@ impl Review {
         warnings::bound_losses(&mut verdict);
         verdict.with_changes(self.changes)
     }
-}
-
-/// Adds a warning to a verdict and to the end of its message.
-pub fn warn(verdict: &mut Verdict, warning: String) {
-    let message = verdict.message.trim_end_matches('.');
-    let separator = if message.is_empty() { "" } else { ". " };
-    verdict.message = format!("{message}{separator}Warning: {warning}");
-    verdict.warnings.push(warning);
 }
 
 /// The verdict on a topic that does not exist yet; `partitions` is `None` for a cluster's default.

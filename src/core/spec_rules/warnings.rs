@@ -1,5 +1,4 @@
 //! What a plan says about trim, `maxAge` and compacted logs, in the same words for `tidemark plan` and admission.
-use super::warn;
 use crate::contract::{
     DesiredTopic, KeptBytes, ObservedMaxAge, ObservedTrim, Outcome, PartitionConfig, Verdict,
 };
@@ -61,17 +60,16 @@ impl DeclaredCeiling {
         if !self.is_trimmed_already {
             trim_summary(&trim)
                 .into_iter()
-                .for_each(|sentence| warn(verdict, sentence));
+                .for_each(|sentence| verdict.add_warning(sentence));
             let floor = show_duration_ms(trim.older_than_ms);
-            warn(
-                verdict,
-                format!("a consumer that starts later may find only the last {floor}"),
-            );
+            verdict.add_warning(format!(
+                "a consumer that starts later may find only the last {floor}"
+            ));
         }
         if is_unlimited && (changes_ceiling || !self.is_trimmed_already) {
             let warning = "retention.bytes is unlimited, so a reader that stops lets the topic grow until \
                            retention.ms; set retention.bytes to bound the disk";
-            warn(verdict, warning.to_owned());
+            verdict.add_warning(warning.to_owned());
         }
         verdict.trim = Some(trim);
     }
@@ -163,10 +161,9 @@ pub(super) fn describe_max_age(topic: &str, verdict: &mut Verdict) {
     let Some(found) = verdict.max_age.as_deref().filter(|found| !found.is_ok()) else {
         return;
     };
-    let message = found.message.strip_prefix(&format!("{topic}: "));
-    let message = message.unwrap_or(&found.message).to_owned();
+    let message = text::without_topic(topic, &found.message).to_owned();
     if matches!(found.reason, Reason::WorstCaseExceedsMaxAge | Reason::Overdue) {
-        warn(verdict, message);
+        verdict.add_warning(message);
     } else {
         verdict.add_not_checked(format!("maxAge ({message})"));
     }
@@ -188,6 +185,9 @@ pub(super) fn bound_losses(verdict: &mut Verdict) {
         return;
     }
     verdict.add_sentence("The log is compacted, so numbers of records are upper bounds");
+    for reader in &mut verdict.readers {
+        reader.records_at_least = reader.records_at_least.min(1);
+    }
     for reader in verdict.readers_at_risk.iter_mut().filter(|reader| reader.certain) {
         reader.records_at_least = Some(reader.records_at_least.unwrap_or(reader.records_at_risk).min(1));
     }

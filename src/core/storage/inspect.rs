@@ -26,6 +26,8 @@ pub type Inspected<'a, T> = BoxFuture<'a, Result<T, StorageError>>;
 pub struct ClusterSurvey {
     pub cluster_id: String,
     pub brokers: usize,
+    /// `HOST:PORT` of one of them, for commands.
+    pub address: String,
     pub survey: Survey,
     /// By topic.
     pub declared: BTreeMap<String, TopicDeclaration>,

@@ -2,10 +2,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::TopicSurvey;
+use crate::contract::Verdict;
 use crate::retention::matches;
-
-const HOUR_MS: i64 = 3_600_000;
-const DAY_MS: i64 = 24 * HOUR_MS;
+use crate::spec_rules::has_gaps;
+use crate::units::{DAY_MS, HOUR_MS, rounded_up};
 
 /// How long readers must be able to stop under an advised value, unless the user names a time: a long weekend, ms.
 pub const DEFAULT_OUTAGE_MS: i64 = 3 * DAY_MS;
@@ -54,18 +54,10 @@ impl TopicSurvey {
     /// Why its records may be needed after every known reader has read them, if so. No lowering, trim or deletion
     /// is advised for such a topic.
     pub fn looks_like_state(&self) -> Option<&'static str> {
-        let name = self.name.to_ascii_lowercase();
-        let named = STATE_TOPICS
-            .iter()
-            .find(|(patterns, _)| patterns.iter().any(|pattern| matches(pattern, &name)));
         let is_unlimited = self
             .limits
             .is_some_and(|limits| limits.age_ms.is_none() && limits.size_bytes.is_none());
-        match named {
-            _ if self.compacted => Some("it is compacted"),
-            Some((_, what)) => Some(what),
-            None => is_unlimited.then_some("it has no limit"),
-        }
+        looks_like_state(&self.name, self.compacted, is_unlimited)
     }
 
     /// The age of the oldest next record plus `outage_ms`, rounded up to hours, and to days from two days on. `None`
@@ -75,9 +67,45 @@ impl TopicSurvey {
         let positions = self.counted().flat_map(|reader| &reader.positions);
         let oldest_ms = positions.filter_map(|one| one.expiring_age_ms()).max();
         let needed_ms = oldest_ms.unwrap_or(0).saturating_add(outage_ms).max(lowest_ms);
-        let step_ms = if needed_ms > 2 * DAY_MS { DAY_MS } else { HOUR_MS };
-        let advised_ms = needed_ms.saturating_add(step_ms - 1) / step_ms * step_ms;
+        let advised_ms = round_retention_ms(needed_ms);
         let limit_ms = self.limits?.age_ms.unwrap_or(i64::MAX);
         (advised_ms < limit_ms).then_some(advised_ms)
     }
+}
+
+impl Verdict {
+    /// The `retention.ms` to choose instead of one that is blocked: the lowest that passes now plus an outage. `None`
+    /// for a topic that looks like state, and unless that value alone lifts the verdict and still lowers the limit.
+    pub fn advised_retention_ms(&self, topic: &str) -> Option<i64> {
+        let [lowest] = self.lowest_safe.as_slice() else {
+            return None;
+        };
+        if lowest.key != "retention.ms" || lowest.partition.is_some() || lowest.value < 0 {
+            return None;
+        }
+        let change = self
+            .changes
+            .iter()
+            .find(|change| change.key == lowest.key && change.partition.is_none())?;
+        let limit_ms: i64 = change.from.parse().ok()?;
+        let advised_ms = round_retention_ms(lowest.value.saturating_add(DEFAULT_OUTAGE_MS));
+        let is_state = looks_like_state(topic, has_gaps(self), limit_ms < 0).is_some();
+        (!is_state && advised_ms < limit_ms).then_some(advised_ms)
+    }
+}
+
+fn looks_like_state(name: &str, is_compacted: bool, is_unlimited: bool) -> Option<&'static str> {
+    let name = name.to_ascii_lowercase();
+    let named = STATE_TOPICS
+        .iter()
+        .find(|(patterns, _)| patterns.iter().any(|pattern| matches(pattern, &name)));
+    match named {
+        _ if is_compacted => Some("it is compacted"),
+        Some((_, what)) => Some(what),
+        None => is_unlimited.then_some("it has no limit"),
+    }
+}
+
+fn round_retention_ms(needed_ms: i64) -> i64 {
+    rounded_up(needed_ms, if needed_ms > 2 * DAY_MS { DAY_MS } else { HOUR_MS })
 }

@@ -4,15 +4,16 @@ use std::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 use super::{PartitionSurvey, ReaderSurvey, Survey, TopicSurvey};
+use crate::retention::is_short_headroom;
 use crate::telemetry::text;
-use crate::units::{about_bytes, about_duration_ms, show_duration_ms};
+use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, about_bytes, about_duration_ms, show_duration_ms};
 
-const HOUR_MS: i64 = 3_600_000;
-const DAY_MS: i64 = 24 * HOUR_MS;
 /// A group without members is stopped once its next record is this old, ms.
 const STOPPED_AFTER_MS: i64 = HOUR_MS;
 /// It is abandoned from this age on: Kafka's default of `offsets.retention.minutes`, ms.
-const ABANDONED_AFTER_MS: i64 = 7 * DAY_MS;
+pub(super) const ABANDONED_AFTER_MS: i64 = 7 * DAY_MS;
+/// A transaction is worth a finding once its first record is this old: the default `transaction.timeout.ms`, ms.
+const OPEN_TOO_LONG_MS: i64 = MINUTE_MS;
 /// A topic is idle once its newest record is this old, ms.
 const IDLE_AFTER_MS: i64 = 30 * DAY_MS;
 /// A record is overdue only this long after its limit, so that the next pass has had its turn, ms.
@@ -33,6 +34,10 @@ pub enum FindingKind {
     NoWrites,
     /// It holds records that are older than twice its `retention.ms`.
     PastRetention,
+    /// A reader that runs has lost records, or is close to a loss.
+    ReaderInDanger,
+    /// A reader stands before a transaction that has been open for a minute.
+    OpenTransaction,
 }
 
 /// Something about a topic that is worth acting on.
@@ -61,7 +66,12 @@ impl Survey {
         }
         let mut findings = Vec::new();
         for topic in self.topics.iter().filter(|topic| !topic.internal) {
-            let groups = topic.counted().filter_map(|reader| topic.stopped_group(reader));
+            let groups = topic.counted().flat_map(|reader| {
+                let behind = topic
+                    .stopped_group(reader)
+                    .or_else(|| topic.reader_in_danger(reader));
+                behind.into_iter().chain(topic.open_transaction(reader))
+            });
             findings.extend(topic.read_by_all(flags).into_iter().chain(groups));
             findings.extend(topic.no_readers());
             findings.extend(topic.no_writes(self.at_ms));
@@ -116,16 +126,18 @@ impl TopicSurvey {
         }
     }
 
-    /// How pressing a finding is, least first: a reader's loss, a loss within a day, stalled retention, the rest.
+    /// How pressing a finding is, least first: a reader's loss, a loss within a day, an open transaction,
+    /// stalled retention, the rest.
     fn danger(&self, finding: &TopicFinding) -> (u8, i64) {
         let reader = self
             .counted()
             .find(|reader| Some(&reader.name) == finding.group.as_ref());
         match reader.map(|reader| (reader.lost(), reader.headroom_ms())) {
+            _ if finding.kind == FindingKind::OpenTransaction => (2, 0),
             Some((1.., _)) => (0, 0),
             Some((_, Some(left_ms))) if left_ms < DAY_MS => (1, left_ms),
-            _ if finding.kind == FindingKind::PastRetention => (2, 0),
-            _ => (3, 0),
+            _ if finding.kind == FindingKind::PastRetention => (3, 0),
+            _ => (4, 0),
         }
     }
 
@@ -134,25 +146,12 @@ impl TopicSurvey {
         if reader.live != Some(false) || (behind_ms < STOPPED_AFTER_MS && lost == 0) {
             return None;
         }
-        let mut message = format!(
-            "{} {} has no members",
-            reader.kind.noun(),
-            text::name(&reader.name)
-        );
+        let mut message = format!("{} {} is stopped", reader.kind.noun(), text::name(&reader.name));
         if behind_ms > 0 {
             message.push_str(&format!(" and is {} behind", about_duration_ms(behind_ms)));
         }
-        match (lost, reader.headroom_ms()) {
-            (0, None) => {}
-            (0, Some(0)) => message.push_str("; the next retention pass may delete unread records"),
-            (0, Some(left_ms)) => {
-                message.push_str(&format!(
-                    "; it may lose records in {}",
-                    about_duration_ms(left_ms)
-                ));
-            }
-            (1, _) => message.push_str("; it has lost 1 record"),
-            (lost, _) => message.push_str(&format!("; it has lost {lost} records")),
+        if let Some(loss) = loss(reader) {
+            message.push_str(&format!("; {loss}"));
         }
         let ignore = if reader.required {
             "an edit of spec.readers.required".to_owned()
@@ -169,6 +168,55 @@ impl TopicSurvey {
         Some(TopicFinding {
             group: Some(reader.name.clone()),
             ..self.finding(kind, self.unread_bytes(reader), message, next_step)
+        })
+    }
+
+    fn reader_in_danger(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
+        let limit_ms = self.limits.and_then(|limits| limits.age_ms);
+        let is_close = reader.unread() > 0
+            && reader
+                .headroom_ms()
+                .is_some_and(|ms| is_short_headroom(ms, limit_ms));
+        // A declared reader is as far behind as it is declared to be.
+        if reader.live.is_none() || !(is_close || reader.lost() > 0) {
+            return None;
+        }
+        let message = format!(
+            "{} {} is behind; {}",
+            reader.kind.noun(),
+            text::name(&reader.name),
+            loss(reader)?
+        );
+        let next_step = "let it catch up, or raise the topic's retention".to_owned();
+        Some(TopicFinding {
+            group: Some(reader.name.clone()),
+            ..self.finding(
+                FindingKind::ReaderInDanger,
+                self.unread_bytes(reader),
+                message,
+                next_step,
+            )
+        })
+    }
+
+    fn open_transaction(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
+        let waiting = reader
+            .positions
+            .iter()
+            .filter(|one| one.behind_ms >= Some(OPEN_TOO_LONG_MS));
+        let (partition, open) = waiting
+            .filter_map(|one| Some((one.partition, one.open_transaction?)))
+            .next()?;
+        let message = open.finding(reader.kind, &reader.name, partition);
+        let next_step = open.next_step(&self.name, partition);
+        Some(TopicFinding {
+            group: Some(reader.name.clone()),
+            ..self.finding(
+                FindingKind::OpenTransaction,
+                self.unread_bytes(reader),
+                message,
+                next_step,
+            )
         })
     }
 
@@ -236,11 +284,22 @@ impl TopicSurvey {
             .is_some_and(|newest_ms| newest_ms > now_ms.saturating_add(HOUR_MS))
         {
             "a timestamp in the future keeps its segment and all later ones: correct the producer's clock, and set \
-             message.timestamp.after.max.ms"
+             message.timestamp.after.max.ms (before Kafka 3.6: message.timestamp.difference.max.ms)"
         } else {
             "a segment is deleted only when its newest record has expired: lower segment.ms or segment.bytes"
         };
         let bytes = expired.fold(0, i64::saturating_add);
         Some(self.finding(FindingKind::PastRetention, bytes, message, next_step.to_owned()))
     }
+}
+
+/// What a reader has lost, or when it may.
+fn loss(reader: &ReaderSurvey) -> Option<String> {
+    Some(match (reader.lost(), reader.headroom_ms()) {
+        (0, None) => return None,
+        (0, Some(0)) => "the next retention pass may delete unread records".to_owned(),
+        (0, Some(left_ms)) => format!("it may lose records in {}", about_duration_ms(left_ms)),
+        (1, _) => "it has lost 1 record".to_owned(),
+        (lost, _) => format!("it has lost {lost} records"),
+    })
 }

@@ -5,7 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{OffsetSpan, least, scaled};
-use crate::contract::{ObservedReader, ReaderKind, ReaderPosition};
+use crate::contract::{ObservedReader, OpenTransaction, ReaderKind, ReaderPosition};
+use crate::telemetry::text;
 
 /// Why a figure of a reader on a partition is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,6 +90,9 @@ pub struct PositionSurvey {
     /// When the position was last committed or fetched, ms; known on the engine only.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub updated_ms: Option<i64>,
+    /// The transaction that is open at its next record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open_transaction: Option<OpenTransaction>,
     /// Why figures are absent.
     pub unknown: Vec<UnknownCause>,
 }
@@ -198,8 +202,11 @@ pub struct ReaderSurvey {
     pub live: Option<bool>,
     /// State of the group as Kafka prints it, such as `Stable`; known on the engine only.
     pub state: Option<String>,
-    /// The number of its members; known on the engine only.
+    /// The number of its members.
     pub members: u32,
+    /// The first of them, each as its client id and address.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clients: Vec<String>,
     /// Whether a pending change would delete a record that it has not read; known on the engine only.
     pub at_risk: bool,
     /// The reason given for leaving it out, which may be empty; `None` where it counts.
@@ -224,12 +231,22 @@ impl ReaderSurvey {
             live: None,
             state: None,
             members: 0,
+            clients: Vec::new(),
             at_risk: false,
             ignored: None,
             required: false,
             expires_after_ms: None,
             positions,
         }
+    }
+
+    /// [`Self::clients`] of these client ids and addresses.
+    pub fn list_clients<'a>(members: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
+        const MAX_CLIENTS: usize = 20;
+        let listed = members.take(MAX_CLIENTS);
+        listed
+            .map(|(id, host)| text::shortened(&format!("{id} at {}", host.trim_start_matches('/'))))
+            .collect()
     }
 
     /// Its lag on all partitions; `None` where it is unknown on one.
@@ -300,6 +317,7 @@ impl ReaderSurvey {
             ignored: self.ignored.clone(),
             state: self.group_state(),
             members: self.members,
+            clients: self.clients.clone(),
             positions: self.positions.iter().map(PositionSurvey::observed).collect(),
         }
     }

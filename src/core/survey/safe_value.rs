@@ -4,9 +4,8 @@ use serde::{Deserialize, Serialize};
 use super::{PartitionSurvey, TopicSurvey, UnknownCause, scaled};
 use crate::contract::ReadersPolicy;
 use crate::telemetry::text;
+use crate::units::{HOUR_MS, MINUTE_MS, rounded_up};
 
-const MINUTE_MS: i64 = 60_000;
-const HOUR_MS: i64 = 60 * MINUTE_MS;
 /// How long a value stays safe at least while a stopped reader's next record ages, ms.
 const VALID_FOR_MS: i64 = 5 * MINUTE_MS;
 
@@ -84,7 +83,7 @@ impl TopicSurvey {
         } else {
             5 * MINUTE_MS
         };
-        Ok(needed_ms.saturating_add(step_ms - 1) / step_ms * step_ms)
+        Ok(rounded_up(needed_ms, step_ms))
     }
 
     /// Its lowest safe `retention.ms`, where that is below the one in force.

@@ -1,11 +1,12 @@
 //! What `spec.trim` would free on a topic that has none.
 use serde::{Deserialize, Serialize};
 
-use super::{PartitionSurvey, TopicSurvey, UnknownCause};
-use crate::units::show_duration_ms;
+use super::findings::ABANDONED_AFTER_MS;
+use super::{PartitionSurvey, ReaderSurvey, TopicSurvey, UnknownCause};
+use crate::contract::ReaderKind;
+use crate::telemetry::text;
+use crate::units::{DAY_MS, HOUR_MS, show_duration_ms};
 
-const HOUR_MS: i64 = 3_600_000;
-const DAY_MS: i64 = 24 * HOUR_MS;
 /// The floors that are proposed, ms.
 const FLOORS_MS: [i64; 6] = [600_000, HOUR_MS, 6 * HOUR_MS, DAY_MS, 3 * DAY_MS, 7 * DAY_MS];
 
@@ -19,19 +20,34 @@ pub struct TrimAdvice {
     pub saving_bytes: Option<i64>,
 }
 
-impl TrimAdvice {
-    /// What to add to the Topic.
-    pub fn manifest_lines(self) -> [String; 3] {
-        let floor = show_duration_ms(self.older_than_ms);
-        [
-            "spec:".to_owned(),
-            "  trim:".to_owned(),
-            format!("    olderThan: {floor}"),
-        ]
-    }
-}
-
 impl TopicSurvey {
+    /// The lines that give its Topic this trim, as they stand below `spec:`. The groups that are there to stay are
+    /// required, so that trim waits for them whatever becomes of their offsets.
+    pub fn trim_manifest(&self, advice: TrimAdvice) -> Vec<String> {
+        let floor = show_duration_ms(advice.older_than_ms);
+        let mut lines = vec!["  trim:".to_owned(), format!("    olderThan: {floor}")];
+        let lasting = self.counted().filter(|reader| self.is_lasting(reader));
+        let names = lasting.filter(|reader| reader.name.chars().all(text::is_printable));
+        let mut entries = names
+            .map(|reader| format!("    - '{}'", reader.name.replace('\'', "''")))
+            .peekable();
+        if entries.peek().is_some() {
+            lines.extend(["  readers:", "    required:"].map(str::to_owned));
+        }
+        lines.extend(entries);
+        lines
+    }
+
+    /// A required group without a commit on some partition would keep all of that one.
+    fn is_lasting(&self, reader: &ReaderSurvey) -> bool {
+        let is_abandoned = reader.live == Some(false)
+            && (reader.lost() > 0 || reader.behind_ms().is_some_and(|ms| ms >= ABANDONED_AFTER_MS));
+        let reads_all = reader.positions.len() == self.partitions.len()
+            && reader.positions.iter().all(|one| one.position.is_some());
+        let is_throwaway = reader.name.starts_with("console-consumer-") || reader.name.contains('*');
+        reader.required || (reader.kind == ReaderKind::Group && reads_all && !is_abandoned && !is_throwaway)
+    }
+
     /// The `olderThan` to propose, ms: `chosen_ms`, or the first round value from a tenth of `retention.ms` on,
     /// and a week at most. `None` where the topic has trim, cannot have this one, looks like state, or has
     /// no counted reader.

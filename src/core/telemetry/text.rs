@@ -19,6 +19,12 @@ pub fn name(name: &str) -> String {
     }
 }
 
+/// A message for a place that names its topic already.
+pub fn without_topic<'a>(topic: &str, message: &'a str) -> &'a str {
+    let rest = message.strip_prefix(topic);
+    rest.and_then(|rest| rest.strip_prefix(": ")).unwrap_or(message)
+}
+
 /// The first `most` characters of the text; an ellipsis marks the cut.
 pub fn truncated(text: &str, most: usize) -> String {
     match text.char_indices().nth(most) {

@@ -32,7 +32,7 @@ impl TrimStall {
             Self::AgeUnknown => {
                 "its leader cannot tell which of its records are old; that ends with its next young record"
             }
-            Self::Offline => "it is offline; see the condition StorageHealthy",
+            Self::Offline => "it is offline",
         }
     }
 }
@@ -54,8 +54,8 @@ impl ObservedTrim {
             && self.is_active()
         {
             self.message = format!(
-                "partition {} is not trimmed yet: after a start or an edit of spec.trim, readers are observed for \
-                 {}; if Tidemark restarts more often, lower spec.readers.headroom",
+                "partition {} is not trimmed yet: after a start or an edit of trim, readers are observed for \
+                 {}; if Tidemark restarts more often, lower readers.headroom",
                 due.partition,
                 show_duration_ms(headroom_ms)
             );

@@ -96,8 +96,8 @@ fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionF
     let floor = show_duration_ms(policy.older_than_ms);
     let named = |kind: ReaderKind, name: &str| format!("{} {}", kind.noun(), text::name(name));
     let Some(slowest) = readers.first() else {
-        let message = "nothing is trimmed: no reader is known; list readers under spec.readers.required or \
-                       spec.readers.declared";
+        let message = "nothing is trimmed: no reader is known; list readers under readers.required or \
+                       readers.declared";
         return (Reason::NoReadersKnown, message.to_owned());
     };
     let mut all = partitions.iter().flat_map(|found| &found.readers);
@@ -107,8 +107,8 @@ fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionF
             _ => "consumers without a group",
         };
         let message = format!(
-            "nothing is trimmed: only {only} read the topic; list readers under spec.readers.required or \
-             spec.readers.declared"
+            "nothing is trimmed: only {only} read the topic; list readers under readers.required or \
+             readers.declared"
         );
         return (Reason::NoReadersKnown, message);
     }

@@ -15,6 +15,7 @@ use tidemark_core::telemetry::clock::millis;
 use crate::guard::compaction::{CompactionCheck, CompactionFacts, DataTimes};
 use crate::guard::decide::DeclaredTopic;
 use crate::guard::evaluation::Evaluation;
+use crate::guard::in_the_way::ReadersInTheWay;
 use crate::guard::layers;
 use crate::readers::{TopicReaders, declared};
 use crate::state::state_check::StateCheck;
@@ -231,7 +232,11 @@ impl Checker {
         let closest = (guard_verdict.reason == Reason::Applied)
             .then(|| closest_reader(topic, &counted_readers(readers, policy), &proposed, now_ms));
         Evaluation {
-            closest_reader: closest.flatten(),
+            closest_reader: closest.flatten().map(|closest| ClosestReader {
+                live: self.readers.is_live(topic, closest.kind, &closest.name),
+                ..closest
+            }),
+            readers: ReadersInTheWay::observe(&self.readers, topic, &guard_verdict, now_ms),
             expiry_warning,
             watch: match guard_verdict.decision {
                 Decision::Clamp => Watch::until_step(&guard_verdict, &clamped),
@@ -279,12 +284,13 @@ fn closest_reader(
             partition,
             headroom_ms,
             limit: limit.to_owned(),
+            is_endangered: retention::is_short_headroom(headroom_ms, rules.age_limit_ms())
+                && position < bounds.high_watermark
+                && log.last_data(position..bounds.high_watermark).is_some(),
+            live: None,
         })
     };
-    proposed
-        .iter()
-        .filter_map(on)
-        .min_by_key(|reader| reader.headroom_ms)
+    ClosestReader::of(proposed.iter().filter_map(on))
 }
 
 /// A clamp whose reader has stopped is raised once in this time, and not at every pass, ms.

@@ -14,7 +14,6 @@ use tidemark_core::retention::{
     Reader, Rules, TableChange, check_readers, counted_readers,
 };
 use tidemark_core::settings::TopicSettings;
-use tidemark_core::spec_rules;
 
 use crate::topics::record::Layers;
 
@@ -174,26 +173,15 @@ impl CompactionCheck {
 
     /// [`GuardVerdict::verdict`] in the words of compaction.
     pub fn verdict(&self, guard_verdict: &GuardVerdict) -> Verdict {
-        let mut verdict = guard_verdict.verdict();
         let subject = self.subject(guard_verdict);
+        let sentence = if self.cleans_sooner && self.change.is_some() {
+            AtRisk::sentence_with_compaction
+        } else {
+            AtRisk::sentence
+        };
+        let mut verdict = guard_verdict.verdict_with(&subject, &sentence);
         if self.deletes_compacted_data {
-            let loss = "the topic is compacted, and its limit by age or size would delete the latest value of old keys";
-            verdict.warnings.clear();
-            verdict.message = if guard_verdict.decision == Decision::Apply {
-                format!("{subject} allowed because spec.readers.onLoss is Allow: {loss}")
-            } else {
-                format!(
-                    "{subject} blocked: {loss}. Applications read such a topic from the start at each restart, so \
-                     waiting does not help; only spec.readers.onLoss: Allow applies it"
-                )
-            };
-        } else if self.change.is_some() {
-            let sentence = if self.cleans_sooner {
-                AtRisk::sentence_with_compaction
-            } else {
-                AtRisk::sentence
-            };
-            verdict.message = guard_verdict.message_with(&subject, &sentence);
+            verdict.limits_table(&subject, guard_verdict.decision == Decision::Apply);
         }
         // The cleaner moves no log start, so that stays exact.
         for partition in &mut verdict.partitions {
@@ -202,7 +190,7 @@ impl CompactionCheck {
         if self.adds_compact {
             let warning =
                 "compaction also deletes every record without a key, and producers can no longer write one";
-            spec_rules::warn(&mut verdict, warning.to_owned());
+            verdict.add_warning(warning.to_owned());
         }
         verdict
     }

@@ -221,7 +221,7 @@ pub(crate) fn release(record: &TopicRecord) -> Transition {
     );
     let event = (EventKind::TopicChanged, message.clone());
     let mut transition = Transition::of_record(released, PendingUpdate::Drop, Some(event));
-    transition.verdict.message = message;
+    transition.verdict.restate(message);
     transition
 }
 
@@ -330,7 +330,7 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
         verdict.verdict = Outcome::Unchanged;
         if let Some(message) = trim_changed.as_ref().or(access_changed.as_ref()) {
             verdict.verdict = Outcome::Applied;
-            verdict.message.clone_from(message);
+            verdict.restate(message);
         }
     }
     let pending = match (facts.pending, is_pending) {

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use tidemark_core::contract::{ClosestReader, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Clamped, Decision, GuardVerdict, Rules, Watch};
-use tidemark_core::spec_rules;
 
 use crate::guard::accepted_losses::AcceptedLosses;
 use crate::guard::compaction::CompactionCheck;
+use crate::guard::in_the_way::ReadersInTheWay;
 use crate::topics::record::TopicRecord;
 
 /// What the guard found about a change.
@@ -19,6 +19,8 @@ pub(crate) struct Evaluation {
     pub clamped: Vec<(i32, Clamped)>,
     /// How old the first record is that each of the readers listed has not read, ms.
     pub behind_ms: Vec<Option<i64>>,
+    /// What is known of those readers beside their losses.
+    pub readers: ReadersInTheWay,
     /// Of a lowering that no reader blocks: the reader with least time left.
     pub closest_reader: Option<ClosestReader>,
     /// About the first reader at risk whose offsets will expire.
@@ -61,6 +63,7 @@ impl Evaluation {
             compaction: worse.compaction,
             clamped: Vec::new(),
             behind_ms: worse.behind_ms,
+            readers: worse.readers,
             closest_reader: None,
             expiry_warning: worse.expiry_warning,
             unreadable: worse.unreadable,
@@ -97,6 +100,7 @@ impl Evaluation {
         for (reader, behind_ms) in verdict.readers_at_risk.iter_mut().zip(&self.behind_ms) {
             reader.behind_ms = *behind_ms;
         }
+        self.readers.add_to(&mut verdict);
         if let Some(closest) = &self.closest_reader {
             verdict.set_closest_reader(closest.clone());
         }
@@ -123,7 +127,7 @@ impl Evaluation {
             verdict.refuse(Reason::ReaderUnknown, message);
         }
         if let Some(warning) = &self.expiry_warning {
-            spec_rules::warn(&mut verdict, warning.clone());
+            verdict.add_warning(warning.clone());
         }
         record.describe(&mut verdict);
         verdict

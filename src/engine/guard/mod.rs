@@ -18,6 +18,7 @@ pub(crate) mod compaction;
 pub(crate) mod decide;
 pub(crate) mod declare;
 pub(crate) mod evaluation;
+mod in_the_way;
 pub(crate) mod layers;
 mod movers;
 pub mod pending;

@@ -4,7 +4,7 @@ pub(crate) mod compaction;
 pub(crate) mod findings;
 pub(crate) mod observer;
 pub(crate) mod overviews;
-mod positions;
+pub(crate) mod positions;
 pub(crate) mod reader_summaries;
 pub(crate) mod scrape;
 pub mod segment_list;

@@ -1,7 +1,9 @@
 //! One reader on one partition. What is not known is absent, with the cause.
+use tidemark_core::contract::OpenTransaction;
 use tidemark_core::retention::{CountedPosition, CountedReader};
 use tidemark_core::survey::{OffsetSpan, PositionSurvey, UnknownCause};
 use tidemark_log::log_state::OffsetBounds;
+use tidemark_log::partition::PartitionLog;
 
 use crate::observe::trim::kept_bytes;
 use crate::readers::TopicReaders;
@@ -67,7 +69,7 @@ pub(crate) fn lacks_commit(
         && bounds.log_start < bounds.high_watermark
 }
 
-/// With the age of the first unread record, from the log. Transaction markers at its end are no lag.
+/// With the age of the first unread record, from the log. Markers and aborted records at its end are no lag.
 pub(crate) fn with_age(topic: &TopicState, mut on: PositionSurvey, now_ms: i64) -> PositionSurvey {
     let Some(log) = topic.log(on.partition) else {
         return on;
@@ -79,7 +81,10 @@ pub(crate) fn with_age(topic: &TopicState, mut on: PositionSurvey, now_ms: i64) 
         None => return on,
     };
     match log.next_record_from(next) {
-        Some(found) => on.set_ages(found.record_ms, found.batch_ms, now_ms),
+        Some(found) => {
+            on.set_ages(found.record_ms, found.batch_ms, now_ms);
+            on.open_transaction = on.position.and_then(|_| open_transaction_at(log, next));
+        }
         None if log.last_data(next..next.saturating_add(on.unread)).is_none() => {
             on.unread = 0;
             on.lag = on.lag.map(|_| 0);
@@ -87,4 +92,24 @@ pub(crate) fn with_age(topic: &TopicState, mut on: PositionSurvey, now_ms: i64) 
         None => {}
     }
     on
+}
+
+/// The transaction that is open at the next record of a reader at `position`, if one is.
+pub(crate) fn open_transaction_at(log: &PartitionLog, position: i64) -> Option<OpenTransaction> {
+    let bounds = log.bounds();
+    let stable = bounds.last_stable_offset;
+    if stable >= bounds.high_watermark || position > stable || log.last_data(position..stable).is_some() {
+        return None;
+    }
+    log.with_producers(|states| {
+        let open = states
+            .producers()
+            .iter()
+            .filter_map(|(id, entry)| Some((entry.open_txn_from?, *id)));
+        let (first_offset, producer_id) = open.min().filter(|(first, _)| *first <= stable)?;
+        Some(OpenTransaction {
+            producer_id,
+            first_offset,
+        })
+    })
 }

@@ -119,7 +119,12 @@ impl Observer {
         let groups = self.readers.groups.groups_on(&topic.record.name);
         for reader in readers.iter_mut().filter(|reader| reader.kind.is_group()) {
             let group = groups.iter().find(|group| *group.group == *reader.name);
-            reader.live = Some(group.is_some_and(|group| !matches!(group.state, "Empty" | "Dead")));
+            reader.live = Some(group.is_some_and(|group| group.is_live()));
+            if reader.live == Some(true) {
+                let clients = self.readers.groups.clients_of(&reader.name);
+                reader.clients =
+                    ReaderSurvey::list_clients(clients.iter().map(|client| (&*client.id, &*client.host)));
+            }
             reader.state = group.map(|group| group.state.to_owned());
             reader.members = group.map_or(0, |group| u32::try_from(group.members).unwrap_or(u32::MAX));
         }

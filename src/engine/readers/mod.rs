@@ -66,6 +66,16 @@ impl TopicReaders {
         counted_readers(self.all(topic), &topic.record.readers)
     }
 
+    /// Whether a group has members; `None` for a reader that is no group.
+    pub fn is_live(&self, topic: &TopicState, kind: ReaderKind, name: &str) -> Option<bool> {
+        kind.is_group().then(|| {
+            let groups = self.groups.groups_on(&topic.record.name);
+            groups
+                .iter()
+                .any(|group| *group.group == *name && group.is_live())
+        })
+    }
+
     /// `readers.headroom` of a topic, ms.
     pub fn headroom_ms(&self, policy: &ReadersPolicy) -> i64 {
         policy.headroom_ms.unwrap_or(self.check_interval_ms)

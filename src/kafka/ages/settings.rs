@@ -88,7 +88,11 @@ impl LifetimeSettings {
         self.offsets_retention_ms = self.offsets_retention_ms.into_iter().chain(offsets_ms).min();
         self.inherits_retention |= !settings.overrides.contains_key(AGE);
         self.assumes_interval |= broker.check_interval_ms.is_none();
-        let ages = AgeSettings::from_values(&values, broker.assumed_interval_ms());
+        let ages = AgeSettings {
+            is_of_broker: true,
+            lacks_ahead_key: settings.number(AHEAD).is_none() && settings.number(DIFFERENCE).is_some(),
+            ..AgeSettings::from_values(&values, broker.assumed_interval_ms())
+        };
         if self.brokers.is_empty() {
             values.retain(|key, _| key == SIZE || key == SEGMENT_SIZE);
             self.sizes = values;

@@ -3,6 +3,7 @@
 //! [`settings`] works out what the change does on each broker, and [`tightening`] says which rules delete sooner by
 //! it. For each partition, the pure [`prover`] names the proof or the next fetch, [`probe`] fetches, and
 //! [`partition`] bounds the new log start. [`report`] puts the verdict into words.
+pub(crate) mod aborted;
 pub(crate) mod bounds;
 pub(crate) mod clamp;
 pub(crate) mod deciding;

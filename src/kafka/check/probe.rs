@@ -46,6 +46,8 @@ pub struct PartitionProbe<'a, C> {
     pub survey: LogSamples,
     next: BTreeMap<i64, NextBatch>,
     pub budget: FetchBudget,
+    /// Whether a next batch was part of a transaction.
+    pub is_transactional: bool,
     /// Why this client may not fetch. What needs no record is then all there is.
     pub denied: Option<ClusterError>,
 }
@@ -63,6 +65,7 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
             survey,
             next: BTreeMap::new(),
             budget,
+            is_transactional: false,
             denied: None,
         }
     }
@@ -115,7 +118,9 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
         let mut next = NextBatch::Unknown;
         if self.denied.is_none() {
             let (grain_bytes, survey) = (self.grain_bytes(), &mut self.survey);
+            let is_transactional = &mut self.is_transactional;
             let peeked = self.reader.next_batch(position, |fetched| {
+                *is_transactional |= fetched.is_transactional;
                 if fetched.is_whole {
                     survey.add(fetched.runs, grain_bytes);
                 }

@@ -14,19 +14,19 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::TableChange;
 use tidemark_core::retention::{
     AtRisk, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader, ReleaseConditions, Role,
-    Rules, ShortStop, check_readers, expiry_warning,
+    Rules, ShortStop, check_readers, expiry_warning, is_short_headroom,
 };
-use tidemark_core::spec_rules::warn;
 use tidemark_core::survey::scaled;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_bytes;
 
+use super::bounds::Proof;
 use super::deciding::DecidingSettings;
 use super::missing_proof::MissingProof;
 use super::partition::PartitionOutcome;
 use super::partition_logs::ObservedLog;
 use super::plan::CheckedChange;
-use super::prover::{Prover, RETENTION_BYTES, RETENTION_MS};
+use super::prover::{Grounds, Prover, RETENTION_BYTES, RETENTION_MS};
 use super::settings::SettingsChange;
 use super::tightening::Tightening;
 use crate::client::ClusterError;
@@ -46,6 +46,8 @@ pub struct CheckedPartition {
     pub slowest: Option<(ReaderKind, Arc<str>)>,
     /// The records that it has not read.
     pub unread: i64,
+    /// Whether a next record that was fetched is part of a transaction.
+    pub is_transactional: bool,
     /// Why its records may not be fetched.
     pub denied: Option<ClusterError>,
 }
@@ -118,10 +120,10 @@ impl VerdictReport<'_> {
             .iter()
             .any(|change| effect(&change.key).is_none())
         {
-            verdict.message = format!(
+            verdict.restate(format!(
                 "{}: change allowed: no known setting deletes records sooner",
                 self.topic
-            );
+            ));
         }
         if !self.settings.changes.is_empty() {
             self.add_unchecked(&mut verdict);
@@ -175,12 +177,14 @@ impl VerdictReport<'_> {
             .collect();
         let guard = self.guard(&projections, readers);
         let subject = self.subject().unwrap_or_else(|| guard.subject());
-        let mut verdict = guard.verdict();
-        verdict.message = guard.message_with(&subject, &AtRisk::sentence_with_compaction);
+        let mut verdict = guard.verdict_with(&subject, &AtRisk::sentence_with_compaction);
+        for reader in &mut verdict.readers {
+            reader.live = self.is_live(reader.kind, &reader.name);
+        }
         let has_records =
             |checked: &CheckedPartition| checked.log.bounds.log_start < checked.log.bounds.high_watermark;
         if self.deletes_compacted_data() && partitions.iter().any(has_records) {
-            self.compacted_data(&mut verdict, &subject);
+            verdict.limits_table(&subject, self.policy.on_loss == OnLoss::Allow);
         } else if !guard.at_risk.is_empty() && self.policy.readers_from_start().next().is_none() {
             let numbers: HashSet<i32> = guard.blocked.iter().map(|blocked| blocked.partition).collect();
             let blocked = partitions
@@ -191,7 +195,9 @@ impl VerdictReport<'_> {
             if verdict.verdict != Outcome::Applied {
                 add_missing_proofs(&mut verdict, &blocked, size_error);
             }
-        } else if let Some(closest) = closest_reader(partitions).filter(|_| verdict.reason == Reason::Applied)
+        } else if let Some(closest) = self
+            .closest_reader(prover, partitions)
+            .filter(|_| verdict.reason == Reason::Applied)
         {
             verdict.set_closest_reader(closest);
         }
@@ -205,13 +211,13 @@ impl VerdictReport<'_> {
                 .iter()
                 .find_map(|checked| checked.beyond_size_limit(limit))
         {
-            warn(&mut verdict, warning);
+            verdict.add_warning(warning);
         }
         if let Some(warning) = self.expiry_warning(&verdict) {
-            warn(&mut verdict, warning);
+            verdict.add_warning(warning);
         }
         if let (Some(error), None) = (&self.settings.broker_unknown, self.policy.headroom_ms) {
-            verdict.add_sentence(&format!(
+            verdict.add_caveat(&format!(
                 "The check interval of the brokers is assumed to be 5m: {error}"
             ));
         }
@@ -226,7 +232,7 @@ impl VerdictReport<'_> {
             verdict.add_not_checked(format!("mirrors, because {mirror}"));
         }
         verdict.add_not_checked(WITHOUT_COMMITS);
-        verdict.add_sentence(NOT_ATOMIC);
+        verdict.add_caveat(NOT_ATOMIC);
         if self
             .brokers
             .iter()
@@ -234,8 +240,7 @@ impl VerdictReport<'_> {
         {
             let warning =
                 "compaction also deletes every record without a key, and producers can no longer write one";
-            verdict.message = format!("{}. Warning: {warning}", verdict.message);
-            verdict.warnings.push(warning.to_owned());
+            verdict.add_warning(warning.to_owned());
         }
         verdict
     }
@@ -343,22 +348,28 @@ impl VerdictReport<'_> {
         })
     }
 
-    fn compacted_data(&self, verdict: &mut Verdict, subject: &str) {
-        let loss =
-            "the topic is compacted, and its limit by age or size would delete the latest value of old keys";
-        verdict.warnings.clear();
-        if self.policy.on_loss == OnLoss::Allow {
-            (verdict.verdict, verdict.reason) = (Outcome::Applied, Reason::LossAccepted);
-            verdict.message = format!("{subject} allowed because spec.readers.onLoss is Allow: {loss}");
-            return;
-        }
-        verdict.refuse(
-            Reason::CompactedData,
-            format!(
-                "{subject} blocked: {loss}. Applications read such a topic from the start at each restart, so \
-                 waiting does not help; only spec.readers.onLoss: Allow applies it"
-            ),
-        );
+    /// Whether a group has members; `None` for a reader that is no group.
+    fn is_live(&self, kind: ReaderKind, name: &str) -> Option<bool> {
+        kind.is_group()
+            .then(|| self.state.groups.is_live(name).unwrap_or(false))
+    }
+
+    fn closest_reader(&self, prover: &Prover, partitions: &[CheckedPartition]) -> Option<ClosestReader> {
+        ClosestReader::of(partitions.iter().filter_map(|checked| {
+            let ((kind, name), (headroom_ms, limit)) =
+                (checked.slowest.as_ref()?, checked.outcome.time_left?);
+            let has_unread = checked.outcome.slowest != Ok(Grounds::Both(Proof::NothingUnread));
+            Some(ClosestReader {
+                kind: *kind,
+                name: name.to_string(),
+                partition: checked.log.bounds.partition,
+                headroom_ms,
+                limit: limit.to_owned(),
+                is_endangered: has_unread
+                    && is_short_headroom(headroom_ms, prover.change.limits.age_limit_ms),
+                live: self.is_live(*kind, name),
+            })
+        }))
     }
 
     /// The lowered limits under which the readers of the `blocked` partitions are safe; `None` if unknown.
@@ -412,7 +423,7 @@ impl VerdictReport<'_> {
 }
 
 fn assume(verdict: &mut Verdict, assumption: &Assumption) {
-    verdict.add_sentence(&format!("Note: {assumption}"));
+    verdict.add_caveat(&format!("Note: {assumption}"));
     verdict.not_checked.push(assumption.to_string());
 }
 
@@ -431,7 +442,14 @@ fn add_missing_proofs(
         if missing == MissingProof::Unread || !kinds.insert(discriminant(&missing)) {
             continue;
         }
-        verdict.add_sentence(&format!("No proof for partition {partition}: {missing}"));
+        let sentence = format!("No proof for partition {partition}: {missing}");
+        match missing {
+            // The reader is simply behind, which its loss shows.
+            MissingProof::NextIsOld(RETENTION_MS) | MissingProof::TooManyBytes => {
+                verdict.add_detail(&sentence)
+            }
+            _ => verdict.add_sentence(&sentence),
+        }
         if missing == MissingProof::SizeUnknown {
             let why = size_error.map_or_else(|| "a replica is not listed".to_owned(), ToString::to_string);
             verdict.add_sentence(&format!("The size of partition {partition} is unknown: {why}"));
@@ -446,18 +464,4 @@ fn add_missing_proofs(
             "Records cannot be fetched, so the check is more conservative: {error}"
         ));
     }
-}
-
-fn closest_reader(partitions: &[CheckedPartition]) -> Option<ClosestReader> {
-    let readers = partitions.iter().filter_map(|checked| {
-        let ((kind, name), (headroom_ms, limit)) = (checked.slowest.as_ref()?, checked.outcome.time_left?);
-        Some(ClosestReader {
-            kind: *kind,
-            name: name.to_string(),
-            partition: checked.log.bounds.partition,
-            headroom_ms,
-            limit: limit.to_owned(),
-        })
-    });
-    readers.min_by_key(|reader| reader.headroom_ms)
 }

@@ -19,6 +19,7 @@ use super::tightening::Tightening;
 use super::unread::RemoteLogReader;
 use crate::client::{ClusterClient, TopicMetadata, TopicPartition};
 use crate::observe::declared::declared_readers;
+use crate::survey::in_the_way::describe_readers;
 
 /// Bytes that one check fetches for the proofs of a topic, and that all checks fetch for one partition.
 const MAX_PROOF_BYTES: i64 = 1 << 30;
@@ -75,9 +76,22 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let counted = &counted_readers(readers.clone(), policy);
         let partitions = futures::stream::iter(logs).map(|log| self.partition(prover, counted, log));
         let partitions: Vec<_> = partitions.buffered(MAX_CONCURRENT_FETCHES).try_collect().await?;
-        Ok(self
+        let mut verdict = self
             .report
-            .lowering(prover, &readers, &partitions, size_error.as_ref()))
+            .lowering(prover, &readers, &partitions, size_error.as_ref());
+        // A pending change is checked with every poll, which must not cost more where no transaction can be open.
+        if partitions.iter().any(|checked| checked.is_transactional) {
+            Box::pin(describe_readers(
+                self.client,
+                state,
+                topic,
+                policy,
+                &mut verdict,
+                self.now_ms,
+            ))
+            .await;
+        }
+        Ok(verdict)
     }
 
     /// A change that is in force needs figures only if it is not safe.
@@ -157,7 +171,12 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             is_certain: report.is_certain(&prover.change),
         };
         let outcome = check.run().await;
-        let PartitionProbe { survey, denied, .. } = check.probe;
+        let PartitionProbe {
+            survey,
+            denied,
+            is_transactional,
+            ..
+        } = check.probe;
         if let Some(memory) = memory {
             memory.store(
                 &key,
@@ -180,6 +199,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             outcome,
             slowest: slowest.map(|(_, reader)| (reader.kind, Arc::clone(&reader.name))),
             unread: slowest.map_or(0, |(position, _)| bounds.high_watermark.saturating_sub(position)),
+            is_transactional,
             denied,
         })
     }

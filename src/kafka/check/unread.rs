@@ -3,6 +3,7 @@ use tidemark_log::record::batch::{BatchError, BatchSlice, batches};
 use tidemark_log::record::records::OpenBatch;
 use tidemark_protocol::error_code::ErrorCode;
 
+use super::aborted::{MARKER_BYTES, are_aborted, is_abort_marker};
 use super::bounds::Unread;
 use super::survey::BatchRun;
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
@@ -17,7 +18,7 @@ const MAX_OPENED_BYTES: usize = 32 << 20;
 /// The batch that holds the next data record of a reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NextBatch {
-    /// There is none: only transaction markers and what compaction has emptied.
+    /// There is none: only transaction markers, aborted records and what compaction has emptied.
     Nothing,
     Data {
         /// Its largest timestamp, ms; negative where it has none.
@@ -35,6 +36,8 @@ pub struct FetchedRuns {
     pub runs: Vec<BatchRun>,
     /// The first data batch among them, if any.
     pub first_data: Option<NextBatch>,
+    /// Whether that batch is part of a transaction.
+    pub is_transactional: bool,
     /// Whether the response was not cut off by its limit, so that the end of a segment would have shown.
     pub is_whole: bool,
 }
@@ -59,6 +62,7 @@ impl<C: ClusterClient> RemoteLogReader<'_, C> {
         let mut fetched = FetchedRuns {
             runs: Vec::new(),
             first_data: None,
+            is_transactional: false,
             is_whole: i32::try_from(response.batches.len()).is_ok_and(|length| length < max_bytes),
         };
         let (mut next, mut batches) = (offset, batches(&response.batches));
@@ -72,8 +76,9 @@ impl<C: ClusterClient> RemoteLogReader<'_, C> {
                 continue;
             }
             let is_data = !header.is_control() && header.record_count != 0;
-            if is_data {
-                fetched.first_data.get_or_insert(NextBatch::Data {
+            if is_data && fetched.first_data.is_none() {
+                fetched.is_transactional = header.is_transactional();
+                fetched.first_data = Some(NextBatch::Data {
                     max_timestamp: header.max_timestamp,
                     bytes: i64::from(header.size),
                 });
@@ -114,13 +119,25 @@ impl<C: ClusterClient> RemoteLogReader<'_, C> {
             };
             offset = last.offsets.end;
             bytes += response.runs.iter().map(|run| run.bytes).sum::<i64>();
-            let first_data = response.first_data;
+            let (first_data, is_transactional) = (response.first_data, response.is_transactional);
             fetched(response);
+            if is_transactional && self.is_aborted_from(position).await? {
+                break;
+            }
             if let Some(next) = first_data {
                 return Ok(next);
             }
         }
         Ok(NextBatch::Nothing)
+    }
+
+    async fn is_aborted_from(&self, position: i64) -> Result<bool, ClusterError> {
+        let last = self
+            .client
+            .fetch(self.partition, self.high_watermark - 1, MARKER_BYTES)
+            .await?;
+        Ok(is_abort_marker(&last.batches)
+            && are_aborted(self.client, self.partition, position..self.high_watermark).await?)
     }
 
     fn oldest_ms(&self, batch: &BatchSlice<'_>) -> i64 {

@@ -28,7 +28,7 @@ impl fmt::Display for NeededAcl<'_> {
         write!(
             formatter,
             "grant it with `kafka-acls.sh --bootstrap-server HOST:PORT --add --allow-principal User:NAME \
-             --operation {operation} {resource}` (MSK IAM: kafka-cluster:{})",
+             --operation {operation} {resource}` (MSK IAM: kafka-cluster:{}; Strimzi: spec.authorization.acls of the KafkaUser)",
             self.iam_action()
         )
     }

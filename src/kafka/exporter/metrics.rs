@@ -227,7 +227,7 @@ const COUNTERS: [(&str, &str); 7] = [
     ),
     (
         "tidemark_reader_possibly_lost_records",
-        "Records that brokers deleted while a reader moved past them between two polls",
+        "Deleted records that a reader may not have read: its position is unknown, or it passed them between two polls",
     ),
     (
         "tidemark_retention_lowered_outside",

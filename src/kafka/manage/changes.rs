@@ -392,11 +392,8 @@ impl<C: ClusterClient> Changes<'_, C> {
         if verdict.verdict != Outcome::Refused {
             let change = describe(&note.before, &note.after);
             let why = self.cluster.mode.why_unchanged().unwrap_or_default();
-            let message = format!(
-                "{topic}: {change} would be applied, but {why}. {}",
-                verdict.message
-            );
-            verdict.refuse(Reason::ObserveOnly, message);
+            (verdict.verdict, verdict.reason) = (Outcome::Refused, Reason::ObserveOnly);
+            verdict.lead_with(&format!("{topic}: {change} would be applied, but {why}"));
         }
         Ok(verdict)
     }
@@ -439,13 +436,10 @@ impl<C: ClusterClient> Changes<'_, C> {
 fn verdict_after(topic: &str, changed: Changed) -> Verdict {
     let rolled_back = changed.outcome == ApplyOutcome::RolledBack;
     match changed.verdict {
-        Some(verdict) if rolled_back && verdict.verdict == Outcome::Refused => Verdict {
-            message: format!(
-                "the change was in force for a moment and was rolled back. {}",
-                verdict.message
-            ),
-            ..verdict
-        },
+        Some(mut verdict) if rolled_back && verdict.verdict == Outcome::Refused => {
+            verdict.lead_with("the change was in force for a moment and was rolled back");
+            verdict
+        }
         Some(verdict) if matches!(changed.outcome, ApplyOutcome::Applied | ApplyOutcome::Blocked) => verdict,
         _ => {
             let cause = changed

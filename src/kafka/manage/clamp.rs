@@ -68,12 +68,13 @@ impl<C: ClusterClient> Changes<'_, C> {
             }
             _ => {}
         }
-        Ok(Verdict {
+        let mut clamped = Verdict {
             verdict: Outcome::Clamped,
             reason: Reason::Clamped,
-            message: format!("applied as far as readers allow. {}", blocked.message),
             ..blocked
-        })
+        };
+        clamped.lead_with("applied as far as readers allow");
+        Ok(clamped)
     }
 
     /// Raises the limits to those from before a clamp. One that no longer follows its readers would delete

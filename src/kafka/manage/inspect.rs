@@ -189,6 +189,13 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let cluster = Arc::new(ClusterSurvey {
             cluster_id: now.state.cluster.id.clone(),
             brokers: now.state.cluster.brokers.len(),
+            address: now
+                .state
+                .cluster
+                .brokers
+                .first()
+                .map(|broker| format!("{}:{}", broker.host, broker.port))
+                .unwrap_or_default(),
             survey: self.survey_topics(&now, topics, &query).await,
             declared: self.declared_topics(),
         });

@@ -9,6 +9,7 @@ use futures::future::join_all;
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::keys::shortened;
 use tidemark_core::retention::{Position, PositionState, Reader};
+use tidemark_core::survey::ReaderSurvey;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::last_positions::GroupPartition;
@@ -81,6 +82,8 @@ pub struct ClusterGroups {
     live: BTreeMap<Arc<str>, bool>,
     /// The topics that the members of each group are assigned; none while it rebalances.
     assigned: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
+    /// The number of members of each group that has any, and the first of them.
+    members: BTreeMap<Arc<str>, (u32, Vec<String>)>,
     /// Whether there are groups although the brokers deny that [`OFFSETS_TOPIC`] exists.
     without_offsets_topic: bool,
     /// Why the list is not complete, if so: the first reason of each kind of request.
@@ -132,9 +135,16 @@ impl ClusterGroups {
             }
         }
         let mut assigned: BTreeMap<Arc<str>, BTreeSet<Arc<str>>> = BTreeMap::new();
+        let mut clients = BTreeMap::new();
         for (group, description) in members {
             match description {
                 Ok(description) => {
+                    let listed = description
+                        .members
+                        .iter()
+                        .map(|member| (&*member.client_id, &*member.host));
+                    let count = u32::try_from(description.members.len()).unwrap_or(u32::MAX);
+                    clients.insert(Arc::clone(&group), (count, ReaderSurvey::list_clients(listed)));
                     let topics = assigned.entry(Arc::clone(&group)).or_default();
                     let positions = groups.entry(group).or_default();
                     for partition in description.members.into_iter().flat_map(|member| member.assigned) {
@@ -155,6 +165,7 @@ impl ClusterGroups {
             by_topic: by_topic(groups, &listings),
             live: live.collect(),
             assigned,
+            members: clients,
             without_offsets_topic: !listings.is_empty()
                 && coordinators.as_ref().is_ok_and(BTreeMap::is_empty),
             incomplete,
@@ -193,6 +204,11 @@ impl ClusterGroups {
     /// Whether a group has members; `None` for one that was not listed.
     pub fn is_live(&self, group: &str) -> Option<bool> {
         self.live.get(group).copied()
+    }
+
+    /// The number of a group's members, and the first of them.
+    pub(crate) fn members(&self, group: &str) -> (u32, Vec<String>) {
+        self.members.get(group).cloned().unwrap_or_default()
     }
 
     /// Whether a group has members that read a topic, or that rebalance. Its offsets there do not expire then.

@@ -176,7 +176,11 @@ pub async fn add_trim_savings(
         let (Some(older_than_ms), Ok(settings)) = (floor_ms(topic), limits.get(&topic.name)) else {
             continue;
         };
-        let read_to = |partition: &PartitionSurvey| topic.read_to(partition);
+        // DeleteRecords never frees the active segment, which has the last record.
+        let read_to = |partition: &PartitionSurvey| {
+            let end = partition.offsets.as_ref().ok()?.high_watermark;
+            Some(topic.read_to(partition)?.min(end - 1))
+        };
         let saving_bytes = saving(topic, settings, cut_off_ms(older_than_ms), &first_kept, read_to);
         topic.trim_advice = Some(TrimAdvice {
             older_than_ms,

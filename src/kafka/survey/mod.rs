@@ -5,6 +5,7 @@
 //! of readers are fetched by the hundred. Nothing is changed.
 mod advice;
 mod expiring;
+pub(crate) mod in_the_way;
 mod limits;
 mod next_records;
 mod positions;
@@ -397,7 +398,7 @@ fn described<'a>(
 fn add_next_record(position: &mut PositionSurvey, known: &NextRecords, from: &UnreadFrom, now_ms: i64) {
     let (unread, unknown) = match known.get(from) {
         Some(NextRecord::NothingBelow(_)) => (0, None),
-        Some(NextRecord::Stamped { at, gaps }) => {
+        Some(NextRecord::Stamped { at, gaps, .. }) => {
             position.set_ages(at.record_ms, at.batch_ms, now_ms);
             let unknown = (at.batch_ms < 0).then(|| "it has no timestamp".to_owned());
             (position.unread.saturating_sub(gaps).max(1), unknown)
@@ -408,6 +409,7 @@ fn add_next_record(position: &mut PositionSurvey, known: &NextRecords, from: &Un
             (position.unread, Some(why))
         }
     };
+    position.open_transaction = position.position.and_then(|_| known.open_transaction(from));
     position.unread = unread;
     position.lag = position.lag.map(|_| unread);
     position.unknown.extend(unknown.map(UnknownCause::NextRecord));

@@ -3,11 +3,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::StreamExt;
+use tidemark_core::contract::OpenTransaction;
 use tidemark_log::record::batch::batches;
 use tidemark_log::record::next_timestamps::NextTimestamps;
 use uuid::Uuid;
 
 use super::SurveyProgress;
+use crate::check::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker};
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
 use crate::observe::state::ClusterState;
 
@@ -24,13 +26,15 @@ const MAX_MARKER_FETCHES: usize = 256;
 /// What a fetch from a position found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NextRecord {
-    /// No data record below this high watermark: transaction markers only.
+    /// No data record below this high watermark: transaction markers and aborted records only.
     NothingBelow(i64),
     /// A data record.
     Stamped {
         at: NextTimestamps,
         /// Offsets from the position on that were seen to hold no record: markers, and gaps of compaction.
         gaps: i64,
+        /// Its transaction, while that may be open, or aborted with all that follows.
+        undecided: Option<OpenTransaction>,
     },
 }
 
@@ -51,6 +55,8 @@ pub struct NextRecords {
     known: BTreeMap<TopicPartition, BTreeMap<i64, NextRecord>>,
     /// The ids of the topics that those are of.
     topic_ids: BTreeMap<Arc<str>, Uuid>,
+    /// Of the partitions with an undecided next record, at the last fetch.
+    stable_offsets: BTreeMap<TopicPartition, i64>,
     /// Why the last fetch from a partition failed.
     pub failures: BTreeMap<TopicPartition, ClusterError>,
 }
@@ -60,11 +66,26 @@ impl NextRecords {
     /// producers stamp in order for the most part, so the record is hardly older than it seems.
     pub fn get(&self, from: &UnreadFrom) -> Option<NextRecord> {
         Some(match self.known(from)? {
-            (offset, NextRecord::Stamped { at, .. }) if offset != from.offset => {
-                NextRecord::Stamped { at, gaps: 0 }
-            }
+            (offset, NextRecord::Stamped { at, .. }) if offset != from.offset => NextRecord::Stamped {
+                at,
+                gaps: 0,
+                undecided: None,
+            },
             (_, record) => record,
         })
+    }
+
+    /// The transaction that is open at the next record, by the last fetch.
+    pub fn open_transaction(&self, from: &UnreadFrom) -> Option<OpenTransaction> {
+        let stable = self.stable_offsets.get(&from.partition)?;
+        self.undecided(from).filter(|open| open.first_offset == *stable)
+    }
+
+    fn undecided(&self, from: &UnreadFrom) -> Option<OpenTransaction> {
+        match self.get(from)? {
+            NextRecord::Stamped { undecided, .. } => undecided,
+            NextRecord::NothingBelow(_) => None,
+        }
     }
 
     /// Forgets the topics that `state` does not have, or that were created again.
@@ -119,6 +140,69 @@ impl NextRecords {
             progress.set(format!("fetching next records ({done} of {total})"));
             self.fetch_batch(client, &batch).await;
             done += batch.len();
+        }
+        Box::pin(self.follow_transactions(client, wanted)).await;
+    }
+
+    /// Finds out which undecided records are still open, and which are aborted with all that follows them: two small
+    /// requests a broker, and none without transactions.
+    async fn follow_transactions(&mut self, client: &impl ClusterClient, wanted: &[UnreadFrom]) {
+        self.stable_offsets.clear();
+        let undecided: Vec<&UnreadFrom> = wanted
+            .iter()
+            .filter(|from| self.undecided(from).is_some())
+            .collect();
+        if undecided.is_empty() {
+            return;
+        }
+        let ends: BTreeMap<TopicPartition, i64> = undecided
+            .iter()
+            .map(|from| (from.partition.clone(), from.high_watermark - 1))
+            .collect();
+        let stable = client.last_stable_offsets(&ends.keys().cloned().collect()).await;
+        self.stable_offsets = stable
+            .into_iter()
+            .filter_map(|(key, offset)| Some((key, offset.ok()?)))
+            .collect();
+        let last_batches = client.fetch_each(&ends, MARKER_BYTES).await;
+        for from in undecided {
+            let (
+                Some(NextRecord::Stamped {
+                    at,
+                    gaps,
+                    undecided: Some(_),
+                }),
+                Some(stable),
+                Some(Ok(last)),
+            ) = (
+                self.get(from),
+                self.stable_offsets.get(&from.partition),
+                last_batches.get(&from.partition),
+            )
+            else {
+                continue;
+            };
+            if *stable < from.high_watermark {
+                continue;
+            }
+            let unread = from.offset..from.high_watermark;
+            let is_aborted = if is_abort_marker(&last.batches) {
+                are_aborted(client, &from.partition, unread).await
+            } else {
+                Ok(false)
+            };
+            match is_aborted {
+                Ok(true) => self.insert(from, NextRecord::NothingBelow(from.high_watermark)),
+                Ok(false) => self.insert(
+                    from,
+                    NextRecord::Stamped {
+                        at,
+                        gaps,
+                        undecided: None,
+                    },
+                ),
+                Err(_) => {}
+            }
         }
     }
 
@@ -239,6 +323,7 @@ async fn fetch_alone(
 /// that follows them.
 fn first_record(fetched: &[u8], from: &UnreadFrom) -> Result<NextRecord, i64> {
     let mut at = None;
+    let mut undecided: Option<OpenTransaction> = None;
     let mut gaps = 0_i64;
     let mut offset = from.offset;
     for batch in batches(fetched).map_while(Result::ok) {
@@ -254,6 +339,12 @@ fn first_record(fetched: &[u8], from: &UnreadFrom) -> Result<NextRecord, i64> {
         gaps = gaps.saturating_add(end.saturating_sub(offset).saturating_sub(records).max(0));
         if at.is_none() && header.has_data() {
             at = Some(NextTimestamps::of(&batch, offset));
+            undecided = header.is_transactional().then_some(OpenTransaction {
+                producer_id: header.producer_id,
+                first_offset: header.base_offset,
+            });
+        } else if header.is_control() && !is_abort(&batch) {
+            undecided.take_if(|open| open.producer_id == header.producer_id);
         }
         offset = end;
         if offset >= from.high_watermark {
@@ -261,7 +352,7 @@ fn first_record(fetched: &[u8], from: &UnreadFrom) -> Result<NextRecord, i64> {
         }
     }
     match at {
-        Some(at) => Ok(NextRecord::Stamped { at, gaps }),
+        Some(at) => Ok(NextRecord::Stamped { at, gaps, undecided }),
         None if offset >= from.high_watermark => Ok(NextRecord::NothingBelow(from.high_watermark)),
         None => Err(offset),
     }
@@ -287,7 +378,11 @@ mod tests {
             record_ms: ms,
             batch_ms: ms,
         };
-        Some(NextRecord::Stamped { at, gaps })
+        Some(NextRecord::Stamped {
+            at,
+            gaps,
+            undecided: None,
+        })
     }
 
     #[tokio::test]

@@ -64,7 +64,13 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
                 .partitions
                 .iter()
                 .filter_map(|partition| position(&counted, partition));
+            let (members, clients) = match reader.kind.is_group() {
+                true => state.groups.members(&reader.name),
+                false => (0, Vec::new()),
+            };
             ReaderSurvey {
+                members,
+                clients,
                 live: reader
                     .kind
                     .is_group()

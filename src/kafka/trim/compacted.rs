@@ -71,15 +71,8 @@ impl TableEdit<'_> {
 pub fn guard_compacted_data(verdict: &mut Verdict, topic: &str, on_loss: OnLoss) {
     let loss =
         "the topic is or was compacted, and trim or a first limit would delete the latest value of old keys";
-    if on_loss != OnLoss::Allow {
-        let message = format!(
-            "{topic}: the change is blocked: {loss}. Applications read such a topic from the start at each restart, so \
-             waiting does not help; only spec.readers.onLoss: Allow applies it"
-        );
-        verdict.refuse(Reason::CompactedData, message);
-    } else if verdict.verdict != Outcome::Refused && verdict.reason != Reason::LossAccepted {
-        (verdict.verdict, verdict.reason) = (Outcome::Applied, Reason::LossAccepted);
-        verdict.message =
-            format!("{topic}: the change is allowed because spec.readers.onLoss is Allow: {loss}");
+    let is_allowed = on_loss == OnLoss::Allow;
+    if !is_allowed || (verdict.verdict != Outcome::Refused && verdict.reason != Reason::LossAccepted) {
+        verdict.deletes_table(&format!("{topic}: the change is"), loss, is_allowed);
     }
 }

@@ -1,5 +1,6 @@
 //! Finding data records, for the guard: transaction markers, and the gaps and empty batches that compaction
-//! leaves, are no data that a reader can lose.
+//! leaves, are no data that a reader can lose. Nor are aborted records at the end of the log: no consumer of committed
+//! records ever commits past them.
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
@@ -19,14 +20,42 @@ use crate::segment::segment_view::SegmentView;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct DataSearch<'a>(pub LogReader<'a>);
 
+/// Whether the records of aborted transactions are data.
+#[derive(Debug, Clone, Copy)]
+enum Aborted {
+    Count,
+    Skip,
+}
+
 impl DataSearch<'_> {
     /// See [`PartitionLog::last_data`](crate::partition::PartitionLog::last_data).
     pub fn last(self, range: Range<i64>) -> Option<i64> {
+        let last = self.last_of(range.clone(), Aborted::Count)?;
+        if !self.is_aborted_from(last) {
+            return Some(last);
+        }
+        self.last_of(range.start..last, Aborted::Skip)
+    }
+
+    /// Whether the log has aborted transactions, and no other record, from `offset` on.
+    fn is_aborted_from(self, offset: i64) -> bool {
+        let log_end = {
+            let segments = &self.0.0.state.lock().segments;
+            let segment = segments.view(offset, offset);
+            if !segment.is_some_and(|segment| segments.txn_indexes.has_any_from(segment.base_offset)) {
+                return false;
+            }
+            segments.log_end
+        };
+        self.last_of(offset..log_end, Aborted::Skip).is_none()
+    }
+
+    fn last_of(self, range: Range<i64>, aborted: Aborted) -> Option<i64> {
         let mut end = range.end;
         while range.start < end {
             let segment = self.0.0.state.lock().segments.view(end - 1, range.start)?;
             let wanted = range.start.max(segment.base_offset)..end.min(segment.end_offset);
-            match self.last_in(&segment, &wanted) {
+            match self.last_in(&segment, &wanted, aborted) {
                 Ok(None) => end = segment.base_offset,
                 Ok(found) => return found,
                 Err(_) => return Some(wanted.end - 1),
@@ -37,15 +66,30 @@ impl DataSearch<'_> {
 
     /// The last data record within `wanted` in one segment. Searches from ever further back, because ranges
     /// mostly end in data.
-    fn last_in(self, segment: &SegmentView, wanted: &Range<i64>) -> Result<Option<i64>, ReadError> {
+    fn last_in(
+        self,
+        segment: &SegmentView,
+        wanted: &Range<i64>,
+        aborted: Aborted,
+    ) -> Result<Option<i64>, ReadError> {
         let mut back = 1_i64;
         loop {
             let from = wanted.start.max(wanted.end.saturating_sub(back));
+            let skipped = match aborted {
+                Aborted::Count => Vec::new(),
+                Aborted::Skip => self.0.aborted_between(segment.base_offset, from..wanted.end)?,
+            };
+            let is_skipped = |header: &BatchHeader| {
+                skipped.iter().any(|txn| {
+                    txn.producer_id == header.producer_id
+                        && (txn.first_offset..txn.last_offset).contains(&header.base_offset)
+                })
+            };
             // The last batch may have its records after the range; the one before it then has the answer.
             let mut candidates = [None, None];
             let file = self.each_batch(segment, from, |batch, _| {
                 let within = batch.header.base_offset < wanted.end;
-                if within && batch.header.has_data() {
+                if within && batch.header.has_data() && !is_skipped(&batch.header) {
                     candidates = [Some(*batch), candidates[0]];
                 }
                 Ok(within)
@@ -71,6 +115,9 @@ impl DataSearch<'_> {
 
     /// See [`PartitionLog::next_record_from`](crate::partition::PartitionLog::next_record_from).
     pub fn next_record_from(self, offset: i64) -> Option<NextTimestamps> {
+        if self.is_aborted_from(offset) {
+            return None;
+        }
         self.first_data_from(offset, |batch, file, offset| {
             NextTimestamps::by_header(&batch.header, offset).unwrap_or_else(|| {
                 let bytes = batch_file::read_batch(file, batch, u64::from(batch.header.size));

@@ -2,7 +2,8 @@
 //!
 //! Kubernetes asks for at most 120 characters a warning; the API server cuts one at 256, and drops what is
 //! above 4,096 in all.
-use tidemark_core::contract::{Outcome, ProblemCode, ReaderAtRisk, Verdict};
+use tidemark_core::contract::{ClosestReader, Outcome, ProblemCode, ReaderAtRisk, SettingChange, Verdict};
+use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
@@ -14,6 +15,8 @@ use crate::resource::desired::Violation;
 const FIRST: usize = 120;
 /// The most characters of every other one.
 const LONGEST: usize = 256;
+/// What is left of a name where the change needs the room.
+const SHORTEST_NAME: usize = 12;
 /// The most lines after the first.
 const MOST_LINES: usize = 5;
 
@@ -89,12 +92,19 @@ impl Answer {
         let (check, lead) = match verdict.verdict {
             Outcome::Refused => (Check::Blocked, "blocked"),
             Outcome::Clamped => (Check::Notable, "applies in part"),
-            _ if verdict.readers_at_risk.is_empty() => return Self::default(),
+            _ if verdict.readers_at_risk.is_empty() => {
+                let endangered = verdict.endangered_reader().map(ClosestReader::warning);
+                return Self::default().with_notes(endangered.as_slice());
+            }
             _ => (Check::Notable, "loss accepted"),
         };
+        if verdict.readers_at_risk.len() > 1 && !verdict.readers.is_empty() {
+            let warnings = of_totals(lead, verdict);
+            return Self { check, warnings };
+        }
         let mut warnings = match verdict.readers_at_risk.first() {
             Some(reader) => vec![first_of_reader(lead, reader, verdict.reason)],
-            None => first(lead, &verdict.message, verdict.reason),
+            None => first(lead, &verdict.parts().finding, verdict.reason),
         };
         let readers = verdict.readers_at_risk.iter().take(MOST_LINES);
         warnings.extend(readers.map(|reader| of_reader(reader, verdict)));
@@ -112,7 +122,9 @@ impl Answer {
 impl From<Result<Verdict, StorageError>> for Answer {
     fn from(answer: Result<Verdict, StorageError>) -> Self {
         match answer {
-            Ok(verdict) => Self::of_verdict(&verdict).with_notes(&verdict.warnings),
+            Ok(verdict) => Self::of_verdict(&verdict)
+                .with_notes(&verdict.warnings)
+                .with_notes(&verdict.explanation.next_steps),
             Err(StorageError::Refused(problem)) if problem.code == ProblemCode::Invalid => Self {
                 check: Check::Blocked,
                 warnings: first("invalid", &problem.detail, Reason::Invalid),
@@ -139,6 +151,36 @@ fn first_of_reader(lead: &str, reader: &ReaderAtRisk, reason: Reason) -> String 
     };
     let rest = format!("{rest}; tidemark explain {reason}");
     format!("{lead}: {}{rest}", fit(&reader.name, available(lead, &rest)))
+}
+
+/// The change with the worst reader and its total, then each reader.
+fn of_totals(lead: &str, verdict: &Verdict) -> Vec<String> {
+    let deciding = |change: &&SettingChange| effect(&change.key).is_some_and(KeyEffect::decides);
+    let change = verdict.changes.iter().find(deciding);
+    let lead = change.map_or_else(|| lead.to_owned(), |change| format!("{lead}: {}", change.shown()));
+    let worst = verdict.readers.first().map(|worst| {
+        let rest = format!(" {}", worst.loss());
+        let name = fit(&worst.name, available(&lead, &rest).max(SHORTEST_NAME));
+        fit(&format!("{lead}: {name}{rest}"), FIRST)
+    });
+    let listed = verdict.readers.iter().take(MOST_LINES).map(|reader| {
+        let behind = reader
+            .behind_ms
+            .map(|ms| format!(", {} behind", about_duration_ms(ms)));
+        let rest = format!(
+            " ({}{}) {}",
+            reader.state(),
+            behind.unwrap_or_default(),
+            reader.loss()
+        );
+        fit(&reader.name, LONGEST.saturating_sub(rest.len())) + &rest
+    });
+    let more = match verdict.readers.len().saturating_sub(MOST_LINES) + verdict.more_readers as usize {
+        0 => String::new(),
+        more => format!("{more} more readers are at risk; "),
+    };
+    let last = format!("{more}see tidemark explain {}", verdict.reason);
+    worst.into_iter().chain(listed).chain([last]).collect()
 }
 
 /// The message, and all of it in a second line where it does not fit.

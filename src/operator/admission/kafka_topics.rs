@@ -185,7 +185,7 @@ impl KafkaTopicWebhook {
                 .and_then(|old| check::read(old, cluster).ok());
             if before.is_some_and(|before| only_raises(&before.desired.config, &read.desired.config)) {
                 let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, String::new());
-                verdict.warnings.push(format!(
+                verdict.add_warning(format!(
                     "it deletes nothing sooner than the spec before; the live topic was not checked: {}",
                     why.message
                 ));

@@ -150,6 +150,7 @@ fn earlier_reader(observed: ObservedReader, topic: &ObservedTopic) -> ReaderSurv
         live: observed.kind.is_group().then_some(is_live),
         state: observed.state,
         members: observed.members,
+        clients: observed.clients,
         at_risk: observed.at_risk,
         ignored: observed.ignored,
     }

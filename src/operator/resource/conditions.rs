@@ -6,7 +6,7 @@
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text::truncated;
 
-use super::status::{Condition, TopicStatus};
+use super::status::Condition;
 
 /// All declared settings are in force.
 pub const READY: &str = "Ready";
@@ -120,9 +120,6 @@ pub fn conditions(before: &[Condition], findings: &[Finding], generation: i64, n
 
 const ADVICE: &str = "What to do: tidemark explain ";
 
-/// Stands for the message of `Ready` in another condition.
-const SEE_READY: &str = "see the condition Ready";
-
 /// The message, followed by where to read what to do about the reason.
 pub(crate) fn with_advice(message: &str, reason: Reason) -> String {
     match message.trim_end_matches('.') {
@@ -131,65 +128,9 @@ pub(crate) fn with_advice(message: &str, reason: Reason) -> String {
     }
 }
 
-/// The message of `Ready` as the other conditions have it, unless the Topic is ready.
-fn repeated_message(status: &TopicStatus) -> Option<String> {
-    let ready = status.condition(READY).filter(|ready| ready.status != "True")?;
-    let message = ready.message.strip_suffix(&format!(". {ADVICE}{}", ready.reason));
-    Some(message.unwrap_or(&ready.message).to_owned())
-}
-
-/// Leaves the message of `Ready` in that condition only, because `kubectl describe` prints them all.
-pub(crate) fn shorten_repeats(status: &mut TopicStatus) {
-    if let Some(message) = repeated_message(status).filter(|message| message.len() > SEE_READY.len()) {
-        replace_messages(status, &message, SEE_READY);
-    }
-}
-
-/// Undoes [`shorten_repeats`] on a status that is read from the API server.
-pub(crate) fn restore_repeats(status: &mut TopicStatus) {
-    if let Some(message) = repeated_message(status) {
-        replace_messages(status, SEE_READY, &message);
-    }
-}
-
-fn replace_messages(status: &mut TopicStatus, from: &str, to: &str) {
-    for condition in status.conditions.iter_mut().flatten() {
-        if condition.kind != READY && condition.message == from {
-            to.clone_into(&mut condition.message);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_message_is_stored_once_and_read_back_whole() {
-        let (reason, message) = (Reason::SlowReader, "retention.ms 30d → 5d blocked: group billing");
-        let findings = [
-            Finding::new(
-                READY,
-                ConditionStatus::False,
-                reason,
-                with_advice(message, reason),
-            ),
-            Finding::new(STALLED, ConditionStatus::True, reason, message),
-            Finding::new(RETENTION_APPLIED, ConditionStatus::False, reason, message),
-            Finding::new(CAPACITY_OK, ConditionStatus::True, Reason::Fits, "it fits"),
-        ];
-        let whole = TopicStatus {
-            conditions: Some(conditions(&[], &findings, 1, "t1")),
-            ..TopicStatus::default()
-        };
-        let mut stored = whole.clone();
-        shorten_repeats(&mut stored);
-        let json = serde_json::to_string(&stored).unwrap();
-        assert_eq!(json.matches(message).count(), 1, "{json}");
-        assert_eq!(stored.condition(STALLED).unwrap().message, SEE_READY);
-        restore_repeats(&mut stored);
-        assert_eq!(stored, whole);
-    }
 
     #[test]
     fn the_transition_time_moves_only_with_the_status() {

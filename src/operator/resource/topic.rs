@@ -306,8 +306,7 @@ impl Topic {
 
     /// A message of a storage without the topic's name before it, for places that show the name already.
     pub(crate) fn without_name<'a>(&self, message: &'a str) -> &'a str {
-        let rest = message.strip_prefix(self.topic_name());
-        rest.and_then(|rest| rest.strip_prefix(": ")).unwrap_or(message)
+        tidemark_core::telemetry::text::without_topic(self.topic_name(), message)
     }
 
     /// Namespace and name of the KafkaCluster that has the topic; `None` for the engine.

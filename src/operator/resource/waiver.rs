@@ -7,8 +7,10 @@ use kube::ResourceExt as _;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::reason::Reason;
+use tidemark_core::retention::ALLOW_LOSS;
 use tidemark_core::settings::Overrides;
 
+use super::kafka_topic::READERS_ANNOTATION;
 use super::topic::Topic;
 
 /// The annotation. Its value is that of a [`Waiver`].
@@ -64,7 +66,13 @@ impl Waiver {
     /// Names this waiver in a verdict that it would lift.
     pub fn offer(&self, verdict: &mut Verdict) {
         if Self::can_lift(verdict) {
-            verdict.add_sentence(&format!(
+            verdict.remove_next_step(ALLOW_LOSS);
+            if verdict.reason == Reason::NoReadersKnown {
+                verdict.add_next_step(&format!(
+                    "A KafkaTopic has the fields of spec.readers in the annotation {READERS_ANNOTATION}"
+                ));
+            }
+            verdict.add_next_step(&format!(
                 "To accept the loss on a KafkaTopic, annotate it with {WAIVER_ANNOTATION}: \"{self}\", unless its KafkaCluster has \
                  spec.bindReaders"
             ));

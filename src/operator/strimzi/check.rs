@@ -73,7 +73,7 @@ pub(crate) fn unchecked(why: &NotApplied) -> Verdict {
 /// The same for a deletion, which cannot wait: with the ways out.
 pub(crate) fn unchecked_deletion(why: &NotApplied) -> Verdict {
     let mut verdict = unchecked(why);
-    verdict.add_sentence(&format!(
+    verdict.add_next_step(&format!(
         "To keep the topic, annotate the KafkaTopic with {MANAGED_ANNOTATION}: \"false\"; to delete it unchecked, with \
          {WAIVER_ANNOTATION}: \"{}\"",
         Waiver::of_deletion()

@@ -92,7 +92,7 @@ pub(crate) fn unless_harmless(mut verdict: Verdict, is_new_topic: bool) -> Verdi
         .any(|part| part.reason == verdict.reason)
         || (verdict.reason == Reason::Unsupported && (is_new_topic || raises));
     if verdict.verdict == Outcome::Refused && is_harmless {
-        verdict.warnings.insert(0, verdict.message.clone());
+        verdict.warnings.insert(0, verdict.parts().finding);
         verdict.verdict = Outcome::Applied;
     }
     verdict

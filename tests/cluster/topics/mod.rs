@@ -22,6 +22,7 @@ use crate::support::wait::{TIMEOUT, eventually};
 
 mod advice;
 mod exporter;
+mod following;
 mod permissions;
 mod readers;
 mod tutorial;
@@ -43,10 +44,16 @@ fn a_cluster_is_seen_as_it_is() {
         ("auto.create.topics.enable", "true"),
     ]);
     let site = Site::new(kafka.bootstrap());
-    let parts: [(&str, Part); 8] = [
+    let parts: [(&str, Part); 11] = [
         ("tutorial", tutorial::runs_as_written),
         ("table", advice::has_the_value_that_frees_what_it_says),
         ("random", advice::every_value_is_one_that_the_guard_accepts),
+        ("following", following::every_advice_costs_no_record_in_an_outage),
+        ("KafkaTopic", following::advice_for_a_kafka_topic_is_accepted),
+        (
+            "transactions",
+            following::open_transactions_are_named_and_aborted_ones_are_no_lag,
+        ),
         ("rows", readers::are_summed_on_a_terminal),
         ("marks", readers::losses_and_unknown_positions_are_marked),
         ("size limit", readers::below_takes_the_size_limit),

@@ -32,8 +32,8 @@ pub fn are_summed_on_a_terminal(site: &Site) {
         shown("--ignore-group watching"),
         [
             "READER TOPIC STATE PARTITIONS LAG BEHIND HEADROOM",
-            "export rows empty 2 17 10d 1d 23h",
-            "audit rows empty 2 4 1d 10d 23h",
+            "export rows stopped 2 17 10d 1d 23h",
+            "audit rows stopped 2 4 1d 10d 23h",
         ]
     );
     assert_eq!(

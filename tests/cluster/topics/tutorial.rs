@@ -29,7 +29,7 @@ pub fn runs_as_written(site: &Site) {
 
     println!(
         "{}",
-        ends_with(&shell.start(&import), 0, "tutorial-orders: changes nothing").unwrap()
+        ends_with(&shell.start(&import), 0, "yaml) changes nothing").unwrap()
     );
     println!(
         "{}",

@@ -2,16 +2,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bytes::BytesMut;
 use kafka_protocol::messages as m;
-use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::protocol::StrBytes;
-use kafka_protocol::records::{Compression, RecordBatchDecoder, RecordBatchEncoder, RecordEncodeOptions};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::apply::steps::edits;
 use tidemark_kafka::client::{
@@ -23,6 +20,7 @@ use tidemark_protocol::client::{Client, ClientRecord, encode_batch};
 use super::MONTH;
 use crate::managing::{DAY, until};
 use crate::support::kafka::{Kafka, NODE_ID};
+use crate::support::transactions::open_transaction;
 
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
@@ -224,64 +222,11 @@ impl Peers {
 
     /// Appends one record in a transaction that stays open, on a single broker. The request commits it.
     pub async fn open_transaction(&self, topic: &str, timestamp_ms: i64) -> m::EndTxnRequest {
-        let id = m::TransactionalId(StrBytes::from_string(topic.to_owned()));
-        let producer = until("a transaction coordinator", async || {
-            let mut wire = self.leader(topic).await?;
-            let find = m::FindCoordinatorRequest::default()
-                .with_key(id.0.clone())
-                .with_key_type(1);
-            wire.call(3, &find).await.ok()?;
-            let init = m::InitProducerIdRequest::default()
-                .with_transactional_id(Some(id.clone()))
-                .with_transaction_timeout_ms(86_400_000);
-            wire.call(2, &init)
-                .await
-                .ok()
-                .filter(|response| response.error_code == 0)
-        })
-        .await;
-        let mut batch = encode_batch(&[ClientRecord::new(timestamp_ms, "open")]).unwrap();
-        let mut records = RecordBatchDecoder::decode(&mut batch).unwrap().records;
-        let record = &mut records[0];
-        (record.transactional, record.sequence) = (true, 0);
-        (record.producer_id, record.producer_epoch) = (producer.producer_id.0, producer.producer_epoch);
-        let options = RecordEncodeOptions {
-            version: 2,
-            compression: Compression::None,
-        };
-        let mut batch = BytesMut::new();
-        RecordBatchEncoder::encode(&mut batch, &records, &options).unwrap();
-        let add = m::AddPartitionsToTxnRequest::default()
-            .with_v3_and_below_transactional_id(id.clone())
-            .with_v3_and_below_producer_id(producer.producer_id)
-            .with_v3_and_below_producer_epoch(producer.producer_epoch)
-            .with_v3_and_below_topics(vec![
-                AddPartitionsToTxnTopic::default()
-                    .with_name(name(topic))
-                    .with_partitions(vec![0]),
-            ]);
-        let data = PartitionProduceData::default().with_records(Some(batch.freeze()));
-        let produce = m::ProduceRequest::default()
-            .with_transactional_id(Some(id.clone()))
-            .with_acks(-1)
-            .with_timeout_ms(30_000)
-            .with_topic_data(vec![
-                TopicProduceData::default()
-                    .with_name(name(topic))
-                    .with_partition_data(vec![data]),
-            ]);
+        let records = [ClientRecord::new(timestamp_ms, "open")];
         until("an open transaction", async || {
-            let mut wire = self.leader(topic).await?;
-            wire.call(3, &add).await.ok()?;
-            let response = wire.call(9, &produce).await.ok()?;
-            (response.responses[0].partition_responses[0].error_code == 0).then_some(())
+            open_transaction(&mut self.leader(topic).await?, topic, &records).await
         })
-        .await;
-        m::EndTxnRequest::default()
-            .with_transactional_id(id)
-            .with_producer_id(producer.producer_id)
-            .with_producer_epoch(producer.producer_epoch)
-            .with_committed(true)
+        .await
     }
 
     /// Ends it, and waits until the log is stable up to `end`.

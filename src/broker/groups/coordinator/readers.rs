@@ -42,6 +42,11 @@ pub struct GroupReader {
 }
 
 impl GroupReader {
+    /// Whether it has members.
+    pub fn is_live(&self) -> bool {
+        !matches!(self.state, "Empty" | "Dead")
+    }
+
     pub fn reader(&self, id: Uuid, partitions: i32) -> Reader {
         Reader {
             kind: ReaderKind::Group,
@@ -119,6 +124,14 @@ impl Coordinator {
             }
         });
         census.collect()
+    }
+
+    pub fn clients_of(&self, group: &str) -> Vec<Arc<ClientIdentity>> {
+        let members = self.groups.get(group).map(Group::members).unwrap_or_default();
+        members
+            .into_iter()
+            .map(|(_, client)| Arc::clone(client))
+            .collect()
     }
 
     /// Every group that reads the topic, by name.

@@ -192,6 +192,7 @@ impl Model {
             guard_verdict,
             compaction: Default::default(),
             clamped,
+            readers: Default::default(),
             closest_reader: None,
             expiry_warning: None,
             unreadable: Vec::new(),

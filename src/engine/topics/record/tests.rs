@@ -1,4 +1,4 @@
-use tidemark_core::contract::{InForce, Outcome, ValueSource};
+use tidemark_core::contract::{Outcome, ValueSource};
 use tidemark_core::settings::Overrides;
 
 use super::*;
@@ -56,28 +56,12 @@ fn a_record_survives_the_store() {
 
 #[test]
 fn only_a_repeated_old_request_is_answered_from_memory() {
-    let verdict = |message: &str| Verdict {
-        verdict: Outcome::Applied,
-        reason: tidemark_core::reason::Reason::Applied,
-        message: message.to_owned(),
-        readers_checked: 0,
-        partitions: Vec::new(),
-        readers_at_risk: Vec::new(),
-        more_readers_at_risk: 0,
-        ignored: Vec::new(),
-        in_force: InForce::default(),
-        pending: false,
-        created: false,
-        topic_id: String::new(),
-        partition_count: 1,
-        not_applied: Vec::new(),
-        changes: Vec::new(),
-        lowest_safe: Vec::new(),
-        warnings: Vec::new(),
-        not_checked: Vec::new(),
-        closest_reader: None,
-        trim: None,
-        max_age: None,
+    let verdict = |message: &str| {
+        Verdict::of(
+            Outcome::Applied,
+            tidemark_core::reason::Reason::Applied,
+            message.to_owned(),
+        )
     };
     let mut record = TopicRecord::new("orders", Uuid::new_v4(), 1, Layers::default(), 0);
     record.answered("", &verdict("no id"));

@@ -112,6 +112,7 @@ pub fn settle(
         Outcome::Applied => Some(EventKind::Applied),
         Outcome::Unchanged => None,
         _ if verdict.reason == Reason::Progressing || earlier_reason == Some(verdict.reason) => None,
+        Outcome::Refused if verdict.reason == Reason::ObserveOnly => Some(EventKind::WouldApply),
         Outcome::Refused => Some(EventKind::Refused),
         Outcome::Clamped => Some(EventKind::Clamped),
     }

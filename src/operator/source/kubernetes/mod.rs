@@ -44,7 +44,6 @@ use crate::backoff::{Backoff, spread};
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
 use crate::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler};
-use crate::resource::conditions;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::Topic;
 
@@ -370,8 +369,7 @@ async fn reconcile_topic<S: Storage, T: Storage>(
         }
     }
     if let Some(status) = reconciliation.status.take() {
-        let mut reported = status.reported();
-        conditions::shorten_repeats(&mut reported);
+        let reported = status.reported();
         if let Some(version) = writes::topic_status(&api, &topic, &reported, &context.metrics).await? {
             written = Some(Instant::now());
             topic.metadata.resource_version = Some(version);

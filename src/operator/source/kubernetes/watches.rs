@@ -6,7 +6,6 @@ use kube::runtime::{WatchStreamExt as _, watcher};
 use kube::{Api, Client, ResourceExt as _};
 
 use super::ClusterSettings;
-use crate::resource::conditions;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 use crate::source::kafka_clusters::KafkaClusters;
@@ -22,9 +21,6 @@ pub(super) fn topics(
         .backoff(WatchBackoff::default())
         .inspect_err(log_failed_watch)
         .modify(|topic| {
-            if let Some(status) = &mut topic.status {
-                conditions::restore_repeats(status);
-            }
             topic.metadata.managed_fields = None;
             topic
                 .annotations_mut()

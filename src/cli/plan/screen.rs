@@ -1,0 +1,110 @@
+//! A whole plan for a terminal or the log of a job: what needs attention first, and the rest in a line.
+use tidemark_core::contract::Attention;
+use tidemark_core::telemetry::text;
+use tidemark_core::units::about_bytes;
+
+use super::findings::PlanOutput;
+use super::planned::{self, Planned};
+use super::render::Layout;
+use crate::output::{PARTLY, painted};
+
+/// More safe changes than these are summed up.
+const MAX_SAFE_LISTED: usize = 5;
+
+pub fn text(output: &PlanOutput, layout: Layout) -> String {
+    let is_alone = output.planned.len() == 1;
+    let listed = if is_alone {
+        output.planned.iter().collect()
+    } else {
+        planned::listed(&output.planned)
+    };
+    let shared = shared_caveats(&listed);
+    let own_caveats = |one: &Planned| {
+        let mut caveats = one.verdict.parts().caveats;
+        caveats.retain(|caveat| !shared.contains(caveat));
+        caveats
+    };
+    let (safe, others): (Vec<&Planned>, Vec<&Planned>) = listed.iter().partition(|one| {
+        one.attention() == Attention::Safe && !is_alone && !layout.is_verbose && own_caveats(one).is_empty()
+    });
+    let section = |one: &&Planned| {
+        layout.headline(one.attention(), &one.headline())
+            + &layout.body(&one.verdict, one.next_step().as_slice())
+            + &layout.sentences(&own_caveats(one))
+    };
+    let mut sections: Vec<String> = others.iter().map(section).collect();
+    sections.push(safe_lines(&safe, !others.is_empty(), layout));
+    sections.push(last_lines(output, &shared, layout));
+    sections.retain(|section| !section.is_empty());
+    sections.join("\n")
+}
+
+/// The caveats that more than one of these have, or the only one; each is said once.
+pub fn shared_caveats(listed: &[&Planned]) -> Vec<String> {
+    let mut counted: Vec<(String, usize)> = Vec::new();
+    for caveat in listed.iter().flat_map(|one| one.verdict.parts().caveats) {
+        match counted.iter_mut().find(|(known, _)| *known == caveat) {
+            Some((_, count)) => *count += 1,
+            None => counted.push((caveat, 1)),
+        }
+    }
+    counted.retain(|(_, count)| *count > 1 || listed.len() == 1);
+    counted.into_iter().map(|(caveat, _)| caveat).collect()
+}
+
+fn safe_lines(safe: &[&Planned], follow_others: bool, layout: Layout) -> String {
+    if safe.len() <= MAX_SAFE_LISTED {
+        return safe
+            .iter()
+            .map(|one| match one.untold() {
+                Some(what) => format!("{}: {what}", text::escaped(&one.title())),
+                None => one.headline(),
+            })
+            .map(|words| layout.headline(Attention::Safe, &words))
+            .collect();
+    }
+    let partitions = || safe.iter().flat_map(|one| &one.verdict.partitions);
+    let freed = match partitions()
+        .map(|one| one.bytes_freed)
+        .fold(0, i64::saturating_add)
+    {
+        0 => String::new(),
+        bytes if partitions().all(|one| one.exact) => format!(" and free {}", about_bytes(bytes)),
+        bytes => format!(" and free about {} a replica", about_bytes(bytes)),
+    };
+    let other = if follow_others { " other" } else { "" };
+    let words = format!(
+        "{}{other} topics apply safely{freed} (--verbose lists them)",
+        safe.len()
+    );
+    layout.headline(Attention::Safe, &words)
+}
+
+fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String {
+    let (planned, is_alone) = (&output.planned, output.planned.len() == 1);
+    let mut text = String::new();
+    if !caveats.is_empty() {
+        text.push_str(&layout.line(
+            "",
+            &format!("{}. See `tidemark explain guarantee`.", caveats.join(". ")),
+        ));
+    }
+    let lead = format!("{} ", painted(PARTLY, "note:"));
+    for note in &output.notes {
+        text.push_str(&layout.line(&lead, &text::escaped(&note.sentence)));
+    }
+    if let Some(unchanged) = planned::unchanged(planned).filter(|_| !is_alone) {
+        text.push_str(&layout.line("", &unchanged));
+    }
+    // The only verdict needs no sum, and errors are listed after the table.
+    let has_sum = !is_alone && (!planned.is_empty() || output.errors.is_empty());
+    let sum = output
+        .partial_heading()
+        .or_else(|| has_sum.then(|| output.heading()));
+    let asked = output.asked.as_ref().map(|asked| format!("asked {asked}"));
+    let last: Vec<String> = sum.into_iter().chain(asked).collect();
+    if !last.is_empty() {
+        text.push_str(&layout.line("", &last.join("; ")));
+    }
+    text
+}

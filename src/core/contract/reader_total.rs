@@ -1,0 +1,121 @@
+//! What one reader would lose on all partitions of a topic, and the transaction that may keep it where it is.
+use serde::{Deserialize, Serialize};
+
+use super::verdict::ReaderKind;
+use crate::telemetry::text;
+
+/// A reader that would lose records, with its sums over the partitions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct ReaderTotal {
+    pub kind: ReaderKind,
+    pub name: String,
+    /// The number of partitions on which it would lose records.
+    pub partitions: u32,
+    /// Records it would not have read, an upper bound.
+    pub records_at_risk: i64,
+    /// How many of them are deleted for certain.
+    pub records_at_least: i64,
+    /// Whether the group has members; absent for a reader that is no group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub live: Option<bool>,
+    /// The age of its oldest next record on the first 64 partitions that it is behind on, ms; absent where that
+    /// is not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub behind_ms: Option<i64>,
+    /// Why it is at risk on one of the partitions, where its position does not say it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
+}
+
+impl ReaderTotal {
+    /// Partitions of a reader whose next record is read for `behind_ms`.
+    pub const MAX_AGED_PARTITIONS: usize = 64;
+
+    /// `350`, `22044 to 25956`, `up to 7`.
+    pub fn shown_records(&self) -> String {
+        match self.records_at_least {
+            least if least >= self.records_at_risk => self.records_at_risk.to_string(),
+            0 => format!("up to {}", self.records_at_risk),
+            least => format!("{least} to {}", self.records_at_risk),
+        }
+    }
+
+    /// `live`, `stopped`, or the kind of a reader that is no group.
+    pub fn state(&self) -> &'static str {
+        match self.live {
+            Some(true) => "live",
+            Some(false) => "stopped",
+            None => self.kind.noun(),
+        }
+    }
+
+    /// `would lose 22044 to 25956 unread records on 12 partitions`.
+    pub fn loss(&self) -> String {
+        if self.records_at_risk == 0 {
+            return "would lose records later".to_owned();
+        }
+        let verb = if self.records_at_least == 0 {
+            "may"
+        } else {
+            "would"
+        };
+        let records = if self.records_at_risk == 1 {
+            "record"
+        } else {
+            "records"
+        };
+        let partitions = if self.partitions == 1 {
+            "partition"
+        } else {
+            "partitions"
+        };
+        format!(
+            "{verb} lose {} unread {records} on {} {partitions}",
+            self.shown_records(),
+            self.partitions
+        )
+    }
+}
+
+/// A transaction that is open at the next record of a reader. Consumers with `isolation.level=read_committed` wait
+/// there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct OpenTransaction {
+    pub producer_id: i64,
+    pub first_offset: i64,
+}
+
+impl OpenTransaction {
+    /// `group billing stands before an open transaction of producer 7 on partition 0`.
+    pub fn finding(self, kind: ReaderKind, name: &str, partition: i32) -> String {
+        format!(
+            "{} {} stands before an open transaction of producer {} on partition {partition}",
+            kind.noun(),
+            text::name(name),
+            self.producer_id
+        )
+    }
+
+    /// What ends it. Aborting a transaction that its producer may still commit would tear it apart.
+    pub fn next_step(self, topic: &str, partition: i32) -> String {
+        format!(
+            "it ends with the producer's transaction.timeout.ms; if it outlasts that, end it with `kafka-transactions.sh \
+             --bootstrap-server HOST:PORT abort --topic {} --partition {partition} --start-offset {}`",
+            text::shell_word(topic),
+            self.first_offset
+        )
+    }
+
+    /// Both as one sentence.
+    pub fn sentence(self, topic: &str, kind: ReaderKind, name: &str, partition: i32) -> String {
+        format!(
+            "The {}: {}",
+            self.finding(kind, name, partition),
+            self.next_step(topic, partition)
+        )
+    }
+}

@@ -1,0 +1,66 @@
+//! What a verdict says of the readers at risk beside their losses: how far behind they are, and whether an open
+//! transaction stops them.
+use std::sync::Arc;
+
+use tidemark_core::contract::{ReaderTotal, ReadersPolicy, Verdict};
+
+use super::next_records::{NextRecord, NextRecords, UnreadFrom};
+use super::{SurveyProgress, positions, unread_from};
+use crate::client::ClusterClient;
+use crate::observe::state::ClusterState;
+
+/// Adds that to the readers of `verdict`. What cannot be fetched stays unknown.
+pub(crate) async fn describe_readers(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    topic: &Arc<str>,
+    policy: &ReadersPolicy,
+    verdict: &mut Verdict,
+    now_ms: i64,
+) {
+    if verdict.readers.is_empty() {
+        return;
+    }
+    let surveyed = positions::topic(state, topic, policy);
+    let unread_of = |total: &ReaderTotal| -> Vec<UnreadFrom> {
+        let named = surveyed.counted().filter(|reader| reader.name == total.name);
+        let positions = named.flat_map(|reader| &reader.positions);
+        let unread = positions.filter_map(|position| unread_from(topic, &surveyed.partitions, position));
+        unread.take(ReaderTotal::MAX_AGED_PARTITIONS).collect()
+    };
+    let unread: Vec<Vec<UnreadFrom>> = verdict.readers.iter().map(unread_of).collect();
+    let mut known = NextRecords::default();
+    known
+        .fetch(
+            client,
+            &[&**topic].into(),
+            &unread.concat(),
+            usize::MAX,
+            &SurveyProgress::default(),
+        )
+        .await;
+    let mut transaction = None;
+    for (total, unread) in verdict.readers.iter_mut().zip(&unread) {
+        for from in unread {
+            if let Some(NextRecord::Stamped { at, .. }) = known.get(from)
+                && at.record_ms >= 0
+            {
+                total.behind_ms = total
+                    .behind_ms
+                    .max(Some(now_ms.saturating_sub(at.record_ms).max(0)));
+            }
+            if let Some(open) = known.open_transaction(from).filter(|_| total.kind.is_group()) {
+                transaction.get_or_insert(open.sentence(
+                    topic,
+                    total.kind,
+                    &total.name,
+                    from.partition.partition,
+                ));
+            }
+        }
+    }
+    if let Some(sentence) = transaction.filter(|sentence| !verdict.explanation.next_steps.contains(sentence))
+    {
+        verdict.add_next_step(&sentence);
+    }
+}

@@ -1,0 +1,217 @@
+//! Every piece of advice, followed to the letter.
+use regex::Regex;
+use serde_json::Value;
+use tidemark_kafka::apply::steps::edits;
+use tidemark_kafka::client::ClusterClient as _;
+
+use super::{DAY, HOUR, Site};
+use crate::support::shell::{Shell, ends_with};
+use crate::support::transactions::assert_open_ones_are_named_and_aborted_ones_are_no_lag;
+use crate::support::wait::{TIMEOUT, eventually};
+
+const MONTH: (&str, &str) = ("retention.ms", "2592000000");
+/// Each looks like state, and its reader has read everything.
+const STATE: [(&str, [(&str, &str); 2]); 4] = [
+    ("shop.balances", [MONTH, ("cleanup.policy", "compact,delete")]),
+    (
+        "shop.audit",
+        [("retention.ms", "-1"), ("cleanup.policy", "delete")],
+    ),
+    ("shop.counts-changelog", [MONTH, ("cleanup.policy", "delete")]),
+    ("shop.schema-history", [MONTH, ("cleanup.policy", "delete")]),
+];
+
+/// What follows `pattern` in a text.
+fn advised(text: &str, pattern: &str) -> String {
+    let found = Regex::new(pattern).unwrap().captures(text);
+    found.unwrap_or_else(|| panic!("no {pattern} in {text}"))[1].to_owned()
+}
+
+impl Site {
+    /// The report on one topic.
+    fn report(&self, topic: &str) -> Value {
+        self.json(&format!("topics {topic}"))["topics"][0].clone()
+    }
+
+    /// Waits until a topic is smaller than `before` by `promised` bytes, within a fifth.
+    fn assert_frees(&self, before: &Value, promised: &Value) {
+        let (name, promised) = (before["name"].as_str().unwrap(), promised.as_i64().unwrap());
+        eventually(&format!("{name} to free {promised} bytes"), TIMEOUT, || {
+            let freed =
+                before["sizeBytes"].as_i64().unwrap() - self.report(name)["sizeBytes"].as_i64().unwrap();
+            ((freed - promised).abs() <= promised / 5)
+                .then_some(())
+                .ok_or(freed)
+        });
+    }
+
+    fn set_retention(&self, topic: &str, ms: i64) {
+        let lowering = edits(&[].into(), &[("retention.ms".to_owned(), ms.to_string())].into());
+        self.runtime
+            .block_on(self.client.alter_topic(topic, &lowering, false))
+            .unwrap();
+    }
+}
+
+pub fn every_advice_costs_no_record_in_an_outage(site: &Site) {
+    let shell = Shell::new("following");
+    let kafka = format!("--kafka {}", site.bootstrap);
+    for (name, partitions) in [("shop.orders", 3), ("shop.clicks", 2), ("shop.returns", 1)] {
+        site.topic(name, partitions, &[MONTH, ("file.delete.delay.ms", "0")]);
+        for partition in 0..partitions {
+            site.produce(name, partition, (0..20).rev().map(|days| days * DAY + HOUR));
+            site.commit("shipping", name, partition, 15);
+            site.commit("console-consumer-7", name, partition, 20);
+        }
+    }
+    // All is read and old, in the active segment, which no trim frees.
+    site.topic("shop.small", 1, &[MONTH]);
+    site.produce("shop.small", 0, [5 * DAY; 10]);
+    site.commit("shipping", "shop.small", 0, 10);
+    for (name, config) in STATE {
+        site.topic(name, 1, &config);
+        site.produce_days(name, 0);
+        site.commit("shipping", name, 0, 11);
+    }
+
+    let all = site.json("topics shop.*");
+    let positions = site.json("readers shop.*");
+    for (name, _) in STATE {
+        let report = site.report(name);
+        assert!(
+            report["advisedRetentionMs"].is_null() && report["proposedTrim"].is_null(),
+            "{report:#}"
+        );
+        let blocked =
+            format!("tidemark plan {kafka} --topic {name} --set retention.ms=1h --require-group absent");
+        assert!(
+            !ends_with(&shell.start(&blocked), 2, "")
+                .unwrap()
+                .contains("choose retention.ms")
+        );
+    }
+    assert_eq!(
+        site.report("shop.small")["proposedTrim"]["estimatedSavingBytes"],
+        0
+    );
+
+    // The advised retention of `topics`, and that of a plan that is blocked.
+    let mut findings = all["findings"].as_array().unwrap().iter();
+    let finding = findings
+        .find(|one| one["kind"] == "ReadByAll" && one["topic"] == "shop.orders")
+        .unwrap();
+    let checked = shell.run(&advised(
+        finding["nextStep"].as_str().unwrap(),
+        "(tidemark plan .*)",
+    ));
+    assert!(checked.contains("applies safely"), "{checked}");
+    let orders = site.report("shop.orders");
+    let orders_ms = orders["advisedRetentionMs"].as_i64().unwrap();
+    site.set_retention("shop.orders", orders_ms);
+    site.assert_frees(&orders, &orders["advisedSavingBytes"]);
+    let plan = format!("tidemark plan {kafka} --topic shop.returns --set retention.ms");
+    let blocked = ends_with(&shell.start(&format!("{plan}=1d")), 2, "is blocked").unwrap();
+    let days: i64 = advised(&blocked, r"choose retention.ms (\d+)d").parse().unwrap();
+    assert!(shell.run(&format!("{plan}={days}d")).contains("applies safely"));
+
+    // The proposed trim, pasted into the imported manifest.
+    let clicks = site.report("shop.clicks");
+    let lines = advised(
+        &shell.run(&format!("tidemark topics shop.clicks {kafka}")),
+        "(?s)spec of its Topic:\n(.*)",
+    );
+    assert!(
+        lines.contains("- 'shipping'") && !lines.contains("console-consumer"),
+        "{lines}"
+    );
+    shell.run(&format!("tidemark import shop.clicks --out topics {kafka}"));
+    let manifest = shell.read("topics/shop.clicks.yaml") + &lines;
+    std::fs::write(shell.join("topics/shop.clicks.yaml"), manifest).unwrap();
+    let tried = shell.run(&format!(
+        "tidemark plan {kafka} --topic shop.clicks --set trim.olderThan=3d"
+    ));
+    for planned in [tried, shell.run(&format!("tidemark plan {kafka} -f topics"))] {
+        assert!(planned.contains("trim after 3d deletes 30 records"), "{planned}");
+    }
+    let _run = shell.serve(&format!("tidemark run {kafka} --topics topics"));
+    site.assert_frees(&clicks, &clicks["proposedTrim"]["estimatedSavingBytes"]);
+
+    // A broker's clock cannot be moved. With limits that are three days lower, it deletes what it would in three days.
+    site.set_retention("shop.orders", orders_ms - 3 * DAY);
+    site.set_retention("shop.returns", (days - 3) * DAY);
+    for name in ["shop.orders", "shop.returns"] {
+        eventually("a pass", TIMEOUT, || {
+            let report = site.report(name);
+            let size = report["sizeBytes"].as_i64().unwrap() / report["partitions"].as_i64().unwrap();
+            (size < 6_000).then_some(()).ok_or(report)
+        });
+    }
+    let lags = |rows: &Value| -> Vec<String> {
+        let rows = rows.as_array().unwrap().iter();
+        rows.map(|row| {
+            format!(
+                "{} {} {} {}",
+                row["topic"], row["reader"], row["lag"], row["lost"]
+            )
+        })
+        .collect()
+    };
+    assert_eq!(lags(&site.json("readers shop.*")), lags(&positions));
+    for (name, _) in STATE {
+        let read = shell.run(&format!(
+            "kcat -b {} -t {name} -C -e -q -f '%k\\n'",
+            site.bootstrap
+        ));
+        assert_eq!(read.lines().count(), 11, "{name}");
+    }
+}
+
+pub fn advice_for_a_kafka_topic_is_accepted(site: &Site) {
+    let shell = Shell::new("following-strimzi");
+    site.topic("invoices", 1, &[MONTH]);
+    site.produce_days("invoices", 0);
+    site.commit("shipping", "invoices", 0, 7);
+    let plan = |annotations: &str, config: &str, code: i32| {
+        let manifest = format!(
+            "apiVersion: kafka.strimzi.io/v1\nkind: KafkaTopic\nmetadata:\n  name: invoices\n  labels: {{strimzi.io/cluster: main}}\n  \
+             annotations: {{{annotations}}}\nspec:\n  config: {{{config}}}\n"
+        );
+        std::fs::write(shell.join("invoices.yaml"), manifest).unwrap();
+        let command = shell.start(&format!(
+            "tidemark plan -f invoices.yaml --kafka {}",
+            site.bootstrap
+        ));
+        ends_with(&command, code, "").unwrap()
+    };
+    let blocked = plan("", "retention.ms: 86400000", 2);
+    plan(
+        "",
+        &format!(
+            "retention.ms: {}",
+            advised(&blocked, r"choose retention.ms (\d+) ")
+        ),
+        0,
+    );
+    plan(
+        &advised(&blocked, r#"annotate it with (\S+: "[^"]+")"#),
+        "retention.ms: 86400000",
+        0,
+    );
+
+    let max_age = "tidemark.dev/max-age: 10d";
+    let cure = advised(&plan(max_age, "retention.ms: 2592000000", 2), "; set (.*)");
+    let setting = Regex::new(r"[a-z.]+\.ms: \d+\b").unwrap();
+    let settings: Vec<&str> = setting.find_iter(&cure).map(|found| found.as_str()).collect();
+    plan(max_age, &settings.join(", "), 0);
+}
+
+pub fn open_transactions_are_named_and_aborted_ones_are_no_lag(site: &Site) {
+    site.topic("copies", 1, &[MONTH]);
+    site.produce("copies", 0, [11 * DAY]);
+    site.commit("billing", "copies", 0, 1);
+    assert_open_ones_are_named_and_aborted_ones_are_no_lag(
+        &site.bootstrap,
+        "copies",
+        ["--kafka", &site.bootstrap],
+    );
+}

@@ -1,0 +1,205 @@
+//! Verdicts and tables as people read them: twelve partitions, long names, and many topics.
+use insta::assert_snapshot;
+use serde_json::json;
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_core::units::{DAY_MS, HOUR_MS, MINUTE_MS};
+use tidemark_protocol::client::{Client, ClientRecord};
+use tokio::runtime::Runtime;
+
+use crate::snapshot::redacted;
+use crate::support::temp::TempDir;
+use crate::support::terminal::on_a_terminal;
+use crate::support::tidemark::{Tidemark, tidemark};
+use crate::support::transactions::assert_open_ones_are_named_and_aborted_ones_are_no_lag;
+
+const LONG_TOPIC: &str = "payments.eu-central-1.settlement.completed.by-merchant-and-currency.v2";
+const LONG_GROUP: &str = "reconciliation-service.settlement-consumer.eu-central-1.production";
+
+struct Shop {
+    engine: Tidemark,
+    runtime: Runtime,
+    home: TempDir,
+    /// Half an hour ago, so that ages are shown alike for that long.
+    now_ms: i64,
+}
+
+impl Shop {
+    fn new(name: &str) -> Self {
+        let home = TempDir::new(name);
+        for folder in ["old", "new"] {
+            std::fs::create_dir(home.join(folder)).unwrap();
+        }
+        Self {
+            engine: Tidemark::engine(home.path(), &[]),
+            runtime: Runtime::new().unwrap(),
+            home,
+            now_ms: SystemClock::new().wall_ms() - 30 * MINUTE_MS,
+        }
+    }
+
+    /// A topic that keeps 30 days, with three records of each age in days on every partition. A reader has read those
+    /// of so many ages.
+    fn topic(&self, name: &str, partitions: i32, ages: &[i64], readers: &[(&str, i64)]) {
+        let desired = json!({
+            "owner": {"uid": name, "namespace": "default", "name": name},
+            "partitions": partitions,
+            "deletionPolicy": "Delete",
+            "config": {"retention.ms": (30 * DAY_MS).to_string(), "segment.ms": HOUR_MS.to_string()},
+        });
+        self.engine
+            .http("PUT", &format!("/v1/topics/{name}"), Some(&desired.to_string()))
+            .json(200);
+        self.runtime.block_on(async {
+            let mut client = Client::connect(self.engine.bootstrap(), "test").await.unwrap();
+            for partition in 0..partitions {
+                for age in ages {
+                    let records = vec![ClientRecord::new(self.now_ms - age * DAY_MS, vec![0; 1_000]); 3];
+                    client.produce(name, partition, &records).await.unwrap();
+                }
+                for (group, read) in readers {
+                    client.commit(group, name, partition, read * 3).await.unwrap();
+                }
+            }
+        });
+        self.declare("old", name, "30d");
+    }
+
+    fn declare(&self, folder: &str, name: &str, retention: &str) {
+        let text = format!(
+            "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: {name}}}\nspec:\n  deletionPolicy: Delete\n  \
+             config:\n    segment.ms: 1h\n    retention.ms: {retention}\n"
+        );
+        std::fs::write(self.home.join(format!("{folder}/{name}.yaml")), text).unwrap();
+    }
+
+    fn on_a_terminal(&self, columns: usize, line: &str) -> String {
+        let control = format!("http://{}", self.engine.control());
+        let line = format!("{line} --control {control}");
+        let text = on_a_terminal(self.home.path(), columns as u32, &[("NO_COLOR", "1")], &line);
+        // Without what a line of progress has left.
+        let text = text.rsplit("\u{1b}[K").next().unwrap();
+        let fits = |line: &str| line.chars().count() <= columns || line.starts_with("    next: ");
+        assert!(text.lines().all(fits), "{text}");
+        redacted(text).replace(self.engine.control(), "127.0.0.1:[PORT]")
+    }
+}
+
+#[test]
+fn a_blocked_a_warned_a_deleting_and_a_safe_change_in_each_format() {
+    let shop = Shop::new("answers");
+    shop.topic(
+        "orders",
+        12,
+        &[19, 5, 0],
+        &[("analytics", 1), ("console-consumer-48213", 0), ("billing", 3)],
+    );
+    shop.topic("clicks", 12, &[3, 0], &[("export", 0)]);
+    shop.topic("legacy", 12, &[3], &[("billing", 1)]);
+    shop.topic(LONG_TOPIC, 12, &[20, 1], &[(LONG_GROUP, 1)]);
+    for (name, retention) in [("orders", "3d"), ("clicks", "76h"), (LONG_TOPIC, "7d")] {
+        shop.declare("new", name, retention);
+    }
+    let files = [
+        "json=plan.json",
+        "markdown=plan.md",
+        "github=plan.txt",
+        "sarif=plan.sarif",
+        "junit=plan.xml",
+    ];
+    let control = format!("http://{}", shop.engine.control());
+    let plan = tidemark([
+        "plan",
+        "-f",
+        "new",
+        "--base",
+        "old",
+        "--control",
+        &control,
+        "-o",
+        "table",
+    ]);
+    let planned = plan
+        .args(files.iter().flat_map(|file| ["-o", file]))
+        .directory(shop.home.path())
+        .output();
+    assert_eq!(planned.status.code(), Some(2), "{planned:?}");
+    // The warned reader has less than four hours, which are shown with their minutes.
+    let minutes = regex::Regex::new(r"in 3h \d+m").unwrap();
+    let stable = |text: &str| minutes.replace_all(&redacted(text), "in 3h MM").into_owned();
+    assert_snapshot!("table", stable(&String::from_utf8_lossy(&planned.stdout)));
+    for (format, file) in files.map(|output| output.split_once('=').unwrap()) {
+        let mut text = std::fs::read_to_string(shop.home.join(file)).unwrap();
+        if format == "json" {
+            // Without the partitions, whose form `plan_changes` has.
+            let fields = [
+                "topic",
+                "attention",
+                "message",
+                "explanation",
+                "readers",
+                "closestReader",
+                "advisedRetentionMs",
+            ];
+            let mut list: Vec<serde_json::Map<String, serde_json::Value>> =
+                serde_json::from_str(&text).unwrap();
+            list.iter_mut()
+                .for_each(|one| one.retain(|field, _| fields.contains(&field.as_str())));
+            text = serde_json::to_string_pretty(&list).unwrap();
+        }
+        assert_snapshot!(format, stable(&text));
+    }
+    for columns in [80, 160] {
+        let lines = [
+            "plan --topic orders --set retention.ms=3d",
+            "topics",
+            "readers",
+            "status",
+        ];
+        let screens = lines.map(|line| format!("$ tidemark {line}\n{}", shop.on_a_terminal(columns, line)));
+        assert_snapshot!(format!("{columns}_columns"), screens.join("\n"));
+    }
+    let matching = shop.on_a_terminal(160, "readers 'payments.*' 'cl*'");
+    assert!(
+        matching.contains("reconciliation-service") && !matching.contains("orders"),
+        "{matching}"
+    );
+}
+
+#[test]
+fn a_plan_of_80_changes_with_three_blocked_fits_one_screen() {
+    let shop = Shop::new("eighty");
+    for number in 0..80 {
+        let name = format!("t{number}");
+        match number {
+            40..43 => shop.topic(&name, 12, &[19, 5], &[("analytics", 1), ("export", 0)]),
+            _ => shop.topic(&name, 1, &[19], &[("analytics", 1)]),
+        }
+        shop.declare("new", &name, "3d");
+    }
+    let screen = shop.on_a_terminal(80, "plan -f new --base old");
+    assert!(screen.lines().count() <= 24, "{screen}");
+    assert!(
+        screen.contains("77 other topics apply safely") && screen.contains("3 blocked, 77 safe"),
+        "{screen}"
+    );
+}
+
+#[test]
+fn an_open_transaction_is_named_and_aborted_records_are_no_lag() {
+    let shop = Shop::new("open-transaction");
+    shop.topic("copies", 1, &[], &[]);
+    shop.runtime.block_on(async {
+        let mut client = Client::connect(shop.engine.bootstrap(), "test").await.unwrap();
+        client
+            .produce(
+                "copies",
+                0,
+                &[ClientRecord::new(shop.now_ms - 11 * DAY_MS, "read")],
+            )
+            .await
+            .unwrap();
+        client.commit("billing", "copies", 0, 1).await.unwrap();
+    });
+    let backend = ["--control", shop.engine.control()];
+    assert_open_ones_are_named_and_aborted_ones_are_no_lag(shop.engine.bootstrap(), "copies", backend);
+}
