@@ -39,7 +39,7 @@ use tidemark_operator::backend::kafka::ClusterStorage;
 use tidemark_operator::backend::storage::Storage as _;
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
-use tidemark_protocol::admin::{ConfigResource, NewTopic};
+use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::client::{Client, ClientRecord, encode_batch};
 
 use tokio_util::sync::CancellationToken;
@@ -48,6 +48,7 @@ use tidemark_testkit as support;
 
 use support::kafka::{Kafka, NODE_ID};
 use support::manual_clock::ManualClock;
+use support::many_topics::create_topics;
 use support::temp::TempDir;
 
 const PARTITIONS: i32 = 12;
@@ -59,17 +60,32 @@ const MAX_FIRST_REQUESTS: u64 = 45;
 const MAX_TRIM_REQUESTS: u64 = 60;
 const POLLS: usize = 5;
 const VERDICTS: usize = 20;
+/// Who polls and which brokers. Each polls in a process of its own, so that the memory is its own.
+const POLLING: &str = "TIDEMARK_BENCH_POLLING";
 
 fn main() {
     let asked = std::env::args()
         .skip(1)
         .find_map(|argument| argument.parse().ok());
     let topics: usize = asked.unwrap_or(1_000);
+    let names: Vec<String> = (0..topics).map(|number| format!("topic-{number:05}")).collect();
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    runtime.block_on(measure(topics));
+    let Ok(polling) = std::env::var(POLLING) else {
+        return runtime.block_on(measure(&names));
+    };
+    let (who, bootstrap) = polling.split_once(' ').unwrap();
+    let bootstrap: Vec<String> = bootstrap.split(',').map(str::to_owned).collect();
+    runtime.block_on(async {
+        let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
+        match who {
+            "exporter" => as_the_exporter(client).await,
+            _ => as_the_operator(client, &names).await,
+        }
+    });
 }
 
-async fn measure(topics: usize) {
+async fn measure(names: &[String]) {
+    let topics = names.len();
     let of_all = [
         ("offsets.topic.num.partitions", "12"),
         ("log.retention.check.interval.ms", "300000"),
@@ -77,25 +93,24 @@ async fn measure(topics: usize) {
     let brokers = Kafka::start_cluster(&of_all, [&[], &[], &[]]);
     let bootstrap = brokers.each_ref().map(|broker| broker.bootstrap().to_owned());
     let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
-    let names: Vec<String> = (0..topics).map(|number| format!("topic-{number:05}")).collect();
-    create(&client, &names).await;
+    create(&client, names).await;
     if std::env::args().any(|argument| argument == "trim") {
-        return trim(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
+        return trim(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), names).await;
     }
-    read(&client, &names).await;
-    adopt_and_lower(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
+    read(&client, names).await;
+    adopt_and_lower(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), names).await;
 
-    let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
-    let traffic = client.traffic();
-    let metrics = ClusterMetrics::new("bench", Arc::clone(&traffic));
-    let mut exporter = Exporter::new(client, Arc::clone(&metrics), Arc::new(SystemClock::new()));
     println!(
         "{topics} topics with {PARTITIONS} partitions, {} groups, 3 brokers",
         topics / 2
     );
-    polls("exporter", &traffic, &metrics, async || exporter.poll().await).await;
-    drop((exporter, metrics));
-    as_the_operator(KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
+    for who in ["exporter", "operator"] {
+        let polled = std::process::Command::new(std::env::current_exe().unwrap())
+            .arg(topics.to_string())
+            .env(POLLING, format!("{who} {}", bootstrap.join(",")))
+            .status();
+        assert!(polled.unwrap().success());
+    }
 
     let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
     let mut times = Vec::new();
@@ -108,7 +123,7 @@ async fn measure(topics: usize) {
         times[VERDICTS / 2].as_millis(),
         times[VERDICTS - 1].as_millis()
     );
-    trim(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), &names).await;
+    trim(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), names).await;
 }
 
 /// Two polls that trim every partition: to a reader that is behind, which takes a fetch, then to the floor.
@@ -379,6 +394,10 @@ async fn adopt_and_lower(other: &KafkaClient, client: KafkaClient, names: &[Stri
                 {
                     break;
                 }
+                assert!(
+                    lowered.elapsed().as_secs() < 120,
+                    "not set back: a retention pass may have taken the unread record first"
+                );
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
@@ -387,7 +406,7 @@ async fn adopt_and_lower(other: &KafkaClient, client: KafkaClient, names: &[Stri
     let (took, repair) = tokio::join!(until_ready("1d", count, began), repair);
     let (requests, used) = (traffic.requests() - requests, cpu_seconds() - cpu);
     println!(
-        "{count} lowerings: {took:.1} s (goal for 1,000: 30 s), {used:.1} s of CPU, {requests} requests"
+        "{count} lowerings: {took:.1} s (goal for 1,000: 20 s), {used:.1} s of CPU, {requests} requests (goal: 1,500)"
     );
     println!("a lowering by another client, amid them: set back after {repair:.1} s (goal: one poll, 10 s)");
     stop.cancel();
@@ -405,6 +424,13 @@ fn cpu_seconds() -> f64 {
         .take(2)
         .map(|ticks| ticks.parse::<f64>().unwrap() / 100.0)
         .sum()
+}
+
+async fn as_the_exporter(client: KafkaClient) {
+    let traffic = client.traffic();
+    let metrics = ClusterMetrics::new("bench", Arc::clone(&traffic));
+    let mut exporter = Exporter::new(client, Arc::clone(&metrics), Arc::new(SystemClock::new()));
+    polls("exporter", &traffic, &metrics, async || exporter.poll().await).await;
 }
 
 /// Polls with a Topic for every topic.
@@ -447,15 +473,8 @@ async fn polls(who: &str, traffic: &Traffic, metrics: &Arc<ClusterMetrics>, mut 
 }
 
 async fn create(client: &KafkaClient, names: &[String]) {
-    for name in names {
-        let topic = NewTopic {
-            name: name.clone(),
-            partitions: Some(PARTITIONS),
-            config: Vec::new(),
-            made_by: None,
-        };
-        client.create_topic(&topic, Some(1)).await.unwrap();
-    }
+    let addresses = addresses(client).await;
+    create_topics(addresses.values().next().unwrap(), names, PARTITIONS).await;
 }
 
 /// Every second topic has a group that reads it and the next one. Every tenth has an unread record.

@@ -18,13 +18,10 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use kafka_protocol::messages::{
-    CreateTopicsRequest, FindCoordinatorRequest, GroupId, OffsetCommitRequest, TopicName,
-};
+use kafka_protocol::messages::{FindCoordinatorRequest, GroupId, OffsetCommitRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
@@ -34,6 +31,7 @@ use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::Exporter;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tidemark_testkit::kafka::Kafka;
+use tidemark_testkit::many_topics::create_topics;
 use tidemark_testkit::temp::TempDir;
 use tidemark_testkit::tidemark::{Tidemark, binary};
 
@@ -76,21 +74,7 @@ async fn on_kafka(topics: usize) {
     ];
     let brokers = Kafka::start_cluster(&of_all, [&[], &[], &[]]);
     let (bootstrap, names) = (brokers[0].bootstrap(), names(0..topics));
-    let mut wire = Client::connect(bootstrap, "bench").await.unwrap();
-    for names in names.chunks(50) {
-        let topic = |name: &String| {
-            CreatableTopic::default()
-                .with_name(TopicName(text(name)))
-                .with_num_partitions(12)
-                .with_replication_factor(1)
-        };
-        let request = CreateTopicsRequest::default().with_topics(names.iter().map(topic).collect());
-        let response = wire.call(5, &request.with_timeout_ms(600_000)).await.unwrap();
-        assert!(
-            response.topics.iter().all(|topic| topic.error_code == 0),
-            "{response:?}"
-        );
-    }
+    create_topics(bootstrap, &names, 12).await;
     fill(bootstrap, &names, 12, 1).await;
     println!(
         "{topics} topics with 12 partitions, {} groups, 3 brokers",

@@ -25,6 +25,7 @@ mod kafka_storage;
 pub mod kcat;
 pub mod kube;
 pub mod logins;
+pub mod many_topics;
 pub mod node;
 pub mod operator;
 pub mod peer;

@@ -4,6 +4,7 @@
 //! has at most [`MOST_SERIES`] of them, and none whose labels are longer than `LONGEST_LABEL`; what is left
 //! out is counted. Push what matters most first.
 use std::fmt;
+use std::sync::Arc;
 
 use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue, GaugeValueEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
@@ -22,7 +23,7 @@ pub struct Series<T> {
     /// The name, without the registry's prefix.
     pub name: &'static str,
     help: &'static str,
-    values: Vec<(Labels, T)>,
+    values: Vec<(Arc<Labels>, T)>,
     /// Series that do not fit.
     pub left_out: i64,
 }
@@ -40,6 +41,11 @@ impl<T> Series<T> {
 
     /// Adds one, or counts it as left out.
     pub fn push(&mut self, labels: Labels, value: T) {
+        self.push_shared(Arc::new(labels), value);
+    }
+
+    /// The same with labels that series of other names have too. Labels are most of the memory of a scrape.
+    pub fn push_shared(&mut self, labels: Arc<Labels>, value: T) {
         let fits = labels.iter().all(|(_, value)| value.len() <= LONGEST_LABEL);
         if fits && self.values.len() < MOST_SERIES {
             self.values.push((labels, value));
@@ -50,7 +56,8 @@ impl<T> Series<T> {
 
     /// Adds one of something that was bounded before; nothing where there is no value.
     pub fn put(&mut self, labels: &Labels, value: Option<T>) {
-        self.values.extend(value.map(|value| (labels.clone(), value)));
+        self.values
+            .extend(value.map(|value| (Arc::new(labels.clone()), value)));
     }
 }
 
@@ -96,7 +103,7 @@ impl<T: EncodeGaugeValue> Series<T> {
             if labels.is_empty() {
                 metric.encode_gauge(value)?;
             } else {
-                metric.encode_family(labels)?.encode_gauge(value)?;
+                metric.encode_family(&**labels)?.encode_gauge(value)?;
             }
         }
         Ok(())
@@ -114,7 +121,7 @@ impl Series<u64> {
             if labels.is_empty() {
                 metric.encode_counter::<NoLabelSet, _, u64>(value, None)?;
             } else {
-                let mut metric = metric.encode_family(labels)?;
+                let mut metric = metric.encode_family(&**labels)?;
                 metric.encode_counter::<NoLabelSet, _, u64>(value, None)?;
             }
         }

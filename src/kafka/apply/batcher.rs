@@ -48,8 +48,7 @@ impl<Q: Clone, A> Batcher<Q, A> {
                     },
                     turn = self.sending.lock() => turn,
                 };
-                // The callers that the last batch has woken make their next request.
-                tokio::task::yield_now().await;
+                self.gather().await;
                 let (requests, senders): (Vec<Q>, Vec<_>) = self.take().into_iter().unzip();
                 if requests.is_empty() {
                     continue;
@@ -59,6 +58,18 @@ impl<Q: Clone, A> Batcher<Q, A> {
                 for (sender, response) in senders.into_iter().zip(responses) {
                     let _gone = sender.send(response);
                 }
+            }
+        }
+    }
+
+    /// Lets the callers that a response has woken make their next request. The runtime runs only some of them in a turn.
+    async fn gather(&self) {
+        let mut count = self.waiting.lock().len();
+        loop {
+            tokio::task::yield_now().await;
+            let before = std::mem::replace(&mut count, self.waiting.lock().len());
+            if count == before || count >= MAX_BATCH {
+                return;
             }
         }
     }

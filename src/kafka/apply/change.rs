@@ -332,7 +332,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         managed: &ManagedTopic,
         changed: &mut Changed,
     ) -> Verification {
-        let overrides = self.overrides().await;
+        let overrides = self.agreed_overrides(&change.edits(), |_| true).await;
         let checked = match &overrides {
             Ok(_) => {
                 self.verdict_sharing(polls, CheckedChange::Made(&change.undo()), managed)
@@ -376,6 +376,20 @@ impl<C: ClusterClient> Changing<'_, C> {
 
     /// All overrides; with `edits` only those of their keys, once they are in force.
     async fn overrides_with(&self, edits: &[ConfigEdit]) -> Result<Overrides, ClusterError> {
+        let has_edits = |found: &Overrides| {
+            edits
+                .iter()
+                .all(|edit| found.get(&edit.name) == edit.value.as_ref())
+        };
+        self.agreed_overrides(edits, has_edits).await
+    }
+
+    /// The overrides of the keys of `edits`, or all without any, once the brokers agree on some that are expected.
+    async fn agreed_overrides(
+        &self,
+        edits: &[ConfigEdit],
+        is_expected: impl Fn(&Overrides) -> bool,
+    ) -> Result<Overrides, ClusterError> {
         let until = Instant::now() + BROKERS_AGREE_WITHIN;
         let (_, up) = self.brokers().await?;
         let keys: Vec<&str> = edits.iter().map(|edit| edit.name.as_str()).collect();
@@ -387,11 +401,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             });
             let mut found = try_join_all(answers).await?;
             let last = found.pop().ok_or(ErrorCode::BrokerNotAvailable)?;
-            if found.iter().all(|other| *other == last)
-                && edits
-                    .iter()
-                    .all(|edit| last.get(&edit.name) == edit.value.as_ref())
-            {
+            if found.iter().all(|other| *other == last) && is_expected(&last) {
                 return Ok(last);
             }
             if Instant::now() >= until {

@@ -64,7 +64,7 @@ pub enum StepResult {
 /// What the cluster reports after a change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verification {
-    /// The overrides of the topic now; `None` where brokers disagree or do not answer.
+    /// The overrides of the changed keys now; `None` where brokers disagree or do not answer.
     pub overrides: Option<Overrides>,
     /// Whether every reader is proved safe under them; a check that cannot be made proves nothing.
     pub readers_are_safe: bool,

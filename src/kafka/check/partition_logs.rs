@@ -92,7 +92,11 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
         } else {
             None
         };
-        let frees = |log: &ObservedLog| change.age && log.bounds.first_kept != Some(log.bounds.log_start);
+        let frees = |log: &ObservedLog| {
+            let bounds = log.bounds;
+            change.deletion
+                || (change.age && bounds.first_kept.unwrap_or(bounds.high_watermark) != bounds.log_start)
+        };
         let mut size_error = None;
         if !change.foreign && (is_limited || (self.estimates && logs.iter().any(frees))) {
             let (sizes, error) = largest_replicas(self.client, self.topic, self.metadata).await;
@@ -138,7 +142,11 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
             ),
         );
         // Kafka searches one segment only, so that it finds no record does not show that there is none.
-        let not_found = first_kept.iter().filter(|(_, listed)| matches!(listed, Ok(None)));
+        let has_records =
+            |key| matches!(self.state.logs.get(key), Some(Ok(log)) if log.log_start < log.high_watermark);
+        let not_found = first_kept
+            .iter()
+            .filter(|(key, listed)| matches!(listed, Ok(None)) && has_records(*key));
         let not_found: Vec<TopicPartition> = not_found.map(|(key, _)| key.clone()).collect();
         let newest = offsets(
             client,

@@ -1,5 +1,7 @@
 //! The gauges of topics and their readers. A figure that is unknown has no series.
 #![allow(clippy::cast_precision_loss, reason = "a gauge: its first 15 digits do")]
+use std::sync::Arc;
+
 use tidemark_core::survey::{PositionSurvey, RetentionLimits, Survey, TopicSurvey};
 use tidemark_core::telemetry::metrics::reader_label;
 use tidemark_core::telemetry::series::{Labels, Series};
@@ -124,9 +126,10 @@ impl SurveyGauges {
                 ("reader", reader_label(&reader.name).to_string()),
                 ("kind", reader.kind.label().to_owned()),
             ]);
+            let labels = Arc::new(labels);
             for (series, (.., figure)) in self.readers.iter_mut().zip(READER_GAUGES) {
                 if let Some(value) = figure(topic, position) {
-                    series.push(labels.clone(), value);
+                    series.push_shared(Arc::clone(&labels), value);
                 }
             }
             for cause in &position.unknown {

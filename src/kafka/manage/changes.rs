@@ -2,10 +2,11 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, OnLoss, Outcome, ProblemCode, ReadersPolicy, Verdict};
-use tidemark_core::keys::effects::effect;
+use tidemark_core::keys::effects::{effect, only_raises};
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{TableChange, counted_readers, released_by_absence};
+use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
@@ -22,9 +23,10 @@ use crate::apply::change::Changed;
 use crate::apply::managed::ManagedTopic;
 use crate::apply::rollback::describe_losses;
 use crate::apply::steps::{Apply, ApplyOutcome, edits};
+use crate::check::tightening::Tightening;
 use crate::client::ClusterClient;
 use crate::trim::compacted::{TableEdit, guard_compacted_data};
-use crate::{CheckedChange, ClusterState, check, lost_since};
+use crate::{CheckedChange, ClusterState, PlanError, check, lost_since};
 
 /// How a change is run if it is a lowering.
 #[derive(Debug, Clone, Copy)]
@@ -147,13 +149,7 @@ impl<C: ClusterClient> Changes<'_, C> {
         let (manages, rival) = (self.cluster.mode.manages(), self.cluster.rival(topic));
         let action = decide_change(DeclaredChange {
             differs: note.before != note.after,
-            lowers: manages
-                && rival.is_none()
-                && self
-                    .cluster
-                    .changing(topic)
-                    .lowers(&note.before, &note.after)
-                    .await?,
+            lowers: manages && rival.is_none() && self.lowers(topic, &note).await?,
             manages,
             rival: rival.as_ref(),
             queues: matches!(run, LoweringRun::Queued | LoweringRun::Pending(_)),
@@ -189,6 +185,24 @@ impl<C: ClusterClient> Changes<'_, C> {
             self.queue.push(topic, None, managed.clamped.is_some());
         }
         Ok((verdict, event))
+    }
+
+    /// Whether a change needs the guard. The defaults of the last poll are enough to say that it does, because the
+    /// check reads them again. Only the brokers can say that it does not.
+    async fn lowers(&self, topic: &Arc<str>, note: &Note) -> Result<bool, PlanError> {
+        if let Ok(polled) = self.cluster.observer.settings().of(topic)
+            && polled.silent.is_none()
+            && !only_raises(&note.before, &note.after)
+        {
+            let under = |overrides: &Overrides| polled.with_overrides(&Arc::new(overrides.clone()));
+            if let Ok(Some(_)) = Tightening::between(&under(&note.before), &under(&note.after)) {
+                return Ok(true);
+            }
+        }
+        self.cluster
+            .changing(topic)
+            .lowers(&note.before, &note.after)
+            .await
     }
 
     /// Says so if a change went in because a reader that had `blocked` it is gone.

@@ -4,12 +4,14 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tidemark_core::contract::Verdict;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::changes::Changes;
@@ -19,6 +21,10 @@ use crate::client::ClusterClient;
 /// Changes under way at a time. They share requests, so more of them make the time from a check to its
 /// change longer, and that from a change to its rollback.
 pub const MAX_CONCURRENT_CHANGES: usize = 200;
+
+/// Changes share requests only while they are at the same step, so they begin in waves. The next one begins when the
+/// last has ended, or after this time, so that a slow topic does not hold up the others.
+const MAX_WAVE_WAIT: Duration = Duration::from_secs(5);
 
 /// The poll at which a pending change is tried again; none for an edit.
 type RetriedAt = Option<Arc<ClusterState>>;
@@ -91,17 +97,22 @@ impl<C: ClusterClient> Changes<'_, C> {
         let queue = self.queue;
         queue.workers.fetch_add(1, Ordering::SeqCst);
         let mut running = FuturesUnordered::new();
+        let mut next_wave = Instant::now();
         loop {
-            while running.len() < MAX_CONCURRENT_CHANGES
+            let is_due = running.is_empty() || next_wave <= Instant::now();
+            while is_due
+                && running.len() < MAX_CONCURRENT_CHANGES
                 && let Some((topic, retried_at)) = queue.start()
             {
                 running.push(self.run_queued(topic, retried_at));
+                next_wave = Instant::now() + MAX_WAVE_WAIT;
             }
             tokio::select! {
                 biased;
                 () = stop.cancelled() => break,
                 Some(()) = running.next() => {}
                 () = queue.pushed.notified() => {}
+                () = tokio::time::sleep_until(next_wave), if !is_due => {}
             }
         }
         while running.next().await.is_some() {}

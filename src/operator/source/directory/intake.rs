@@ -242,7 +242,7 @@ impl<S: Storage> DirectorySource<S> {
         if entry.topic.metadata.deletion_timestamp.take().is_some() {
             let file = entry.topic.annotations().get(MANIFEST_ANNOTATION).cloned();
             entry.presence = entry.presence.take().or(file.map(Presence::recalled));
-            keep(&self.records, key, &entry.topic);
+            keep(&self.records, &[(key, &entry.topic)]);
         }
         self.former_owners
             .insert(owned_name(&entry.topic).to_owned(), key.clone());
@@ -280,7 +280,7 @@ impl<S: Storage> DirectorySource<S> {
             entry.topic.spec.deletion_policy = Some(DeletionPolicy::Retain);
         }
         entry.mark_deleted(&status::time(self.clock.wall_ms()));
-        keep(&self.records, key, &entry.topic);
+        keep(&self.records, &[(key, &entry.topic)]);
         self.set_doubt(key, None, false);
         self.queue.edited(key);
     }
@@ -330,7 +330,7 @@ impl<S: Storage> DirectorySource<S> {
         if same {
             return;
         }
-        keep(&self.records, key, &topic);
+        keep(&self.records, &[(key, &topic)]);
         entry.topic = topic;
         self.queue.edited(key);
         self.backoff.succeeded(key);

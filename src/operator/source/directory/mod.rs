@@ -54,7 +54,9 @@ use crate::resource::target::Target;
 use crate::resource::topic::{FINALIZER, Topic};
 
 /// Topics of a Kafka cluster that are reconciled side by side: each waits for brokers most of the time.
-const MAX_CONCURRENT_ON_KAFKA: usize = 64;
+const MAX_CONCURRENT_ON_KAFKA: usize = 200;
+/// How often the directory is read while a removed manifest may come back. Only a reading confirms the removal.
+const SCANS_PER_GRACE: u32 = 6;
 /// How long reconciliations follow each other before edits and events are taken.
 const SLICE: Duration = Duration::from_millis(50);
 /// The pause between two counts of the Topics for the metrics, for each Topic: counting visits them all.
@@ -196,7 +198,7 @@ impl<S: Storage> DirectorySource<S> {
                     let uncreated = contest::uncreated(storage, self.first_seen(&scan)).await;
                     self.take_scan(scan, &uncreated);
                     self.undeclared.forget(|key| self.topics.contains_key(key));
-                    scan_at = scan_at.min(Instant::now() + if self.grace_runs() { self.settings.removal_after } else { scan_every });
+                    scan_at = scan_at.min(Instant::now() + if self.grace_runs() { self.settings.removal_after / SCANS_PER_GRACE } else { scan_every });
                 }
                 Some(()) = changes.recv() => {
                     // A directory that is never quiet is read all the same.
@@ -227,7 +229,7 @@ impl<S: Storage> DirectorySource<S> {
     async fn pause_undeclared(&mut self) {
         let (storage, now_ms) = (self.reconciler.storage().as_ref(), self.clock.wall_ms());
         for (key, topic) in self.undeclared.pause_if_due(storage, now_ms).await {
-            keep(&self.records, &key, &topic);
+            keep(&self.records, &[(&key, &topic)]);
             let (topic, event) = (shown(&key), undeclared::event());
             (self.report)(SourceReport::TopicEvent { topic, event });
         }
@@ -290,15 +292,25 @@ impl<S: Storage> DirectorySource<S> {
             }
             let reconciliations =
                 futures::future::join_all(batch.iter().map(|key| self.reconcile(key))).await;
+            let mut changed = Vec::new();
+            let mut owners = Vec::new();
             for (key, reconciliation) in batch.iter().zip(reconciliations) {
-                if let Some(reconciliation) = reconciliation {
-                    let owns_topic = matches!(reconciliation.result, "applied" | "refused" | "settled");
-                    self.conclude(key, reconciliation);
-                    if owns_topic {
-                        self.forget_former_owner(key);
-                    }
+                let Some(reconciliation) = reconciliation else {
+                    continue;
+                };
+                if reconciliation.status.is_some() || reconciliation.finalizer.is_some() {
+                    changed.push(key);
                 }
+                if matches!(reconciliation.result, "applied" | "refused" | "settled") {
+                    owners.push(key);
+                }
+                self.conclude(key, reconciliation);
             }
+            let changed = changed
+                .into_iter()
+                .filter_map(|key| Some((key, &self.topics.get(key)?.topic)));
+            keep(&self.records, &changed.collect::<Vec<_>>());
+            owners.into_iter().for_each(|key| self.forget_former_owner(key));
             let topics = u32::try_from(self.topics.len()).unwrap_or(u32::MAX);
             self.count_at
                 .get_or_insert(began + COUNT_INTERVAL_PER_TOPIC * topics);
@@ -400,7 +412,6 @@ impl<S: Storage> DirectorySource<S> {
             // The edit itself is still to be applied.
             self.queue.edited(key);
         }
-        let changed = reconciliation.status.is_some() || reconciliation.finalizer.is_some();
         if let Some(status) = reconciliation.status {
             entry.figures = Some(Instant::now());
             entry.topic.status = Some(status.clone());
@@ -408,9 +419,6 @@ impl<S: Storage> DirectorySource<S> {
                 topic: shown(key),
                 status: Box::new(status),
             });
-        }
-        if changed {
-            keep(&self.records, key, &entry.topic);
         }
         if entry.is_in_conflict() {
             self.in_conflict.insert(key.clone());
@@ -427,10 +435,10 @@ impl<S: Storage> DirectorySource<S> {
     }
 }
 
-/// Writes a record. An error, such as a full disk, is logged and does not stop the reconciliations; the next
-/// change writes it again.
-fn keep(records: &StatusFiles, key: &Key, topic: &Topic) {
-    if let Err(error) = records.write(key, topic) {
+/// Writes records. An error, such as a full disk, is logged and does not stop the reconciliations; the next
+/// change writes the record again.
+fn keep(files: &StatusFiles, records: &[(&Key, &Topic)]) {
+    for (key, error) in files.write_all(records) {
         tracing::warn!(topic = shown(key), %error, "cannot write status file");
     }
 }

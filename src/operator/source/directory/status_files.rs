@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::thread;
 
+use parking_lot::Mutex;
 use tidemark_log::store::format;
 
 use super::scan::Key;
@@ -26,6 +28,8 @@ pub const CONTROL: &str = "control";
 /// The file with the format version of the directory. No namespace has a dot in its name.
 const FORMAT: &str = "format.json";
 const FORMAT_VERSION: u32 = 1;
+
+const RECORDS_PER_THREAD: usize = 4;
 
 /// The records of a data directory: `DATA/status/<namespace>/<name>.yaml`.
 #[derive(Debug)]
@@ -97,6 +101,35 @@ impl StatusFiles {
         )
     }
 
+    /// Replaces several records, and returns those that keep their old content. They are written side by side, so that
+    /// they share the flushes of the disk.
+    pub(super) fn write_all<'a>(&self, records: &[(&'a Key, &Topic)]) -> Vec<(&'a Key, io::Error)> {
+        let write = |records: &[(&'a Key, &Topic)]| -> Vec<_> {
+            records
+                .iter()
+                .filter_map(|(key, topic)| Some((*key, self.write(key, topic).err()?)))
+                .collect()
+        };
+        // The first one writes the format too.
+        let (first, others) = records.split_at(records.len().min(1));
+        let failed = Mutex::new(write(first));
+        let write = |records| {
+            let errors = write(records);
+            failed.lock().extend(errors);
+        };
+        thread::scope(|scope| {
+            for part in others.chunks(RECORDS_PER_THREAD) {
+                if thread::Builder::new()
+                    .spawn_scoped(scope, move || write(part))
+                    .is_err()
+                {
+                    write(part);
+                }
+            }
+        });
+        failed.into_inner()
+    }
+
     /// Replaces the list of validation errors; without errors there is no file.
     ///
     /// # Errors
@@ -138,7 +171,8 @@ impl StatusFiles {
         }
         for folder in [Some(self.root.as_path()), path.parent()].into_iter().flatten() {
             if !is_folder(folder)? {
-                fs::create_dir(folder)?;
+                // Unlike `create_dir`, it accepts that another thread was first.
+                fs::create_dir_all(folder)?;
             }
         }
         let temporary = path.with_extension("tmp");
