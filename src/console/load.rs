@@ -3,7 +3,7 @@ use axum::http::StatusCode;
 use maud::Markup;
 use tidemark_core::contract::{
     EventQuery, ObservedPartition, ObservedTopic, PlanQuery, ReaderOverviews, ReaderQuery, SegmentList,
-    SegmentQuery, TopicOrder, TopicOverviews, TopicQuery,
+    SegmentQuery, TopicOrder, TopicOverviews, TopicQuery, is_found_by,
 };
 use tidemark_core::survey::{SurveyQuery, TopicFinding};
 use tidemark_core::telemetry::text::shell_word;
@@ -257,11 +257,10 @@ fn found_readers(mut all: ReaderOverviews, search: &str, offset: usize) -> Reade
             all.omitted
         ));
     }
-    let search = search.to_lowercase();
     all.readers.retain(|reader| {
         [&reader.name, &reader.topic]
             .iter()
-            .any(|name| name.to_lowercase().contains(&search))
+            .any(|name| is_found_by(search, name))
     });
     let page = ReaderQuery {
         offset,

@@ -2,6 +2,8 @@
 //!
 //! All of it is under one lock, which is held for a few instructions, and for a page of index entries now and
 //! then.
+use std::ops::Range;
+
 use tidemark_core::newtypes::{Millis, Offset};
 use tidemark_core::retention::PassView;
 
@@ -43,6 +45,10 @@ pub(crate) struct LogState {
     pub durability: Durability,
     pub phase: Phase,
     pub arrival_rate: ArrivalRate,
+    /// Whether the last batch is known to be no marker.
+    pub ends_with_data: bool,
+    /// See [`PartitionLog::empty_tail`](crate::partition::PartitionLog::empty_tail).
+    pub empty_tail: Range<i64>,
 }
 
 impl LogState {
@@ -73,6 +79,7 @@ impl LogState {
     /// Adds a batch that was written to the active segment.
     pub fn append(&mut self, batch: &BatchHeader, now_ms: i64) {
         self.segments.append(batch, now_ms);
+        self.ends_with_data = batch.has_data();
         self.arrival_rate.append(Millis(now_ms), i64::from(batch.size));
         if self.durability != Durability::Ack {
             self.high_watermark = self.segments.log_end;

@@ -20,7 +20,6 @@
 //! Readers take the last and access files outside of it, so neither a slow write nor a pass delays them. They
 //! also share a lock that a swap takes, after that of the deleted files, for one rename at a time. An append
 //! releases the writer before it waits for an fsync, so that others append meanwhile and share the next one.
-use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -40,10 +39,8 @@ use crate::log_writer::LogWriter;
 use crate::open_log::{Durability, LogStarts, OpenLog};
 use crate::phase::Phase;
 use crate::producer::producer_state::ProducerStates;
-use crate::read::data_search::DataSearch;
 use crate::read::request::{ByteLimit, FetchedSlice, Isolation, ReadError};
 use crate::read::timestamp_lookup::{FoundOffset, TimestampLookup};
-use crate::record::next_timestamps::NextTimestamps;
 use crate::recovery::load_report::LoadReport;
 use crate::recovery::log_loader::LogLoader;
 use crate::recovery::recovery_progress::RecoveryProgress;
@@ -51,6 +48,7 @@ use crate::segment::damage::DamagedRange;
 use crate::waiters::{Registration, Waiters};
 
 mod compaction;
+mod data;
 mod pipelined;
 mod retention;
 pub mod transactions;
@@ -529,32 +527,5 @@ impl PartitionLog {
             in_force,
             proposed,
         })
-    }
-
-    /// Offset of the last data record within `range`; transaction markers, aborted records at the end of the log
-    /// and what compaction has removed are no data. If that cannot be read it is the last offset of the range: what is unknown counts as data.
-    pub fn last_data(&self, range: Range<i64>) -> Option<i64> {
-        self.log.reading(|reader| DataSearch(reader).last(range))
-    }
-
-    /// Largest timestamp, ms, of the first batch of data at or after `offset`; `None` if there is none, it
-    /// has no timestamp, or cannot be read.
-    pub fn timestamp_from(&self, offset: i64) -> Option<i64> {
-        self.log
-            .reading(|reader| DataSearch(reader).timestamp_from(offset))
-    }
-
-    /// The timestamps of the first data record at or after `offset`; `None` if there is none, or it cannot be
-    /// read.
-    pub fn next_record_from(&self, offset: i64) -> Option<NextTimestamps> {
-        self.log
-            .reading(|reader| DataSearch(reader).next_record_from(offset))
-    }
-
-    /// Timestamp of the first record of the segment with this base offset, ms; -1 if there is none or it
-    /// cannot be read.
-    pub fn first_timestamp_of(&self, base_offset: i64) -> i64 {
-        self.log
-            .reading(|reader| DataSearch(reader).first_timestamp_of(base_offset))
     }
 }

@@ -127,6 +127,21 @@ pub fn assert_open_ones_are_named_and_aborted_ones_are_no_lag(
     });
     plan.run();
 
+    // It cannot commit past those, so it stands before the next one too.
+    let next = eventually("another open transaction", TIMEOUT, || {
+        runtime
+            .block_on(open_transaction(&mut wire, topic, &records))
+            .ok_or("refused")
+    });
+    eventually("that to be named", TIMEOUT, || {
+        ends_with(&plan, 2, "--start-offset 42")
+    });
+    assert_eq!(row()["openTransaction"]["producerId"], next.producer_id.0);
+    runtime
+        .block_on(wire.call(3, &next.with_committed(false)))
+        .expect("an answer");
+    eventually("the abort", TIMEOUT, || ends_with(&plan, 0, ""));
+
     // They count again once a record follows them.
     runtime
         .block_on(wire.produce(topic, 0, &records[..1]))

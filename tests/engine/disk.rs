@@ -458,6 +458,7 @@ async fn a_start_without_a_file_descriptor_for_a_topic_id_fails() {
 
 mod needs_root {
     use super::*;
+    use crate::support::shell::ends_with;
     use crate::support::tidemark::binary;
     use crate::support::volume::Volume;
 
@@ -491,6 +492,22 @@ mod needs_root {
         assert_eq!(produce(&mut scene, "t").await.unwrap(), 80);
         std::fs::remove_file(filler).unwrap();
         scene.engine.shutdown().await;
+    }
+
+    #[test]
+    #[ignore = "needs root, to mount a small volume"]
+    fn statuses_that_cannot_be_written_are_not_shown_as_current() {
+        let volume = Volume::new("full-statuses", 24);
+        let run = Tidemark::run(volume.path(), &[]);
+        let manifest = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: t}\nspec: {}\n";
+        std::fs::write(volume.path().join("topics/t.yaml"), manifest).unwrap();
+        let status = tidemark(["status", "--data"]).arg(run.data());
+        let shows = |reason: &str| eventually(reason, TIMEOUT, || ends_with(&status, 0, reason));
+        shows("Applied");
+        let filler = volume.fill();
+        shows("DiskFull");
+        std::fs::remove_file(filler).unwrap();
+        shows("Applied");
     }
 
     /// F3: full to the last byte, killed, and no mark of a clean stop.

@@ -8,9 +8,12 @@ use tokio::runtime::Runtime;
 
 use crate::snapshot::redacted;
 use crate::support::temp::TempDir;
-use crate::support::terminal::on_a_terminal;
+use crate::support::terminal::left_on_a_terminal;
 use crate::support::tidemark::{Tidemark, tidemark};
-use crate::support::transactions::assert_open_ones_are_named_and_aborted_ones_are_no_lag;
+use crate::support::transactions::{
+    assert_open_ones_are_named_and_aborted_ones_are_no_lag, open_transaction,
+};
+use crate::support::wait::{TIMEOUT, until};
 
 const LONG_TOPIC: &str = "payments.eu-central-1.settlement.completed.by-merchant-and-currency.v2";
 const LONG_GROUP: &str = "reconciliation-service.settlement-consumer.eu-central-1.production";
@@ -35,6 +38,20 @@ impl Shop {
             home,
             now_ms: SystemClock::new().wall_ms() - 30 * MINUTE_MS,
         }
+    }
+
+    fn with_four_topics() -> Self {
+        let shop = Self::new("answers");
+        shop.topic(
+            "orders",
+            12,
+            &[19, 5, 0],
+            &[("analytics", 1), ("console-consumer-48213", 0), ("billing", 3)],
+        );
+        shop.topic("clicks", 12, &[3, 0], &[("export", 0)]);
+        shop.topic("legacy", 12, &[3], &[("billing", 1)]);
+        shop.topic(LONG_TOPIC, 12, &[20, 1], &[(LONG_GROUP, 1)]);
+        shop
     }
 
     /// A topic that keeps 30 days, with three records of each age in days on every partition. A reader has read those
@@ -75,9 +92,12 @@ impl Shop {
     fn on_a_terminal(&self, columns: usize, line: &str) -> String {
         let control = format!("http://{}", self.engine.control());
         let line = format!("{line} --control {control}");
-        let text = on_a_terminal(self.home.path(), columns as u32, &[("NO_COLOR", "1")], &line);
-        // Without what a line of progress has left.
-        let text = text.rsplit("\u{1b}[K").next().unwrap();
+        let text = left_on_a_terminal(self.home.path(), columns as u32, &line);
+        // A plan that took a while leaves its count.
+        let text = match text.split_once('\n') {
+            Some((first, rest)) if first.starts_with("planned ") => rest,
+            _ => &text,
+        };
         let fits = |line: &str| line.chars().count() <= columns || line.starts_with("    next: ");
         assert!(text.lines().all(fits), "{text}");
         redacted(text).replace(self.engine.control(), "127.0.0.1:[PORT]")
@@ -86,16 +106,7 @@ impl Shop {
 
 #[test]
 fn a_blocked_a_warned_a_deleting_and_a_safe_change_in_each_format() {
-    let shop = Shop::new("answers");
-    shop.topic(
-        "orders",
-        12,
-        &[19, 5, 0],
-        &[("analytics", 1), ("console-consumer-48213", 0), ("billing", 3)],
-    );
-    shop.topic("clicks", 12, &[3, 0], &[("export", 0)]);
-    shop.topic("legacy", 12, &[3], &[("billing", 1)]);
-    shop.topic(LONG_TOPIC, 12, &[20, 1], &[(LONG_GROUP, 1)]);
+    let shop = Shop::with_four_topics();
     for (name, retention) in [("orders", "3d"), ("clicks", "76h"), (LONG_TOPIC, "7d")] {
         shop.declare("new", name, retention);
     }
@@ -148,40 +159,33 @@ fn a_blocked_a_warned_a_deleting_and_a_safe_change_in_each_format() {
         }
         assert_snapshot!(format, stable(&text));
     }
-    for columns in [80, 160] {
-        let lines = [
-            "plan --topic orders --set retention.ms=3d",
-            "topics",
-            "readers",
-            "status",
-        ];
-        let screens = lines.map(|line| format!("$ tidemark {line}\n{}", shop.on_a_terminal(columns, line)));
-        assert_snapshot!(format!("{columns}_columns"), screens.join("\n"));
-    }
-    let matching = shop.on_a_terminal(160, "readers 'payments.*' 'cl*'");
-    assert!(
-        matching.contains("reconciliation-service") && !matching.contains("orders"),
-        "{matching}"
-    );
 }
 
 #[test]
-fn a_plan_of_80_changes_with_three_blocked_fits_one_screen() {
-    let shop = Shop::new("eighty");
-    for number in 0..80 {
-        let name = format!("t{number}");
-        match number {
-            40..43 => shop.topic(&name, 12, &[19, 5], &[("analytics", 1), ("export", 0)]),
-            _ => shop.topic(&name, 1, &[19], &[("analytics", 1)]),
-        }
-        shop.declare("new", &name, "3d");
-    }
-    let screen = shop.on_a_terminal(80, "plan -f new --base old");
-    assert!(screen.lines().count() <= 24, "{screen}");
+fn more_unread_than_retention_bytes_is_a_warning() {
+    let shop = Shop::new("beyond-size");
+    shop.topic("idle", 1, &[1], &[("export", 0)]);
+    let plan = |bytes: &str| {
+        let change = format!("retention.bytes={bytes}");
+        tidemark([
+            "plan",
+            "--topic",
+            "idle",
+            "--set",
+            &change,
+            "--headroom",
+            "0s",
+            "--control",
+            shop.engine.control(),
+        ])
+        .run()
+    };
+    let warned = plan("2Ki");
     assert!(
-        screen.contains("77 other topics apply safely") && screen.contains("3 blocked, 77 safe"),
-        "{screen}"
+        warned.starts_with("! idle") && warned.contains("more than retention.bytes"),
+        "{warned}"
     );
+    assert!(!plan("1Gi").contains("more than retention.bytes"));
 }
 
 #[test]
@@ -202,4 +206,92 @@ fn an_open_transaction_is_named_and_aborted_records_are_no_lag() {
     });
     let backend = ["--control", shop.engine.control()];
     assert_open_ones_are_named_and_aborted_ones_are_no_lag(shop.engine.bootstrap(), "copies", backend);
+}
+
+#[test]
+fn aborted_records_at_the_end_are_no_lag_in_metrics_and_no_loss_once_deleted() {
+    let shop = Shop::new("aborted-tail");
+    shop.topic("copies", 1, &[2], &[("billing", 1)]);
+    shop.runtime.block_on(async {
+        let mut client = Client::connect(shop.engine.bootstrap(), "test").await.unwrap();
+        let records = [ClientRecord::new(shop.now_ms, "aborted")];
+        let end = open_transaction(&mut client, "copies", &records).await.unwrap();
+        assert_eq!(
+            client
+                .call(3, &end.with_committed(false))
+                .await
+                .unwrap()
+                .error_code,
+            0
+        );
+    });
+    let get = |path: &str| shop.engine.http("GET", path, None);
+    let lag = r#"tidemark_reader_lag_records{topic="copies",partition="0",reader="billing",kind="group"} 0"#;
+    assert!(get("/metrics").body.contains(lag));
+
+    let desired = json!({
+        "owner": {"uid": "copies", "namespace": "default", "name": "copies"},
+        "config": {"retention.ms": "1"},
+        "readers": {"headroomMs": 0},
+    });
+    shop.engine
+        .http("PUT", "/v1/topics/copies", Some(&desired.to_string()))
+        .json(200);
+    until("a pass to delete the marker", TIMEOUT, || {
+        shop.engine.pass();
+        get("/v1/topics/copies").json(200)["partitions"][0]["logStart"] == 5
+    });
+    let readers = tidemark(["readers", "--control", shop.engine.control()]).run();
+    assert!(
+        readers.contains("billing") && !readers.contains("lost"),
+        "{readers}"
+    );
+    let events = tidemark(["events", "--control", shop.engine.control()]).run();
+    assert!(!events.contains("RecordsLost"), "{events}");
+}
+
+mod needs_peers {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs script"]
+    fn tables_fit_80_and_160_columns() {
+        let shop = Shop::with_four_topics();
+        for columns in [80, 160] {
+            let lines = [
+                "plan --topic orders --set retention.ms=3d",
+                "topics",
+                "readers",
+                "status",
+            ];
+            let screens =
+                lines.map(|line| format!("$ tidemark {line}\n{}", shop.on_a_terminal(columns, line)));
+            assert_snapshot!(format!("{columns}_columns"), screens.join("\n"));
+        }
+        let matching = shop.on_a_terminal(160, "readers 'payments.*' 'cl*'");
+        assert!(
+            matching.contains("reconciliation-service") && !matching.contains("orders"),
+            "{matching}"
+        );
+    }
+
+    #[test]
+    #[ignore = "needs script"]
+    fn a_plan_of_80_changes_with_three_blocked_fits_one_screen() {
+        let shop = Shop::new("eighty");
+        for number in 0..80 {
+            let name = format!("t{number}");
+            match number {
+                40..43 => shop.topic(&name, 12, &[19, 5], &[("analytics", 1), ("export", 0)]),
+                _ => shop.topic(&name, 1, &[19], &[("analytics", 1)]),
+            }
+            shop.declare("new", &name, "3d");
+        }
+        let screen = shop.on_a_terminal(80, "plan -f new --base old");
+        assert!(screen.lines().count() <= 24, "{screen}");
+        assert!(
+            screen.contains("77 other topics apply safely") && screen.contains("3 blocked, 77 safe"),
+            "{screen}"
+        );
+    }
 }

@@ -121,7 +121,7 @@ fn settings_are_planned_without_a_manifest_and_with_flags_on_readers() {
         assert_ends(
             set(&format!("{ignoring} --require-group audit")),
             2,
-            &["required group audit"],
+            &["group audit", "required group, no committed offset"],
         );
         assert_ends(set("soon"), 1, &["--set retention.ms: \"soon\""]);
         assert_ends(

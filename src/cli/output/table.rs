@@ -4,7 +4,7 @@ use tidemark_core::telemetry::text;
 use super::width;
 
 /// Columns go before a name is shortened to fewer characters than this.
-pub const SHORT_NAME: usize = 28;
+pub const SHORT_NAME: usize = 22;
 /// What is left of a name in the narrowest terminal.
 const SHORTEST_NAME: usize = 10;
 

@@ -94,6 +94,7 @@ fn table(listed: &[&Planned]) -> String {
         };
         let reason = match (one.attention(), one.reason()) {
             (Attention::Warning, Reason::Applied) => one.verdict.summary().1,
+            (Attention::Deletion, Reason::Applied) => "no known reader has unread records",
             (_, reason) => reason.as_str(),
         };
         let changes = one.untold().unwrap_or_else(|| one.changes());

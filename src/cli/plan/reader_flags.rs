@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
-use tidemark_core::contract::{OnLoss, Outcome, ReadersPolicy, Verdict};
+use tidemark_core::contract::{Outcome, ReadersPolicy, Verdict};
 use tidemark_core::retention::ALLOW_LOSS;
 use tidemark_core::spec_rules;
 use tidemark_operator::resource::reader_rules::ReaderRules;
@@ -57,7 +57,7 @@ impl<'a> GivenReaders<'a> {
         if let Some(rules) = &self.rules {
             policy = rules.over(topic, policy);
             if change.is_some_and(|change| rules.accepts(topic, change)) {
-                policy.on_loss = OnLoss::Allow;
+                Waiver::lift(&mut policy);
             }
         }
         self.flags.over(policy)

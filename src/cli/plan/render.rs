@@ -62,7 +62,7 @@ impl Layout {
         let mut text = String::new();
         if words.sums_up_readers {
             text.push_str(&self.totals(verdict));
-        } else {
+        } else if self.is_verbose || !verdict.is_in_parts() || verdict.endangered_reader().is_none() {
             text.push_str(&self.sentences(std::slice::from_ref(&words.finding)));
         }
         text.push_str(&self.sentences(&words.notes));

@@ -70,7 +70,7 @@ fn safe_lines(safe: &[&Planned], follow_others: bool, layout: Layout) -> String 
     {
         0 => String::new(),
         bytes if partitions().all(|one| one.exact) => format!(" and free {}", about_bytes(bytes)),
-        bytes => format!(" and free about {} a replica", about_bytes(bytes)),
+        bytes => format!(" and free up to about {} a replica", about_bytes(bytes)),
     };
     let other = if follow_others { " other" } else { "" };
     let words = format!(

@@ -1,7 +1,7 @@
 //! `tidemark plan --topic --set`: a change of single settings of a topic that exists, without a manifest.
 use std::collections::BTreeMap;
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, ensure};
 use clap::Args;
 use tidemark_core::contract::{DesiredTopic, TrimPolicy, Verdict};
 use tidemark_core::telemetry::text;
@@ -58,6 +58,11 @@ impl SettingsFlags {
         asked: &str,
     ) -> anyhow::Result<Option<Planned>> {
         let Some(topic) = &self.topic else { return Ok(None) };
+        ensure!(
+            !topic.contains('*'),
+            "--topic {} takes one name; for several topics, `tidemark import` writes the manifests for -f",
+            text::shell_word(topic)
+        );
         let mut settings = BTreeMap::new();
         let mut trim = None;
         for (key, value) in &self.settings {

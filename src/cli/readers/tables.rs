@@ -36,6 +36,7 @@ pub fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>, columns: usize) -
         let state: Vec<String> = row
             .state
             .as_deref()
+            .or(row.live.map(|is_live| if is_live { "live" } else { "stopped" }))
             .map(text::escaped)
             .into_iter()
             .chain(is_bound(row).then(|| "compacted: lag is an upper bound".to_owned()))

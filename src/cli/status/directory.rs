@@ -165,24 +165,38 @@ impl<'a> StatusDirectory<'a> {
                 };
                 let topic: Topic =
                     serde_yaml::from_str(&text).with_context(|| format!("read {}", file.display()))?;
-                if self.view.wants(&topic.metadata) {
+                if self.view.wants_topic(&topic) {
                     found.push(topic);
                 }
             }
         }
         let mut topics = shown(found);
-        if data_directory::is_in_use(self.data)
-            && let Ok(control) = std::fs::read_to_string(self.directory.join(CONTROL))
-            && let Err(error) = answers(&control)
-        {
-            for topic in topics.values_mut() {
-                unanswered(
-                    topic,
-                    &format!("`tidemark run` does not answer at {control}: {error}"),
-                );
-            }
+        if let Some((reason, why)) = self.why_stale() {
+            topics
+                .values_mut()
+                .for_each(|topic| mark_unknown(topic, reason, &why));
         }
         Ok(topics)
+    }
+
+    /// Why the statuses may be out of date although `tidemark run` is running.
+    fn why_stale(&self) -> Option<(Reason, String)> {
+        if !data_directory::is_in_use(self.data) {
+            return None;
+        }
+        if rustix::fs::statvfs(&self.directory)
+            .is_ok_and(|volume| volume.f_blocks > 0 && volume.f_bavail == 0)
+        {
+            let why =
+                "the volume is full, so `tidemark run` cannot write statuses (--control asks it instead)";
+            return Some((Reason::DiskFull, why.to_owned()));
+        }
+        let control = std::fs::read_to_string(self.directory.join(CONTROL)).ok()?;
+        let error = answers(&control).err()?;
+        Some((
+            Reason::EngineUnreachable,
+            format!("`tidemark run` does not answer at {control}: {error}"),
+        ))
     }
 }
 
@@ -194,7 +208,7 @@ fn answers(control: &str) -> anyhow::Result<()> {
 }
 
 /// Marks the present state as unknown.
-fn unanswered(topic: &mut Topic, why: &str) {
+fn mark_unknown(topic: &mut Topic, reason: Reason, why: &str) {
     let conditions = topic
         .status
         .as_mut()
@@ -205,7 +219,7 @@ fn unanswered(topic: &mut Topic, why: &str) {
             READY | STORAGE_HEALTHY | TRIM_ACTIVE | MAX_AGE_OK
         ) {
             condition.status = ConditionStatus::Unknown.text().to_owned();
-            condition.reason = Reason::EngineUnreachable.to_string();
+            condition.reason = reason.to_string();
             condition.message = format!("{why}; the other fields are the last known ones");
         }
     }

@@ -113,7 +113,7 @@ impl StatusView {
     pub async fn show(&self, read: impl AsyncFn() -> anyhow::Result<Vec<Topic>>) -> anyhow::Result<()> {
         let read = async || {
             let topics = read().await?.into_iter();
-            anyhow::Ok(screen::shown(topics.filter(|topic| self.wants(&topic.metadata))))
+            anyhow::Ok(screen::shown(topics.filter(|topic| self.wants_topic(topic))))
         };
         let mut shown = read().await?;
         if let (Some(name), true) = (&self.name, shown.is_empty()) {
@@ -151,6 +151,12 @@ impl StatusView {
 
     pub(crate) fn is_of_one(&self) -> bool {
         self.name.as_ref().is_some_and(|name| !name.contains('*'))
+    }
+
+    /// By its own name, or by that of its topic.
+    fn wants_topic(&self, topic: &Topic) -> bool {
+        self.wants(&topic.metadata)
+            || (self.is_for_people() && self.name.as_deref() == Some(topic.topic_name()))
     }
 
     pub(crate) fn wants(&self, metadata: &ObjectMeta) -> bool {

@@ -1,12 +1,12 @@
 //! Topics as text: the columns that `kubectl` prints, YAML or JSON.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context;
 use serde_json::json;
 use tidemark_core::units::about_bytes;
 use tidemark_operator::resource::columns;
 use tidemark_operator::resource::columns::Column;
-use tidemark_operator::resource::conditions::{MAX_AGE_OK, TRIM_ACTIVE};
+use tidemark_operator::resource::conditions::{MAX_AGE_OK, STORAGE_HEALTHY, TRIM_ACTIVE};
 use tidemark_operator::resource::status::{Condition, TopicStatus};
 use tidemark_operator::resource::topic::Topic;
 
@@ -91,7 +91,7 @@ impl Screen {
     /// A Topic cannot be written, which no known one is.
     pub fn first(&mut self, topics: &Shown) -> anyhow::Result<String> {
         Ok(match self {
-            Self::Table(table) => table.fitted_rows(topics)? + &reasons(topics) + &trim_and_max_age(topics),
+            Self::Table(table) => table.fitted_rows(topics)? + &reasons(topics) + &notes(topics),
             Self::Wide(table) => table.used_rows(topics)?,
             Self::Yaml => topics
                 .values()
@@ -147,8 +147,9 @@ impl StatusTable {
                 return Ok(rows);
             }
             if self.name_room > SHORT_NAME {
-                self.name_room = SHORT_NAME.max(self.name_room - 8);
+                self.name_room = SHORT_NAME.max(self.name_room - 4);
             } else if let Some(name) = optional.next() {
+                self.name_room = width;
                 self.columns
                     .retain(|column| !column.name.eq_ignore_ascii_case(name));
             } else {
@@ -216,9 +217,11 @@ fn reasons(topics: &Shown) -> String {
     text
 }
 
-/// Floor, ceiling and kept bytes of each trimmed Topic, and what is amiss with a `maxAge`.
-fn trim_and_max_age(topics: &Shown) -> String {
+/// Floor, ceiling and kept bytes of each trimmed Topic, what is amiss with a `maxAge`, and the warnings of its storage.
+fn notes(topics: &Shown) -> String {
     let mut text = String::new();
+    // A warning on the volume is the same for every Topic.
+    let mut warned = BTreeSet::new();
     for ((_, name), topic) in topics {
         let Some(status) = &topic.status else { continue };
         let failed = [TRIM_ACTIVE, MAX_AGE_OK]
@@ -236,7 +239,12 @@ fn trim_and_max_age(topics: &Shown) -> String {
                 } = condition;
                 format!("{kind} is {status} ({reason}): {message}")
             });
-        for sentence in trimmed(status).into_iter().chain(failed) {
+        let warnings = status
+            .condition(STORAGE_HEALTHY)
+            .filter(|storage| storage.status == "True" && !storage.message.is_empty())
+            .filter(|storage| warned.insert(&storage.message))
+            .map(|storage| storage.message.clone());
+        for sentence in trimmed(status).into_iter().chain(failed).chain(warnings) {
             text.push_str(&paragraph(&format!("{name}: "), &sentence));
         }
     }

@@ -39,6 +39,15 @@ TRIM SAVES is what spec.trim would free now, with an olderThan of about a tenth 
 
 It changes nothing. Exit code: 0 done, 1 error, or readers may be missing; nothing is recommended then.";
 
+/// A bare number would be milliseconds, and advice for such an outage is not safe.
+fn outage(text: &str) -> anyhow::Result<Duration> {
+    anyhow::ensure!(
+        text.ends_with(char::is_alphabetic),
+        "a duration with its unit, such as 3d"
+    );
+    duration(text)
+}
+
 /// The order of the rows. Equal ones are sorted by name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum TopicsSort {
@@ -76,7 +85,7 @@ pub struct TopicsCommand {
     #[arg(long, value_enum, default_value = "headroom", value_name = "ORDER")]
     sort: TopicsSort,
     /// How long readers must be able to stop under an advised retention.ms [default: 3d]
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", value_parser = outage)]
     outage: Option<Duration>,
     /// Show every row with whole names on a terminal too
     #[arg(long)]

@@ -5,7 +5,7 @@ use tidemark_core::survey::{NoSafeValue, ReaderSurvey, TopicFinding, TopicSurvey
 use tidemark_core::telemetry::text;
 use tidemark_core::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms};
 
-use crate::output::table::{fitted, table};
+use crate::output::table::{SHORT_NAME, fitted, table, without_middle};
 use crate::output::{BAD, PARTLY, list, painted};
 
 const HEADERS: [&str; 10] = [
@@ -41,12 +41,13 @@ pub fn text(
     columns: Option<usize>,
     is_whole: bool,
 ) -> String {
-    let shown = if columns.is_some() && !is_whole {
-        MAX_ROWS
-    } else {
-        usize::MAX
-    };
-    let rows: Vec<[String; 10]> = topics.iter().take(shown).map(|topic| row(topic)).collect();
+    let is_fitted = columns.is_some() && !is_whole;
+    let shown = if is_fitted { MAX_ROWS } else { usize::MAX };
+    let rows: Vec<[String; 10]> = topics
+        .iter()
+        .take(shown)
+        .map(|topic| row(topic, is_fitted))
+        .collect();
     let mut page = match columns {
         None => table(HEADERS, &rows),
         Some(columns) => {
@@ -82,9 +83,16 @@ pub fn text(
     {
         page.push_str("state: it is compacted, unlimited or named like state, so nothing is advised.\n");
     }
+    let mut trims = trims(topics);
+    if is_fitted && trims.len() > 2 {
+        let more = trims.split_off(1).len();
+        trims.push(format!(
+            "and {more} more; `tidemark topics NAME` has the lines for one"
+        ));
+    }
     page + &list("Unknown", unknown.collect(), ALL_IN_JSON)
         + &list("Findings", findings.collect(), ALL_IN_JSON)
-        + &list("Trim", trims(topics), ALL_IN_JSON)
+        + &list("Trim", trims, ALL_IN_JSON)
 }
 
 /// What the rows that are not shown add up to with the others.
@@ -134,7 +142,7 @@ fn trims(topics: &[&TopicSurvey]) -> Vec<String> {
         let lines = topic.trim_manifest(advice);
         let lines: Vec<&str> = lines.iter().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
         format!(
-            "{}: frees about {} that every known reader has read, and keeps what is unread; add to the spec of its Topic:\n{}",
+            "{}: frees about {} that every known reader has read, and keeps what is unread; instead of lowering retention.ms, add to the spec of its Topic:\n{}",
             text::name(&topic.name),
             about_bytes(bytes),
             lines.join("\n")
@@ -159,7 +167,7 @@ fn trim(topic: &TopicSurvey) -> String {
     }
 }
 
-fn row(topic: &TopicSurvey) -> [String; 10] {
+fn row(topic: &TopicSurvey, is_fitted: bool) -> [String; 10] {
     let (advised, freed) = advice(topic);
     let (lowest, saving) = match (&topic.lowest_safe_ms, topic.saving_bytes) {
         (Ok(lowest_ms), bytes) => (show_duration_ms(*lowest_ms), saving(bytes)),
@@ -170,7 +178,7 @@ fn row(topic: &TopicSurvey) -> [String; 10] {
         text::name(&topic.name),
         topic.size_bytes().map_or_else(unknown, about_bytes),
         retention(topic),
-        slowest(topic),
+        slowest(topic, is_fitted),
         headroom(topic),
         lowest,
         saving,
@@ -197,7 +205,7 @@ fn retention(topic: &TopicSurvey) -> String {
     }
 }
 
-fn slowest(topic: &TopicSurvey) -> String {
+fn slowest(topic: &TopicSurvey, is_fitted: bool) -> String {
     let Some(reader) = topic.slowest() else {
         return match topic.counted().next() {
             _ if may_hide_readers(topic) => unknown(),
@@ -205,7 +213,11 @@ fn slowest(topic: &TopicSurvey) -> String {
             Some(_) => "none behind".to_owned(),
         };
     };
-    let name = text::escaped(&text::truncated(&reader.name, MAX_NAME));
+    let name = text::escaped(&if is_fitted {
+        without_middle(&reader.name, SHORT_NAME)
+    } else {
+        text::truncated(&reader.name, MAX_NAME)
+    });
     match (reader.behind_ms(), reader.lag()) {
         (Some(ms), Some(_)) => format!("{name}, {} behind", about_duration_ms(ms)),
         (Some(ms), None) if !reader.is_headroom_unknown() => {

@@ -3,6 +3,7 @@ use std::cmp::Reverse;
 
 use axum::http::StatusCode;
 use maud::{Markup, html};
+use tidemark_core::contract::is_found_by;
 use tidemark_core::reason::Progress;
 use tidemark_core::survey::{NoSafeValue, ReaderSurvey, TopicSurvey};
 use tidemark_core::units;
@@ -65,11 +66,8 @@ pub fn page(
 }
 
 fn selected<'a>(cluster: &'a ClusterSurvey, search: &str, order: &str) -> Vec<&'a TopicSurvey> {
-    let search = search.to_ascii_lowercase();
     let topics = cluster.survey.topics.iter();
-    let mut topics: Vec<_> = topics
-        .filter(|topic| topic.name.to_ascii_lowercase().contains(&search))
-        .collect();
+    let mut topics: Vec<_> = topics.filter(|topic| is_found_by(search, &topic.name)).collect();
     let is_pending = |topic: &TopicSurvey| {
         cluster
             .declared
@@ -149,8 +147,8 @@ fn row(
                 @match declared.and_then(|declared| declared.pending.as_ref()) {
                     Some((reason, _)) if reason.progress() == Progress::Reconciling => (Tone::Partly.mark(reason.as_str())),
                     Some((reason, _)) => (Tone::Bad.mark(reason.as_str())),
+                    None if !has_manifest && folder.is_some_and(|folder| folder.invalid.contains(&topic.name)) => (Tone::Bad.mark("invalid manifest")),
                     None if declared.is_some() || has_manifest => span.mark.plain { "declared" },
-                    None if folder.is_some_and(|folder| folder.invalid.contains(&topic.name)) => (Tone::Bad.mark("invalid manifest")),
                     None => span.quiet { "not declared" },
                 }
             }

@@ -23,6 +23,15 @@ pub fn sentence(text: &str) -> String {
     escaped(&truncated(text, LONGEST_SENTENCE))
 }
 
+/// A sentence with commands between backticks.
+pub fn with_code(text: &str) -> Markup {
+    html! {
+        @for (index, part) in sentence(text).split('`').enumerate() {
+            @if index % 2 == 1 { code { (part) } } @else { (part) }
+        }
+    }
+}
+
 /// A message about a topic that the page names already.
 pub fn sentence_about(topic: &str, text: &str) -> String {
     sentence(without_topic(topic, text))
@@ -218,6 +227,7 @@ pub fn ready(topic: &ObservedTopic) -> (Tone, Reason, String) {
     let reason = ready.known_reason();
     let tone = match reason.progress() {
         _ if ready.status == "True" => Tone::Good,
+        _ if reason == Reason::Paused => Tone::Partly,
         Progress::Reconciling => Tone::Partly,
         Progress::Settled | Progress::Stalled => Tone::Bad,
     };

@@ -20,7 +20,7 @@ pub fn section(findings: &[TopicFinding], address: &PageAddress) -> Markup {
                             a href=(address.topic(&finding.topic, None)) { (figures::name(&finding.topic)) }
                             ": " (figures::sentence(&finding.message))
                         }
-                        small { "Next: " (figures::sentence(&finding.next_step)) }
+                        small { "Next: " (figures::with_code(&finding.next_step)) }
                     }
                 } }
                 @if findings.len() > MAX_FINDINGS {

@@ -241,7 +241,15 @@ fn marks(view: &TopicView, timeline: &Timeline<'_>) -> Vec<(f64, &'static str, S
         marks.push((timeline.place(offset), "border", text));
     }
     for (reader, offset) in view.marks() {
+        // `at_risk` has only the first ten partitions of all readers.
+        let is_listed = view
+            .verdict()
+            .is_some_and(|verdict| verdict.readers.iter().any(|one| one.name == reader.name));
         let loses = offset < view.partition.log_start
+            || (is_listed
+                && view
+                    .projected()
+                    .is_some_and(|projected| offset < projected.would_be_start))
             || at_risk
                 .iter()
                 .any(|one| one.name == reader.name && one.partition == view.partition.partition);

@@ -18,10 +18,11 @@ pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Pa
         p.note { "Least headroom first: how long a reader may stop before it loses a record." }
         div.card {
             (figures::incomplete(&list.incomplete))
-                        @if list.readers.is_empty() && !address.get("q").is_empty() {
+            @if list.readers.is_empty() && !address.get("q").is_empty() {
                 p.note { "No reader or topic has “" (figures::name(address.get("q"))) "” in its name." }
             } @else if list.readers.is_empty() {
-                p.note { "No reader is known." } } @else {
+                p.note { "No reader is known." }
+            } @else {
                 div.scroll tabindex="0" { table {
                     thead { tr {
                         th { "Reader" } th { "Topic" }

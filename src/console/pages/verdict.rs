@@ -3,6 +3,7 @@ use maud::{Markup, html};
 use tidemark_core::contract::{Attention, Outcome, SafeLimit, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::survey::DEFAULT_OUTAGE_MS;
+use tidemark_core::telemetry::text::shell_word;
 use tidemark_core::units::{HOUR_MS, MINUTE_MS};
 use tidemark_core::{keys, units};
 
@@ -227,28 +228,33 @@ fn readers_at_risk(view: &TopicView, verdict: &Verdict) -> Markup {
 
 /// The lines for the manifest, and the command that checks it in a pipeline.
 fn next_steps(view: &TopicView) -> Markup {
-    let name = view
-        .topic
-        .owner
-        .as_ref()
-        .map_or(&view.topic.name, |owner| &owner.name);
-    // It is pasted into a shell.
-    let file = name.replace(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c), "_");
     let flags = &view.plan_flags;
-    let command = if view.is_exact || view.has_manifest {
-        format!("tidemark plan -f {file}.yaml {flags}")
-            .trim_end()
-            .to_owned()
+    let limits = &view.question.limits;
+    let policy = &view.topic.readers_policy;
+    // `--set` has no partitions, and Kafka does not know what a manifest says of readers.
+    let has_own_readers =
+        !(policy.required.is_empty() && policy.ignored.is_empty() && policy.declared.is_empty());
+    let needs_manifest = limits.is_empty()
+        || limits.iter().any(|(field, _)| field.is_override())
+        || (!view.is_exact && has_own_readers);
+    let subject = if needs_manifest {
+        let name = view
+            .topic
+            .owner
+            .as_ref()
+            .map_or(&view.topic.name, |owner| &owner.name);
+        format!("-f {}", shell_word(&format!("{name}.yaml")))
     } else {
-        let limits = view.question.limits.iter();
         let set = |(field, value): &(LimitField, String)| {
             format!(" --set {}={}", field.key(), keys::shown(field.key(), value))
         };
         format!(
-            "tidemark plan {flags} --topic {file}{}",
-            limits.map(set).collect::<String>()
+            "--topic {}{}",
+            shell_word(&view.topic.name),
+            limits.iter().map(set).collect::<String>()
         )
     };
+    let command = format!("{} {subject}", format!("tidemark plan {flags}").trim_end());
     let texts = [
         ("YAML", view.question.yaml(view.partition.partition)),
         ("command", command),

@@ -30,7 +30,7 @@ pub use self::observed::{
     ReaderOverview, ReaderOverviews, ReaderPosition, ReadersSummary, SegmentList, SlowestReader, TopicList,
     Volume,
 };
-pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews, TopicQuery};
+pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews, TopicQuery, is_found_by};
 pub use self::pass::{PartitionPass, PassReport};
 pub use self::problem::{Problem, ProblemCode};
 pub use self::queries::{EventQuery, PlanQuery, PositionQuery, ReaderQuery, SegmentQuery};

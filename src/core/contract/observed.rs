@@ -9,6 +9,7 @@ use crate::access;
 use crate::access::AccessRule;
 use crate::reason::Reason;
 use crate::settings::Overrides;
+use crate::survey::Urgency;
 
 /// How many warnings about partitions a status shows.
 const MOST_WARNINGS: usize = 3;
@@ -361,6 +362,16 @@ impl ReaderOverview {
         if self.position.is_none() || on.headroom_ms.unwrap_or(i64::MAX) < self.rank().0 {
             (self.partition, self.position, self.headroom_ms) = (on.partition, on.position, on.headroom_ms);
         }
+    }
+
+    /// How close it is to a loss.
+    pub fn urgency(&self) -> Urgency {
+        Urgency::new(
+            self.already_lost,
+            self.headroom_ms,
+            self.unknown.is_some(),
+            self.lag,
+        )
     }
 
     /// Sorts by least headroom, then by largest lag.

@@ -2,6 +2,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::observed::{ObservedTopic, ReaderOverview, SlowestReader};
+use crate::retention::matches;
 
 /// The most topics of one page.
 const MOST_TOPICS: usize = 100;
@@ -51,6 +52,11 @@ pub trait TopicFigures {
     fn readers(&self) -> Vec<ReaderOverview>;
 }
 
+/// Whether `search` is a part of `name`, in any case; `*` stands for any characters.
+pub fn is_found_by(search: &str, name: &str) -> bool {
+    matches(&format!("*{}*", search.to_lowercase()), &name.to_lowercase())
+}
+
 impl TopicQuery {
     /// The topics of the page, and the number of all that match. `topics` is sorted by name.
     pub fn select<T: TopicFigures>(&self, topics: impl Iterator<Item = T>) -> (Vec<T>, usize) {
@@ -75,7 +81,7 @@ impl TopicQuery {
                 let similarity = strsim::jaro_winkler(&name(), wanted);
                 (similarity > SIMILAR_ABOVE).then_some((similarity * -1e6) as i64)
             }
-            _ if !wanted.is_empty() && !name().contains(wanted) => None,
+            _ if !wanted.is_empty() && !is_found_by(wanted, topic.name()) => None,
             TopicOrder::Headroom => {
                 let least = topic
                     .readers()

@@ -39,9 +39,9 @@ pub struct ReaderQuery {
 }
 
 impl ReaderQuery {
-    /// The page of these readers, those with least headroom first.
+    /// The page of these readers, those closest to a loss first.
     pub fn select(self, mut readers: Vec<ReaderOverview>) -> ReaderOverviews {
-        readers.sort_by_cached_key(ReaderOverview::rank);
+        readers.sort_by_cached_key(ReaderOverview::urgency);
         let limit = self.limit.unwrap_or(MOST_READERS).min(MOST_READERS);
         let omitted = readers.len().saturating_sub(self.offset).saturating_sub(limit);
         ReaderOverviews {

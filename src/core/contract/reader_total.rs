@@ -100,11 +100,12 @@ impl OpenTransaction {
         )
     }
 
-    /// What ends it. Aborting a transaction that its producer may still commit would tear it apart.
+    /// What ends it. `abort` acts on one partition, so it would tear a transaction apart that has a coordinator.
     pub fn next_step(self, topic: &str, partition: i32) -> String {
         format!(
-            "it ends with the producer's transaction.timeout.ms; if it outlasts that, end it with `kafka-transactions.sh \
-             --bootstrap-server HOST:PORT abort --topic {} --partition {partition} --start-offset {}`",
+            "it ends with the producer's transaction.timeout.ms; to discard it now, find its ID with `kafka-transactions.sh \
+             --bootstrap-server HOST:PORT list` and give that tool `forceTerminateTransaction --transactionalId ID`, or if it is \
+             not listed as Ongoing, `abort --topic {} --partition {partition} --start-offset {}`",
             text::shell_word(topic),
             self.first_offset
         )

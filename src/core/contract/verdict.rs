@@ -87,7 +87,10 @@ impl PartitionVerdict {
         if self.exact {
             return Some(bytes);
         }
-        (self.bytes_freed > 0).then(|| format!("about {bytes}"))
+        // Where no segment is known to end among the expired records, none may go.
+        let is_some_certain = self.would_be_start_at_least > Some(self.log_start);
+        let bound = if is_some_certain { "" } else { "up to " };
+        (self.bytes_freed > 0).then(|| format!("{bound}about {bytes}"))
     }
 }
 
@@ -310,6 +313,9 @@ pub struct Verdict {
     /// How many more readers are at risk.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub more_readers: u32,
+    /// How many partitions lose records and have no reader, although the topic has one.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub partitions_without_reader: u32,
     /// Every partition whose log start would move, or that a reader at risk is on.
     #[serde(default)]
     pub partitions: Vec<PartitionVerdict>,
@@ -442,6 +448,7 @@ impl Verdict {
             readers_checked: 0,
             readers: Vec::new(),
             more_readers: 0,
+            partitions_without_reader: 0,
             partitions: Vec::new(),
             readers_at_risk: Vec::new(),
             more_readers_at_risk: 0,

@@ -97,6 +97,8 @@ pub struct GuardVerdict {
     /// The partition on which a reader at the log end may stop for the shortest time, where that is less than
     /// the headroom.
     pub short_stop: Option<(i32, ShortStop)>,
+    /// Partitions that lose records and have no reader, although the topic has one.
+    pub without_reader: Vec<i32>,
 }
 
 /// Checks a change on all partitions of a topic against all its readers.
@@ -128,7 +130,12 @@ pub fn check_readers(
                 .iter()
                 .find(|projection| projection.proposed != Proposed::Rules(projection.in_force))
         });
+    let without_reader = match reason {
+        Reason::NoReadersKnown => Vec::new(),
+        _ => partitions_without_reader(projections, &slowest, last_data),
+    };
     GuardVerdict {
+        without_reader,
         topic: String::new(),
         change: change.map(|projection| (projection.in_force, projection.proposed)),
         decision,
@@ -201,6 +208,25 @@ fn slowest_positions(
         }
     }
     (slowest, already_lost)
+}
+
+fn partitions_without_reader(
+    projections: &[ProjectedPartition],
+    slowest: &[Option<i64>],
+    last_data: &mut LastData<'_>,
+) -> Vec<i32> {
+    let mut loses_data = |projection: &ProjectedPartition| {
+        projection
+            .taken
+            .iter()
+            .any(|taken| last_data(projection.partition, taken.clone()).is_some())
+    };
+    projections
+        .iter()
+        .zip(slowest)
+        .filter(|(projection, slowest)| slowest.is_none() && loses_data(projection))
+        .map(|(projection, _)| projection.partition)
+        .collect()
 }
 
 /// The partitions and readers that block a change.
@@ -463,6 +489,7 @@ impl GuardVerdict {
         let totals = self.losses.totals();
         Verdict {
             readers_checked: count(self.readers_checked),
+            partitions_without_reader: count(self.without_reader.len()),
             more_readers: count(totals.len().saturating_sub(MOST_READERS_LISTED)),
             readers: totals.into_iter().take(MOST_READERS_LISTED).cloned().collect(),
             partitions: self.partitions.clone(),

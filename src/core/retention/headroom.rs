@@ -2,7 +2,9 @@
 use super::plan::PassView;
 use super::projected_partition::ExpiryTimes;
 use super::rules::Rules;
-use crate::units::DAY_MS;
+use crate::contract::ReaderKind;
+use crate::telemetry::text;
+use crate::units::{DAY_MS, about_bytes};
 
 /// How far a reader is from losing a record under some settings, if nothing changes but the one thing named.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,6 +20,18 @@ pub struct Headroom {
 /// limit by age if that is shorter.
 pub fn is_short_headroom(headroom_ms: i64, age_limit_ms: Option<i64>) -> bool {
     headroom_ms < age_limit_ms.map_or(DAY_MS, |limit_ms| DAY_MS.min(limit_ms / 2))
+}
+
+/// The warning where more than `retention.bytes` is unread, and stays only because whole segments are deleted and
+/// never the active one.
+pub fn size_warning(kind: ReaderKind, name: &str, partition: i32, unread_bytes: i64) -> String {
+    format!(
+        "{} {} has about {} unread on partition {partition}, which is more than retention.bytes; the next records \
+         that are written can make it lose them",
+        kind.noun(),
+        text::name(name),
+        about_bytes(unread_bytes)
+    )
 }
 
 impl Headroom {

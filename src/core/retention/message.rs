@@ -281,7 +281,21 @@ impl GuardVerdict {
         let short_stop = self.short_stop.map(|(partition, stop)| stop.warning(partition));
         let seconds = "the new retention.ms is 1/1000 of the old one; it is in milliseconds, not in seconds";
         let seconds = self.looks_like_seconds.then(|| seconds.to_owned());
-        short_stop.into_iter().chain(seconds).collect()
+        let without_reader = self.without_reader.split_first().map(|(first, others)| {
+            let more = match others.len() {
+                0 => String::new(),
+                more => format!(" and {more} more"),
+            };
+            format!(
+                "no reader of partition {first}{more} is known, so records that nobody has read may be deleted there; a \
+                 group under readers.required counts on every partition"
+            )
+        });
+        without_reader
+            .into_iter()
+            .chain(short_stop)
+            .chain(seconds)
+            .collect()
     }
 
     /// One reader on one partition with its offsets, else the totals of the first readers.

@@ -33,7 +33,7 @@ mod future_tests;
 
 pub use clamp::{Clamped, EarlierClamp, clamp, step};
 pub use guard::{AlreadyLost, BlockedPartition, Decision, GuardVerdict, LastData, check_readers};
-pub use headroom::{Headroom, is_short_headroom};
+pub use headroom::{Headroom, is_short_headroom, size_warning};
 pub use losses::{AtRisk, Loss, Losses};
 pub use plan::{Blocked, Deletion, DeletionReason, FutureTime, PassView, Plan};
 pub use profile::{CLOCK_TOLERANCE_MS, SegmentFacts, SegmentProfile, WithoutFuture};

@@ -75,6 +75,7 @@ impl Verdict {
         self.add_sentence(
             "Applications read such a topic from the start at each restart, so waiting does not help",
         );
+        self.add_next_step("To keep every key, leave cleanup.policy at compact alone, without trim");
         self.add_next_step(ALLOW_LOSS);
     }
 }

@@ -242,7 +242,11 @@ impl Review {
                 verdict.add_sentence("The settings are applied all the same");
             }
         }
-        for warning in self.warnings {
+        for warning in self
+            .warnings
+            .into_iter()
+            .chain(verdict.state_warning(&self.topic))
+        {
             verdict.add_warning(warning);
         }
         if let Some(ceiling) = &self.ceiling {

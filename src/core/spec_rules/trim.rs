@@ -11,7 +11,7 @@ pub const OLDER_THAN_MS: (i64, i64) = (0, i64::MAX);
 pub const MAX_AGE_MS: (i64, i64) = (MIN_MAX_AGE_MS, i64::MAX);
 /// The bound that `spec.trim` sets on `cleanup.policy`; it follows the field.
 pub const TRIM_NEEDS_DELETE: &str =
-    "needs cleanup.policy delete without compact; set cleanup.policy to delete, or remove spec.trim";
+    "needs cleanup.policy delete without compact; remove spec.trim, which would delete the keys of a table";
 
 /// The first bound that `trim` breaks in these settings, with the partition if it is one of its own. What a topic
 /// inherits is checked by its storage.

@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 
 use super::TopicSurvey;
 use crate::contract::Verdict;
+use crate::reason::Reason;
 use crate::retention::matches;
 use crate::spec_rules::has_gaps;
 use crate::units::{DAY_MS, HOUR_MS, rounded_up};
@@ -63,6 +64,9 @@ impl TopicSurvey {
     /// The age of the oldest next record plus `outage_ms`, rounded up to hours, and to days from two days on. `None`
     /// for a topic that looks like state, and unless the guard accepts a value that is this low and lowers the limit.
     pub fn advised_retention_ms(&self, outage_ms: i64) -> Option<i64> {
+        if self.partition_without_reader().is_some() {
+            return None;
+        }
         let lowest_ms = self.lowering_ms().filter(|_| self.looks_like_state().is_none())?;
         let positions = self.counted().flat_map(|reader| &reader.positions);
         let oldest_ms = positions.filter_map(|one| one.expiring_age_ms()).max();
@@ -71,9 +75,43 @@ impl TopicSurvey {
         let limit_ms = self.limits?.age_ms.unwrap_or(i64::MAX);
         (advised_ms < limit_ms).then_some(advised_ms)
     }
+
+    /// The first partition that has records and no counted reader.
+    pub(super) fn partition_without_reader(&self) -> Option<i32> {
+        let is_read = |partition: &i32| {
+            self.counted().any(|reader| {
+                reader
+                    .positions
+                    .binary_search_by_key(partition, |one| one.partition)
+                    .is_ok()
+            })
+        };
+        let filled = self
+            .partitions
+            .iter()
+            .filter(|one| one.offsets.is_ok() && !one.is_empty());
+        filled
+            .map(|one| one.partition)
+            .find(|partition| !is_read(partition))
+    }
 }
 
 impl Verdict {
+    /// The warning on an allowed change that deletes records of a topic that is compacted or named like state.
+    pub(crate) fn state_warning(&self, topic: &str) -> Option<String> {
+        let deletes = self
+            .partitions
+            .iter()
+            .any(|one| one.would_be_start > one.would_be_start_in_force.max(one.log_start));
+        if self.reason != Reason::Applied || !deletes {
+            return None;
+        }
+        let why = looks_like_state(topic, has_gaps(self), false)?;
+        Some(format!(
+            "the topic looks like state ({why}), so records that every reader has read may be needed again"
+        ))
+    }
+
     /// The `retention.ms` to choose instead of one that is blocked: the lowest that passes now plus an outage. `None`
     /// for a topic that looks like state, and unless that value alone lifts the verdict and still lowers the limit.
     pub fn advised_retention_ms(&self, topic: &str) -> Option<i64> {
@@ -90,7 +128,7 @@ impl Verdict {
         let limit_ms: i64 = change.from.parse().ok()?;
         let advised_ms = round_retention_ms(lowest.value.saturating_add(DEFAULT_OUTAGE_MS));
         let is_state = looks_like_state(topic, has_gaps(self), limit_ms < 0).is_some();
-        (!is_state && advised_ms < limit_ms).then_some(advised_ms)
+        (!is_state && self.partitions_without_reader == 0 && advised_ms < limit_ms).then_some(advised_ms)
     }
 }
 

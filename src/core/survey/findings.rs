@@ -154,16 +154,18 @@ impl TopicSurvey {
             message.push_str(&format!("; {loss}"));
         }
         let ignore = if reader.required {
-            "an edit of spec.readers.required".to_owned()
+            "take it off readers.required".to_owned()
         } else {
-            format!("--ignore-group {}", text::shell_word(&reader.name))
+            format!(
+                "list it under readers.ignored (topics, plan: --ignore-group {})",
+                text::shell_word(&reader.name)
+            )
         };
-        let (kind, next_step) = if lost > 0 || behind_ms >= ABANDONED_AFTER_MS {
-            let next_step = format!("if it is abandoned, delete the group, or leave it out with {ignore}");
-            (FindingKind::AbandonedGroup, next_step)
+        let next_step = format!("start its consumers or raise the retention; if it is abandoned, {ignore}");
+        let kind = if lost > 0 || behind_ms >= ABANDONED_AFTER_MS {
+            FindingKind::AbandonedGroup
         } else {
-            let next_step = format!("start its consumers, or leave it out with {ignore}");
-            (FindingKind::StoppedGroup, next_step)
+            FindingKind::StoppedGroup
         };
         Some(TopicFinding {
             group: Some(reader.name.clone()),
@@ -182,7 +184,7 @@ impl TopicSurvey {
             return None;
         }
         let message = format!(
-            "{} {} is behind; {}",
+            "{} {} has unread records; {}",
             reader.kind.noun(),
             text::name(&reader.name),
             loss(reader)?
@@ -222,9 +224,17 @@ impl TopicSurvey {
 
     /// Compacted topics are left out: they are state, which is read without commits.
     fn no_readers(&self) -> Option<TopicFinding> {
-        let has_records = self.filled().any(|partition| partition.offsets.is_ok());
-        if self.compacted || !has_records || self.counted().next().is_some() {
+        if self.compacted {
             return None;
+        }
+        let partition = self.partition_without_reader()?;
+        if self.counted().next().is_some() {
+            let message = format!(
+                "partition {partition} holds records and has no known reader, so no retention is advised"
+            );
+            let next_step =
+                "list the groups that have to read every partition under readers.required".to_owned();
+            return Some(self.finding(FindingKind::NoReaders, 0, message, next_step));
         }
         let size = self.size_bytes();
         let message = format!(
@@ -232,7 +242,7 @@ impl TopicSurvey {
             size.map_or_else(|| "records".to_owned(), about_bytes)
         );
         let next_step = "look for readers that commit no offsets (Spark, Flink) and list them under \
-                         readers.declared; if there are none, lower the retention";
+                         readers.declared; if there are none, lower the retention with readers.whenNone: Allow";
         Some(self.finding(
             FindingKind::NoReaders,
             size.unwrap_or(0),

@@ -26,15 +26,33 @@ impl TopicSurvey {
     pub fn trim_manifest(&self, advice: TrimAdvice) -> Vec<String> {
         let floor = show_duration_ms(advice.older_than_ms);
         let mut lines = vec!["  trim:".to_owned(), format!("    olderThan: {floor}")];
+        let quoted = |reader: &ReaderSurvey| {
+            let is_printable = reader.name.chars().all(text::is_printable);
+            is_printable.then(|| format!("'{}'", reader.name.replace('\'', "''")))
+        };
         let lasting = self.counted().filter(|reader| self.is_lasting(reader));
-        let names = lasting.filter(|reader| reader.name.chars().all(text::is_printable));
-        let mut entries = names
-            .map(|reader| format!("    - '{}'", reader.name.replace('\'', "''")))
-            .peekable();
-        if entries.peek().is_some() {
-            lines.extend(["  readers:", "    required:"].map(str::to_owned));
+        let required: Vec<String> = lasting
+            .filter_map(quoted)
+            .map(|name| format!("    - {name}"))
+            .collect();
+        // The saving leaves them out. A name with `*` would ignore others too.
+        let left_out = self
+            .readers
+            .iter()
+            .filter(|reader| reader.ignored.is_some() && !reader.name.contains('*'));
+        let ignored: Vec<String> = left_out
+            .filter_map(quoted)
+            .map(|name| format!("    - {{group: {name}, reason: trim does not wait for it}}"))
+            .collect();
+        if !required.is_empty() || !ignored.is_empty() {
+            lines.push("  readers:".to_owned());
         }
-        lines.extend(entries);
+        for (field, entries) in [("required", required), ("ignored", ignored)] {
+            if !entries.is_empty() {
+                lines.push(format!("    {field}:"));
+                lines.extend(entries);
+            }
+        }
         lines
     }
 

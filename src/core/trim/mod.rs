@@ -36,7 +36,7 @@ pub enum InvalidTrim {
     )]
     NotBelowRetention { older_than_ms: i64, retention_ms: i64 },
     #[error(
-        "spec.trim needs cleanup.policy delete without compact; set cleanup.policy to delete, or remove spec.trim"
+        "spec.trim needs cleanup.policy delete without compact; remove spec.trim, which would delete the keys of a table"
     )]
     CleanupPolicy,
 }

@@ -7,8 +7,8 @@ use tidemark_core::contract::{ClosestReader, ReadersPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention;
 use tidemark_core::retention::{
-    CheckPeriod, Clamped, CountedReader, Decision, GuardVerdict, ProjectedPartition, Proposed, Reader, Rules,
-    Watch, counted_readers,
+    CheckPeriod, Clamped, Decision, GuardVerdict, ProjectedPartition, Proposed, Reader, Rules, Watch,
+    counted_readers,
 };
 use tidemark_core::telemetry::clock::millis;
 
@@ -17,6 +17,7 @@ use crate::guard::decide::DeclaredTopic;
 use crate::guard::evaluation::Evaluation;
 use crate::guard::in_the_way::ReadersInTheWay;
 use crate::guard::layers;
+use crate::guard::slowest::SlowestReader;
 use crate::readers::{TopicReaders, declared};
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::TopicState;
@@ -219,7 +220,7 @@ impl Checker {
             let next = topic.log(risk.partition)?.next_record_from(risk.lost.start)?;
             (next.record_ms >= 0).then(|| now_ms.saturating_sub(next.record_ms).max(0))
         };
-        let expiry_warning = match guard_verdict.decision {
+        let expiring = match guard_verdict.decision {
             Decision::Apply => None,
             Decision::Refuse | Decision::Clamp => {
                 let is_at_risk =
@@ -229,15 +230,23 @@ impl Checker {
                 expiring.first().map(|group| self.readers.expiry_warning(group))
             }
         };
-        let closest = (guard_verdict.reason == Reason::Applied)
-            .then(|| closest_reader(topic, &counted_readers(readers, policy), &proposed, now_ms));
+        let counted = match guard_verdict.reason {
+            Reason::Applied => counted_readers(readers, policy),
+            _ => Vec::new(),
+        };
+        let slowest = SlowestReader::of_lowered(topic, &counted, &proposed);
+        let closest = ClosestReader::of(slowest.iter().filter_map(|slowest| slowest.time_left(now_ms)));
         Evaluation {
-            closest_reader: closest.flatten().map(|closest| ClosestReader {
+            closest_reader: closest.map(|closest| ClosestReader {
                 live: self.readers.is_live(topic, closest.kind, &closest.name),
                 ..closest
             }),
             readers: ReadersInTheWay::observe(&self.readers, topic, &guard_verdict, now_ms),
-            expiry_warning,
+            warning: expiring.or_else(|| {
+                slowest
+                    .iter()
+                    .find_map(|slowest| slowest.beyond_size_limit(now_ms))
+            }),
             watch: match guard_verdict.decision {
                 Decision::Clamp => Watch::until_step(&guard_verdict, &clamped),
                 Decision::Apply | Decision::Refuse => Watch::until_safe(&guard_verdict),
@@ -255,42 +264,6 @@ impl Checker {
             doubt: None,
         }
     }
-}
-
-/// The reader that may stop for the shortest time under what is proposed, on the partitions that it lowers.
-fn closest_reader(
-    topic: &TopicState,
-    readers: &[CountedReader],
-    proposed: &[(i32, Rules, Proposed)],
-    now_ms: i64,
-) -> Option<ClosestReader> {
-    let on = |&(partition, in_force, change): &(i32, Rules, Proposed)| {
-        let rules = match change {
-            Proposed::Rules(rules) if in_force.is_lowered_by(&rules) => rules,
-            _ => return None,
-        };
-        let log = topic.log(partition)?;
-        let bounds = log.bounds();
-        let positions = readers.iter().filter_map(|counted| {
-            let position = counted.counted_position(partition, bounds.log_end)?;
-            Some((position.next_offset(bounds.log_start), &counted.reader))
-        });
-        let (position, slowest) = positions.min_by_key(|(position, _)| *position)?;
-        let headroom = log.with_pass_view(now_ms, |view| view.headroom(&rules, position));
-        let (headroom_ms, limit) = headroom.time_left(log.bytes_per_second())?;
-        Some(ClosestReader {
-            kind: slowest.kind,
-            name: slowest.name.to_string(),
-            partition,
-            headroom_ms,
-            limit: limit.to_owned(),
-            is_endangered: retention::is_short_headroom(headroom_ms, rules.age_limit_ms())
-                && position < bounds.high_watermark
-                && log.last_data(position..bounds.high_watermark).is_some(),
-            live: None,
-        })
-    };
-    ClosestReader::of(proposed.iter().filter_map(on))
 }
 
 /// A clamp whose reader has stopped is raised once in this time, and not at every pass, ms.

@@ -23,8 +23,9 @@ pub(crate) struct Evaluation {
     pub readers: ReadersInTheWay,
     /// Of a lowering that no reader blocks: the reader with least time left.
     pub closest_reader: Option<ClosestReader>,
-    /// About the first reader at risk whose offsets will expire.
-    pub expiry_warning: Option<String>,
+    /// About the first reader at risk whose offsets will expire, or the first that has more unread than a new
+    /// `retention.bytes`.
+    pub warning: Option<String>,
     /// Partitions that cannot be read and that the change might lower.
     pub unreadable: Vec<i32>,
     /// Why what is known of the readers cannot be believed, where the change might lower anything.
@@ -65,7 +66,7 @@ impl Evaluation {
             behind_ms: worse.behind_ms,
             readers: worse.readers,
             closest_reader: None,
-            expiry_warning: worse.expiry_warning,
+            warning: worse.warning,
             unreadable: worse.unreadable,
             doubt: worse.doubt,
             log_ends: worse.log_ends,
@@ -110,7 +111,7 @@ impl Evaluation {
                 self.unreadable
             );
             let message = if self.guard_verdict.decision == Decision::Refuse {
-                format!("{}; {unreadable}", verdict.message)
+                format!("{}; {unreadable}", verdict.parts().finding)
             } else {
                 format!(
                     "{} blocked: {unreadable}",
@@ -126,7 +127,7 @@ impl Evaluation {
             );
             verdict.refuse(Reason::ReaderUnknown, message);
         }
-        if let Some(warning) = &self.expiry_warning {
+        if let Some(warning) = &self.warning {
             verdict.add_warning(warning.clone());
         }
         record.describe(&mut verdict);

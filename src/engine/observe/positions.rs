@@ -9,7 +9,7 @@ use crate::observe::trim::kept_bytes;
 use crate::readers::TopicReaders;
 use crate::topics::catalog::TopicState;
 
-/// `None` where the reader does not read the partition. Nothing is read from files.
+/// `None` where the reader does not read the partition. Only a log that may end with a marker is read.
 pub(crate) fn position_of(
     readers: &TopicReaders,
     topic: &TopicState,
@@ -24,8 +24,8 @@ pub(crate) fn position_of(
         kept_bytes: kept_bytes(readers, topic, partition, counted, now_ms),
         ..PositionSurvey::default()
     };
-    let bounds = match topic.partition(partition)? {
-        Ok(log) => log.bounds(),
+    let log = match topic.partition(partition)? {
+        Ok(log) => log,
         Err(offline) => {
             counted.counted_position(partition, i64::MAX)?;
             let why = format!("the partition is offline: {}", offline.reason);
@@ -33,6 +33,7 @@ pub(crate) fn position_of(
             return Some(found);
         }
     };
+    let bounds = log.bounds();
     let offsets = OffsetSpan {
         log_start: bounds.log_start,
         high_watermark: bounds.high_watermark,
@@ -49,7 +50,10 @@ pub(crate) fn position_of(
         // It is counted from the log start, so it has at least that headroom.
         found.unknown.push(UnknownCause::NoCommit);
     } else {
-        found.move_to(next, offsets);
+        found.position = Some(next);
+        found.lost = log.records_at_most(next..bounds.log_start);
+        found.unread = log.records_at_most(next.max(bounds.log_start)..bounds.high_watermark);
+        found.lag = Some(found.unread);
     }
     if let Some(left) = readers.headroom_of(topic, partition, &counted.reader, now_ms) {
         found.headroom_ms = left.ms;
@@ -76,7 +80,7 @@ pub(crate) fn with_age(topic: &TopicState, mut on: PositionSurvey, now_ms: i64) 
     };
     let next = match on.position {
         _ if on.unread == 0 => return on,
-        Some(position) => position.saturating_add(on.lost),
+        Some(position) => position.max(log.log_start()),
         None if on.unknown == [UnknownCause::NoCommit] => log.bounds().log_start,
         None => return on,
     };
@@ -98,7 +102,7 @@ pub(crate) fn with_age(topic: &TopicState, mut on: PositionSurvey, now_ms: i64) 
 pub(crate) fn open_transaction_at(log: &PartitionLog, position: i64) -> Option<OpenTransaction> {
     let bounds = log.bounds();
     let stable = bounds.last_stable_offset;
-    if stable >= bounds.high_watermark || position > stable || log.last_data(position..stable).is_some() {
+    if stable >= bounds.high_watermark || position > stable || log.has_unaborted_data(position..stable) {
         return None;
     }
     log.with_producers(|states| {

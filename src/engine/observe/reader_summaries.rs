@@ -336,10 +336,7 @@ fn behind(topic: &TopicState, counted: &CountedReader, ends: Option<&[i64]>) -> 
                 .unwrap_or(0),
             None => bounds.high_watermark,
         };
-        Some(
-            end.saturating_sub(counted_position.next_offset(bounds.log_start))
-                .max(0),
-        )
+        Some(log.records_at_most(counted_position.next_offset(bounds.log_start)..end))
     };
     topic.logs().filter_map(lag).fold(0_i64, i64::saturating_add)
 }

@@ -158,9 +158,18 @@ fn headroom_under_settings(
     })
 }
 
-fn headroom_in(log: &PartitionLog, position: PositionState, rules: &Rules, now_ms: i64) -> Option<Headroom> {
-    log.with_pass_view(now_ms, |view| {
-        let position = CountedPosition::of(position, false, view.log_end)?;
-        (!position.is_unknown()).then(|| view.headroom(rules, position.next_offset(view.log_start)))
-    })
+pub(crate) fn headroom_in(
+    log: &PartitionLog,
+    position: PositionState,
+    rules: &Rules,
+    now_ms: i64,
+) -> Option<Headroom> {
+    let bounds = log.bounds();
+    let position =
+        CountedPosition::of(position, false, bounds.log_end).filter(|position| !position.is_unknown())?;
+    let mut next = position.next_offset(bounds.log_start);
+    if log.records_at_most(next..bounds.high_watermark) == 0 {
+        next = next.max(bounds.high_watermark);
+    }
+    Some(log.with_pass_view(now_ms, |view| view.headroom(rules, next)))
 }

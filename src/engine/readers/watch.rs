@@ -63,17 +63,19 @@ impl ReaderWatch {
             let mut lost = 0_i64;
             let mut possibly_lost = 0_i64;
             for moved in moved {
-                let log_end = topic.log(moved.partition).map_or(i64::MAX, |log| log.log_end());
-                let Some(position) = counted.counted_position(moved.partition, log_end) else {
+                let Some(log) = topic.log(moved.partition) else {
                     continue;
                 };
-                let unread = moved.after.saturating_sub(position.next_offset(moved.before));
+                let Some(position) = counted.counted_position(moved.partition, log.log_end()) else {
+                    continue;
+                };
+                let unread = log.records_at_most(position.next_offset(moved.before)..moved.after);
                 let sum = if position.is_unknown() {
                     &mut possibly_lost
                 } else {
                     &mut lost
                 };
-                *sum = sum.saturating_add(unread.max(0));
+                *sum = sum.saturating_add(unread);
             }
             let reader = &counted.reader;
             let owner = topic.record.owner.as_ref();

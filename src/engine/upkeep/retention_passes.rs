@@ -325,6 +325,10 @@ impl RetentionPasses {
                     "cannot roll an idle segment"),
             }
         }
+        if log.is_tail_unknown() && !log.plan_keeping(now_ms, promises).is_empty() {
+            // Afterwards nothing would show that those offsets were no loss.
+            log.empty_tail();
+        }
         log.retain_keeping(now_ms, promises)
     }
 

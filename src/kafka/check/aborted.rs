@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use tidemark_core::contract::OpenTransaction;
 use tidemark_log::record::batch::{BatchSlice, batches};
 use tidemark_log::record::records::end_txn_marker;
 
@@ -61,4 +62,23 @@ pub async fn are_aborted(
         }
     }
     Ok(undecided.is_empty())
+}
+
+/// The transaction that begins at the last stable offset `stable`.
+///
+/// # Errors
+/// When the leader does not answer.
+pub async fn transaction_at(
+    client: &impl ClusterClient,
+    partition: &TopicPartition,
+    stable: i64,
+) -> Result<Option<OpenTransaction>, ClusterError> {
+    let fetched = client.fetch(partition, stable, MARKER_BYTES).await?;
+    let first = batches(&fetched.batches).map_while(Result::ok).next();
+    Ok(first
+        .filter(|batch| batch.header.is_transactional())
+        .map(|batch| OpenTransaction {
+            producer_id: batch.header.producer_id,
+            first_offset: batch.header.base_offset,
+        }))
 }

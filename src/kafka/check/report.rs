@@ -14,11 +14,10 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::TableChange;
 use tidemark_core::retention::{
     AtRisk, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader, ReleaseConditions, Role,
-    Rules, ShortStop, check_readers, expiry_warning, is_short_headroom,
+    Rules, ShortStop, check_readers, expiry_warning, is_short_headroom, size_warning,
 };
 use tidemark_core::survey::scaled;
 use tidemark_core::telemetry::text;
-use tidemark_core::units::about_bytes;
 
 use super::bounds::Proof;
 use super::deciding::DecidingSettings;
@@ -53,21 +52,11 @@ pub struct CheckedPartition {
 }
 
 impl CheckedPartition {
-    /// The warning where unread records stay only because Kafka deletes whole segments, and never the active one.
     fn beyond_size_limit(&self, limit: i64) -> Option<String> {
         let (bounds, (kind, name)) = (self.log.bounds, self.slowest.as_ref()?);
         let records = bounds.high_watermark.saturating_sub(bounds.log_start);
         let bytes = scaled(bounds.largest_replica_bytes?, self.unread.min(records), records);
-        (bytes > limit).then(|| {
-            format!(
-                "{} {} has about {} unread on partition {}, which is more than retention.bytes; the next records that \
-                 are written can make it lose them",
-                kind.noun(),
-                text::name(name),
-                about_bytes(bytes),
-                bounds.partition
-            )
-        })
+        (bytes > limit).then(|| size_warning(*kind, name, bounds.partition, bytes))
     }
 }
 

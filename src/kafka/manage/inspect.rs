@@ -287,10 +287,12 @@ impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
                 Some(metadata) if self.cluster.declared().is_shown(topic) => metadata,
                 _ => return Ok(None),
             };
-            if managed.owner.is_some() {
+            if let Some(owner) = &managed.owner {
+                let is_withdrawn = managed.deletion.is_none() && self.lifetimes.is_withdrawn(owner);
                 let observed = self.observe(topic).await?;
                 return Ok(observed.map(|observed| ObservedTopic {
                     pending: managed.deletion.or(observed.pending),
+                    paused: observed.paused || is_withdrawn,
                     ..observed
                 }));
             }

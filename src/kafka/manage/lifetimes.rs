@@ -88,6 +88,8 @@ pub(super) struct LifetimeMemory {
     /// By uid, the Topics that were valid at their last reconciliation. What is stored of a topic is not enough to
     /// delete records, because its Topic may be gone or edited since.
     confirmed: Mutex<HashMap<String, ConfirmedTopic>>,
+    /// The uids of those that their last reconciliation found paused, invalid or missing.
+    withdrawn: Mutex<HashSet<String>>,
     /// Those of the last poll.
     settings: Mutex<Arc<ClusterSettings>>,
     /// What the last poll found, and whether a status may have something else.
@@ -107,10 +109,18 @@ impl LifetimeMemory {
             Some(desired) => {
                 let trim = desired.trim.map(|trim| (trim, desired.readers.clone()));
                 let topic = topic.to_owned();
+                self.withdrawn.lock().remove(&owner.uid);
                 confirmed.insert(owner.uid.clone(), ConfirmedTopic { topic, trim })
             }
-            None => confirmed.remove(&owner.uid),
+            None => {
+                self.withdrawn.lock().insert(owner.uid.clone());
+                confirmed.remove(&owner.uid)
+            }
         };
+    }
+
+    pub fn is_withdrawn(&self, owner: &Owner) -> bool {
+        self.withdrawn.lock().contains(&owner.uid)
     }
 
     fn is_confirmed(&self, topic: &str, owner: &Owner, managed: &ManagedTopic) -> bool {
@@ -131,6 +141,7 @@ impl LifetimeMemory {
     /// Stops the trim and the pending change of every Topic whose uid is not among these.
     pub fn confirm_only(&self, live: &HashSet<String>) {
         self.confirmed.lock().retain(|uid, _| live.contains(uid));
+        self.withdrawn.lock().retain(|uid| live.contains(uid));
     }
 
     pub fn last_report(&self, topic: &str) -> LifetimeReport {

@@ -9,7 +9,7 @@ use tidemark_log::record::next_timestamps::NextTimestamps;
 use uuid::Uuid;
 
 use super::SurveyProgress;
-use crate::check::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker};
+use crate::check::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker, transaction_at};
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
 use crate::observe::state::ClusterState;
 
@@ -33,7 +33,7 @@ pub enum NextRecord {
         at: NextTimestamps,
         /// Offsets from the position on that were seen to hold no record: markers, and gaps of compaction.
         gaps: i64,
-        /// Its transaction, while that may be open, or aborted with all that follows.
+        /// Its transaction, or the first after aborted ones, while that may be open, or aborted with all that follows.
         undecided: Option<OpenTransaction>,
     },
 }
@@ -155,53 +155,48 @@ impl NextRecords {
         if undecided.is_empty() {
             return;
         }
-        let ends: BTreeMap<TopicPartition, i64> = undecided
-            .iter()
-            .map(|from| (from.partition.clone(), from.high_watermark - 1))
-            .collect();
-        let stable = client.last_stable_offsets(&ends.keys().cloned().collect()).await;
+        let partitions = undecided.iter().map(|from| from.partition.clone()).collect();
+        let stable = client.last_stable_offsets(&partitions).await.into_iter();
         self.stable_offsets = stable
-            .into_iter()
             .filter_map(|(key, offset)| Some((key, offset.ok()?)))
             .collect();
-        let last_batches = client.fetch_each(&ends, MARKER_BYTES).await;
-        for from in undecided {
-            let (
-                Some(NextRecord::Stamped {
-                    at,
-                    gaps,
-                    undecided: Some(_),
-                }),
-                Some(stable),
-                Some(Ok(last)),
-            ) = (
-                self.get(from),
-                self.stable_offsets.get(&from.partition),
-                last_batches.get(&from.partition),
-            )
+        // Each with the end of what a consumer of committed records can read.
+        let decided: Vec<(&UnreadFrom, i64)> = undecided
+            .into_iter()
+            .filter_map(|from| {
+                let end = from
+                    .high_watermark
+                    .min(*self.stable_offsets.get(&from.partition)?);
+                (self.undecided(from)?.first_offset < end).then_some((from, end))
+            })
+            .collect();
+        let lasts = decided
+            .iter()
+            .map(|(from, end)| (from.partition.clone(), end - 1))
+            .collect();
+        let last_batches = client.fetch_each(&lasts, MARKER_BYTES).await;
+        for (from, end) in decided {
+            let (Some(NextRecord::Stamped { at, gaps, .. }), Some(Ok(last))) =
+                (self.get(from), last_batches.get(&from.partition))
             else {
                 continue;
             };
-            if *stable < from.high_watermark {
-                continue;
-            }
-            let unread = from.offset..from.high_watermark;
-            let is_aborted = if is_abort_marker(&last.batches) {
-                are_aborted(client, &from.partition, unread).await
-            } else {
-                Ok(false)
+            let is_at_end = end == from.high_watermark;
+            let is_aborted = match is_abort_marker(&last.batches) {
+                true => are_aborted(client, &from.partition, from.offset..end).await,
+                false if is_at_end => Ok(false),
+                // Its marker may follow the first record of the open transaction.
+                false => continue,
             };
-            match is_aborted {
-                Ok(true) => self.insert(from, NextRecord::NothingBelow(from.high_watermark)),
-                Ok(false) => self.insert(
-                    from,
-                    NextRecord::Stamped {
-                        at,
-                        gaps,
-                        undecided: None,
-                    },
-                ),
-                Err(_) => {}
+            let stamped = |undecided| NextRecord::Stamped { at, gaps, undecided };
+            let found = match is_aborted {
+                Ok(true) if is_at_end => Ok(NextRecord::NothingBelow(end)),
+                Ok(true) => transaction_at(client, &from.partition, end).await.map(stamped),
+                Ok(false) => Ok(stamped(None)),
+                Err(error) => Err(error),
+            };
+            if let Ok(record) = found {
+                self.insert(from, record);
             }
         }
     }

@@ -37,6 +37,11 @@ impl DataSearch<'_> {
         self.last_of(range.start..last, Aborted::Skip)
     }
 
+    /// See [`PartitionLog::has_unaborted_data`](crate::partition::PartitionLog::has_unaborted_data).
+    pub fn has_unaborted(self, range: Range<i64>) -> bool {
+        self.last_of(range, Aborted::Skip).is_some()
+    }
+
     /// Whether the log has aborted transactions, and no other record, from `offset` on.
     fn is_aborted_from(self, offset: i64) -> bool {
         let log_end = {
@@ -47,7 +52,7 @@ impl DataSearch<'_> {
             }
             segments.log_end
         };
-        self.last_of(offset..log_end, Aborted::Skip).is_none()
+        !self.has_unaborted(offset..log_end)
     }
 
     fn last_of(self, range: Range<i64>, aborted: Aborted) -> Option<i64> {

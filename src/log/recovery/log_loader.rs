@@ -134,6 +134,8 @@ impl<'a> LogLoader<'a> {
             log_start,
             persisted_log_start: open.log_start,
             high_watermark: log_end,
+            ends_with_data: false,
+            empty_tail: 0..0,
             first_unstable: producers.first_unstable_offset(),
             flushed: FlushState {
                 recovery_point: durable.max(log_start),

@@ -2,9 +2,11 @@
 //! resources.
 use tidemark_core::contract::{ObservedTopic, ValueSource};
 use tidemark_core::max_age::show_max_age;
+use tidemark_core::reason::Reason;
 use tidemark_core::units::show_duration_ms;
 
 use crate::plan::{Observation, ReconcilePlan};
+use crate::resource::conditions::{ConditionStatus, READY};
 use crate::resource::topic::{ConfigValue, Topic, TopicSpec, Trim};
 use crate::status;
 use crate::status::Facts;
@@ -36,13 +38,22 @@ pub fn topic(found: ObservedTopic) -> Topic {
         Some(pending) => pending.since_ms,
         None => found.last_applied_ms.max(0),
     };
-    let status = status::status(&Facts {
+    let is_paused = found.paused;
+    let mut status = status::status(&Facts {
         topic: &topic,
         plan: &ReconcilePlan::default(),
         after: &Observation::Found(Box::new(found)),
         answer: None,
         now_ms: changed_ms,
     });
+    for ready in status.conditions.iter_mut().flatten() {
+        if is_paused && ready.kind == READY && ready.status == "True" {
+            ready.status = ConditionStatus::Unknown.text().to_owned();
+            ready.reason = Reason::Paused.to_string();
+            ready.message =
+                "its Topic is paused, invalid or missing, so what it declares may not be in force".to_owned();
+        }
+    }
     topic.status = Some(status);
     topic
 }

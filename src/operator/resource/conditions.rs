@@ -124,6 +124,7 @@ const ADVICE: &str = "What to do: tidemark explain ";
 pub(crate) fn with_advice(message: &str, reason: Reason) -> String {
     match message.trim_end_matches('.') {
         "" => format!("{ADVICE}{reason}"),
+        message if message.ends_with('?') => format!("{message} {ADVICE}{reason}"),
         message => format!("{message}. {ADVICE}{reason}"),
     }
 }

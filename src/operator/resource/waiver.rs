@@ -4,13 +4,12 @@
 use std::fmt;
 
 use kube::ResourceExt as _;
-use tidemark_core::contract::{Outcome, Verdict};
+use tidemark_core::contract::{OnLoss, Outcome, ReadersPolicy, Verdict, WhenNone};
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::ALLOW_LOSS;
 use tidemark_core::settings::Overrides;
 
-use super::kafka_topic::READERS_ANNOTATION;
 use super::topic::Topic;
 
 /// The annotation. Its value is that of a [`Waiver`].
@@ -63,15 +62,16 @@ impl Waiver {
         verdict.verdict == Outcome::Refused && is_about_loss
     }
 
+    /// Makes `policy` accept all that a waiver [can lift](Self::can_lift).
+    pub fn lift(policy: &mut ReadersPolicy) {
+        policy.on_loss = OnLoss::Allow;
+        policy.when_none = WhenNone::Allow;
+    }
+
     /// Names this waiver in a verdict that it would lift.
     pub fn offer(&self, verdict: &mut Verdict) {
         if Self::can_lift(verdict) {
             verdict.remove_next_step(ALLOW_LOSS);
-            if verdict.reason == Reason::NoReadersKnown {
-                verdict.add_next_step(&format!(
-                    "A KafkaTopic has the fields of spec.readers in the annotation {READERS_ANNOTATION}"
-                ));
-            }
             verdict.add_next_step(&format!(
                 "To accept the loss on a KafkaTopic, annotate it with {WAIVER_ANNOTATION}: \"{self}\", unless its KafkaCluster has \
                  spec.bindReaders"

@@ -95,6 +95,24 @@ pub fn every_advice_costs_no_record_in_an_outage(site: &Site) {
         0
     );
 
+    // What is not advised gets no plain tick either.
+    site.topic("half-read", 2, &[MONTH]);
+    (0..2).for_each(|partition| site.produce_days("half-read", partition));
+    site.commit("assigning", "half-read", 0, 11);
+    assert!(site.report("half-read")["advisedRetentionMs"].is_null());
+    for (name, warning) in [
+        ("half-read", "no reader of partition 1"),
+        ("shop.balances", "looks like state"),
+    ] {
+        let planned = shell.run(&format!(
+            "tidemark plan {kafka} --topic {name} --set retention.ms=3d"
+        ));
+        assert!(
+            planned.contains(warning) && !planned.contains("safely"),
+            "{planned}"
+        );
+    }
+
     // The advised retention of `topics`, and that of a plan that is blocked.
     let mut findings = all["findings"].as_array().unwrap().iter();
     let finding = findings
@@ -116,12 +134,15 @@ pub fn every_advice_costs_no_record_in_an_outage(site: &Site) {
 
     // The proposed trim, pasted into the imported manifest.
     let clicks = site.report("shop.clicks");
+
     let lines = advised(
-        &shell.run(&format!("tidemark topics shop.clicks {kafka}")),
+        &shell.run(&format!(
+            "tidemark topics shop.clicks --ignore-group console-consumer-7 {kafka}"
+        )),
         "(?s)spec of its Topic:\n(.*)",
     );
     assert!(
-        lines.contains("- 'shipping'") && !lines.contains("console-consumer"),
+        lines.contains("- 'shipping'") && lines.contains("{group: 'console-consumer-7'"),
         "{lines}"
     );
     shell.run(&format!("tidemark import shop.clicks --out topics {kafka}"));
@@ -135,6 +156,16 @@ pub fn every_advice_costs_no_record_in_an_outage(site: &Site) {
     }
     let _run = shell.serve(&format!("tidemark run {kafka} --topics topics"));
     site.assert_frees(&clicks, &clicks["proposedTrim"]["estimatedSavingBytes"]);
+
+    // The trim of an invalid manifest stops, and no view calls it applied.
+    let misspelt = shell
+        .read("topics/shop.clicks.yaml")
+        .replace("retention.ms", "retension.ms");
+    std::fs::write(shell.join("topics/shop.clicks.yaml"), misspelt).unwrap();
+    shell.until(
+        &format!("tidemark status --control http://{}", shell.control),
+        "Unknown",
+    );
 
     // A broker's clock cannot be moved. With limits that are three days lower, it deletes what it would in three days.
     site.set_retention("shop.orders", orders_ms - 3 * DAY);
@@ -197,6 +228,12 @@ pub fn advice_for_a_kafka_topic_is_accepted(site: &Site) {
         "retention.ms: 86400000",
         0,
     );
+
+    let ignoring = r#"tidemark.dev/readers: "{ignored: [{group: shipping, reason: gone}]}""#;
+    let blocked = plan(ignoring, "retention.ms: 86400000", 2);
+    assert!(blocked.contains("NoReadersKnown"), "{blocked}");
+    let waiver = advised(&blocked, r#"annotate it with (\S+: "[^"]+")"#);
+    plan(&format!("{ignoring}, {waiver}"), "retention.ms: 86400000", 0);
 
     let max_age = "tidemark.dev/max-age: 10d";
     let cure = advised(&plan(max_age, "retention.ms: 2592000000", 2), "; set (.*)");

@@ -7,7 +7,6 @@ use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
-use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::protocol::StrBytes;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::apply::steps::edits;
@@ -15,7 +14,7 @@ use tidemark_kafka::client::{
     ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicMetadata, TopicPartition,
 };
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
-use tidemark_protocol::client::{Client, ClientRecord, encode_batch};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use super::MONTH;
 use crate::managing::{DAY, until};

@@ -194,7 +194,7 @@ impl Model {
             clamped,
             readers: Default::default(),
             closest_reader: None,
-            expiry_warning: None,
+            warning: None,
             unreadable: Vec::new(),
             doubt: None,
         }

@@ -73,7 +73,7 @@ impl ReaderSeries {
         let figures = position_of(readers, topic, partition, counted, now_ms)?;
         let at_risk = (!position.is_unknown()).then(|| {
             let rules = (&*log.settings()).into();
-            log.plan(now_ms, &rules).new_log_start.saturating_sub(next).max(0)
+            log.records_at_most(next..log.plan(now_ms, &rules).new_log_start)
         });
         Some(Self {
             reader: Arc::clone(&reader.name),

@@ -2,7 +2,7 @@
 //! has stored: for `tidemark plan --kafka`, and for resources that another operator applies.
 use std::sync::Arc;
 
-use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ProblemCode, ReadersPolicy, Verdict, WhenNone};
+use tidemark_core::contract::{DesiredTopic, Outcome, ProblemCode, ReadersPolicy, Verdict, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{self, DeclaredPolicies};
 use tidemark_kafka::PlanError;
@@ -94,7 +94,7 @@ pub async fn declared<C: ClusterClient>(
         .removes_others
         .then(|| Waiver::of_settings(&desired.config));
     if waiver.as_ref().is_some_and(|waiver| waiver.is_on(now.topic)) {
-        desired.readers.on_loss = OnLoss::Allow;
+        Waiver::lift(&mut desired.readers);
     }
     let (managed, earlier_name) = match earlier {
         EarlierManifest::Was(earlier) => (earlier.applied(), earlier.topic.topic_name()),
@@ -148,7 +148,7 @@ pub async fn deleted_kafka_topic<C: ClusterClient>(
 ) -> Result<Verdict, StorageError> {
     let (waiver, mut desired) = (Waiver::of_deletion(), manifest.desired.clone());
     if waiver.is_on(manifest.topic) {
-        desired.readers.on_loss = OnLoss::Allow;
+        Waiver::lift(&mut desired.readers);
     }
     let desired = &desired;
     let mut verdict = deleted(planner, ManifestVersion { desired, ..manifest }).await?;

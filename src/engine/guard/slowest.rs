@@ -1,0 +1,81 @@
+//! How close a lowering that is allowed brings the slowest reader of each partition to a loss.
+use tidemark_core::contract::ClosestReader;
+use tidemark_core::retention::{
+    CountedReader, PositionState, Proposed, Reader, Rules, is_short_headroom, size_warning,
+};
+use tidemark_core::survey::scaled;
+use tidemark_log::partition::PartitionLog;
+
+use crate::readers::headroom_in;
+use crate::topics::catalog::TopicState;
+
+pub(super) struct SlowestReader<'a> {
+    reader: &'a Reader,
+    partition: i32,
+    log: &'a PartitionLog,
+    position: i64,
+    /// The proposed ones.
+    rules: Rules,
+}
+
+impl<'a> SlowestReader<'a> {
+    /// One for each partition that is lowered and has a reader.
+    pub fn of_lowered(
+        topic: &'a TopicState,
+        readers: &'a [CountedReader],
+        proposed: &[(i32, Rules, Proposed)],
+    ) -> Vec<Self> {
+        let on = |&(partition, in_force, change): &(i32, Rules, Proposed)| {
+            let rules = match change {
+                Proposed::Rules(rules) if in_force.is_lowered_by(&rules) => rules,
+                _ => return None,
+            };
+            let log = topic.log(partition)?;
+            let bounds = log.bounds();
+            let positions = readers.iter().filter_map(|counted| {
+                let position = counted.counted_position(partition, bounds.log_end)?;
+                Some((position.next_offset(bounds.log_start), &counted.reader))
+            });
+            let (position, reader) = positions.min_by_key(|(position, _)| *position)?;
+            Some(Self {
+                reader,
+                partition,
+                log,
+                position,
+                rules,
+            })
+        };
+        proposed.iter().filter_map(on).collect()
+    }
+
+    /// `None` where it may stop for ever.
+    pub fn time_left(&self, now_ms: i64) -> Option<ClosestReader> {
+        let headroom = headroom_in(self.log, PositionState::At(self.position), &self.rules, now_ms)?;
+        let (headroom_ms, limit) = headroom.time_left(self.log.bytes_per_second())?;
+        Some(ClosestReader {
+            kind: self.reader.kind,
+            name: self.reader.name.to_string(),
+            partition: self.partition,
+            headroom_ms,
+            limit: limit.to_owned(),
+            is_endangered: is_short_headroom(headroom_ms, self.rules.age_limit_ms()) && self.has_unread(),
+            live: None,
+        })
+    }
+
+    pub fn beyond_size_limit(&self, now_ms: i64) -> Option<String> {
+        let limit = self.rules.size_limit_bytes()?;
+        let bytes = self.log.with_pass_view(now_ms, |view| {
+            let records = view.log_end - view.log_start;
+            let unread = view.log_end.saturating_sub(self.position).min(records);
+            scaled(view.profile.total_bytes(), unread, records)
+        });
+        (bytes > limit && self.has_unread())
+            .then(|| size_warning(self.reader.kind, &self.reader.name, self.partition, bytes))
+    }
+
+    fn has_unread(&self) -> bool {
+        let end = self.log.bounds().high_watermark;
+        self.position < end && self.log.last_data(self.position..end).is_some()
+    }
+}

@@ -1,0 +1,78 @@
+//! Which offsets of one partition hold data records, and their timestamps.
+use std::ops::Range;
+
+use super::PartitionLog;
+use crate::read::data_search::DataSearch;
+use crate::record::next_timestamps::NextTimestamps;
+
+impl PartitionLog {
+    /// Offset of the last data record within `range`; transaction markers, aborted records at the end of the log
+    /// and what compaction has removed are no data. If that cannot be read it is the last offset of the range:
+    /// what is unknown counts as data.
+    pub fn last_data(&self, range: Range<i64>) -> Option<i64> {
+        self.log.reading(|reader| DataSearch(reader).last(range))
+    }
+
+    /// Whether `range` has, or may have, a data record that is not aborted.
+    pub fn has_unaborted_data(&self, range: Range<i64>) -> bool {
+        self.log.reading(|reader| DataSearch(reader).has_unaborted(range))
+    }
+
+    /// Whether [`Self::empty_tail`] would read a file.
+    pub fn is_tail_unknown(&self) -> bool {
+        let state = self.log.state.lock();
+        !state.ends_with_data && state.empty_tail.end != state.high_watermark
+    }
+
+    /// The offsets without data that the log ended with when it last ended with a marker. They are remembered after
+    /// their deletion, until the log is closed. For figures only: the guard asks [`Self::last_data`].
+    pub fn empty_tail(&self) -> Range<i64> {
+        if self.is_tail_unknown() {
+            let bounds = self.bounds();
+            let last = self.last_data(bounds.log_start..bounds.high_watermark);
+            let mut state = self.log.state.lock();
+            // The search does not find what a pass has deleted under it.
+            if state.log_start == bounds.log_start {
+                let start = match last {
+                    Some(last) => last + 1,
+                    None if state.empty_tail.end >= bounds.log_start => {
+                        state.empty_tail.start.min(bounds.log_start)
+                    }
+                    None => bounds.log_start,
+                };
+                state.empty_tail = start..bounds.high_watermark;
+            }
+        }
+        self.log.state.lock().empty_tail.clone()
+    }
+
+    /// The number of these offsets, or 0 if all are in the [empty tail](Self::empty_tail).
+    pub fn records_at_most(&self, offsets: Range<i64>) -> i64 {
+        let is_within = |tail: Range<i64>| tail.start <= offsets.start && offsets.end <= tail.end;
+        if offsets.is_empty() || is_within(self.empty_tail()) {
+            return 0;
+        }
+        offsets.end.saturating_sub(offsets.start)
+    }
+
+    /// Largest timestamp, ms, of the first batch of data at or after `offset`; `None` if there is none, it
+    /// has no timestamp, or cannot be read.
+    pub fn timestamp_from(&self, offset: i64) -> Option<i64> {
+        self.log
+            .reading(|reader| DataSearch(reader).timestamp_from(offset))
+    }
+
+    /// The timestamps of the first data record at or after `offset`; `None` if there is none, or it cannot be
+    /// read.
+    pub fn next_record_from(&self, offset: i64) -> Option<NextTimestamps> {
+        self.log
+            .reading(|reader| DataSearch(reader).next_record_from(offset))
+    }
+
+    /// Timestamp of the first record of the segment with this base offset, ms; -1 if there is none or it
+    /// cannot be read.
+    pub fn first_timestamp_of(&self, base_offset: i64) -> i64 {
+        self.log
+            .reading(|reader| DataSearch(reader).first_timestamp_of(base_offset))
+    }
+}
