@@ -172,8 +172,9 @@ fn the_verdict_follows_the_policy_of_the_topic() {
             200,
             &["2 topics · 1 pending change"],
         );
+        let (_, table) = page.split_once("<table").unwrap();
         assert_eq!(
-            page.find("/topics/orders") < page.find("/topics/audit"),
+            table.find("/topics/orders") < table.find("/topics/audit"),
             is_orders_first,
             "{sort}"
         );

@@ -198,8 +198,9 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
     has_rows(&mut browser, "topics", &rows);
     let page = assert_shows(&address, "/?sort=saving", 200, &["5</strong>", "1 declared"]);
     assert!(!page.contains("__consumer_offsets"), "{page}");
+    let (_, table) = page.split_once("<table").unwrap();
     assert!(
-        page.find("/topics/clicks") < page.find("/topics/orders"),
+        table.find("/topics/clicks") < table.find("/topics/orders"),
         "{page}"
     );
 

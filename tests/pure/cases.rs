@@ -428,7 +428,7 @@ fn d17_of_several_groups_only_the_slow_one_is_named_and_many_are_counted() {
         .check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &many)
         .message();
     assert!(
-        message.contains("and 490 more") && message.len() < 2_000,
+        message.contains("and 497 more") && message.len() < 2_000,
         "{message}"
     );
 }

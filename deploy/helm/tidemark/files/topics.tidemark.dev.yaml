@@ -1680,13 +1680,13 @@ spec:
               rule: "!has(self.trim) || !has(self.config) || !has(self.config.retention__dot__ms) || [(type(self.config.retention__dot__ms) in [int] ? double(self.config.retention__dot__ms) : [self.config.retention__dot__ms.find('^[0-9]+')].map(n, n == '' ? -1.0 : double(n) * {'': 1.0, 'ms': 1.0, 's': 1000.0, 'm': 60000.0, 'h': 3600000.0, 'd': 86400000.0, 'w': 604800000.0}[?self.config.retention__dot__ms.substring(size(n))].orValue(-1.0))[0])].all(limit, limit < 0.0 || (type(self.trim.olderThan) in [int] ? double(self.trim.olderThan) : [self.trim.olderThan.find('^[0-9]+')].map(n, n == '' ? -1.0 : double(n) * {'': 1.0, 'ms': 1.0, 's': 1000.0, 'm': 60000.0, 'h': 3600000.0, 'd': 86400000.0, 'w': 604800000.0}[?self.trim.olderThan.substring(size(n))].orValue(-1.0))[0]) < limit)"
             - fieldPath: .trim
               message: >-
-                needs cleanup.policy delete without compact; set cleanup.policy to delete, or
-                remove spec.trim
+                needs cleanup.policy delete without compact; remove spec.trim, which would
+                delete the keys of a table
               rule: "!has(self.trim) || !has(self.config) || !has(self.config.cleanup__dot__policy) || self.config.cleanup__dot__policy.contains('delete') && !self.config.cleanup__dot__policy.contains('compact')"
             - fieldPath: .trim
               message: >-
                 in spec.partitionConfig too, it needs cleanup.policy delete without compact;
-                set cleanup.policy to delete, or remove spec.trim
+                remove spec.trim, which would delete the keys of a table
               rule: "!has(self.trim) || !has(self.partitionConfig) || self.partitionConfig.all(p, !has(p.config) || !has(p.config.cleanup__dot__policy) || p.config.cleanup__dot__policy == 'delete')"
             - fieldPath: .config['flush.messages']
               message: allowed is a whole number from 1 to 9223372036854775807 (records)

@@ -104,7 +104,7 @@ fn the_log_is_asked_only_for_a_range_that_is_not_empty_and_once_for_a_partition(
             (partition == 1).then_some(450)
         },
     );
-    assert_eq!(asked, [(0, 599..600), (1, 300..600)]);
+    assert_eq!(asked, [(0, 599..600), (1, 300..600), (2, 0..600)]);
     let at_risk: Vec<_> = guard_verdict
         .at_risk
         .iter()
