@@ -122,7 +122,9 @@ impl Planned {
     pub fn headline(&self) -> String {
         let (title, reason) = (text::escaped(&self.title()), render::reason(&self.verdict));
         match (self.attention(), self.verdict.summary().1) {
-            (Attention::Deletion, _) => format!("{title}{reason}"),
+            (Attention::Deletion, _) if self.verdict.reason != Reason::LossAccepted => {
+                format!("{title}{reason}")
+            }
             (_, words) if self.is_deletion => format!("{title}, which {words}{reason}"),
             (_, words) => format!("{title} {words}{reason}"),
         }
