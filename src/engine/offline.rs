@@ -17,11 +17,14 @@ use tidemark_broker::groups::Groups;
 use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_broker::groups::config::GroupConfig;
 use tidemark_broker::groups::topics::TopicImage;
-use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, PartitionConfig, ReadersPolicy, Verdict};
+use tidemark_core::contract::{
+    ClosestReader, DesiredTopic, OnLoss, Outcome, PartitionConfig, ReadersPolicy, Verdict,
+};
 use tidemark_core::names::collide;
+use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
-    self, CheckPeriod, Decision, PartitionView, PositionState, ProjectedPartition, Proposed, Reader, Rules,
-    SegmentProfile,
+    self, CheckPeriod, CountedReader, Decision, PartitionView, PassView, PositionState, ProjectedPartition,
+    Proposed, Reader, Rules, SegmentProfile,
 };
 use tidemark_core::spec_rules::SpecFacts;
 use tidemark_core::telemetry::clock::{Clock, millis};
@@ -34,6 +37,7 @@ use tidemark_log::store::{Store, StoreError, Table};
 use uuid::Uuid;
 
 use crate::guard::compaction::{CompactionCheck, CompactionFacts, DataTimes};
+use crate::guard::slowest::slowest_of;
 use crate::guard::{declare, planned, trim_spec};
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectoryError;
@@ -230,6 +234,18 @@ impl AtRest {
                 .and_then(|report| timestamp_from(report, risk.lost.start));
             reader.behind_ms = unread.map(|timestamp| now_ms.saturating_sub(timestamp).max(0));
         }
+        if verdict.reason == Reason::Applied {
+            let counted = retention::counted_readers(readers.clone(), &desired.readers);
+            let slowest = reports.iter().filter_map(|(number, report)| {
+                with_view(baseline, &proposed, *number, report, |view| {
+                    slowest_reader(view, report, &counted, now_ms)
+                })
+                .ok()?
+            });
+            if let Some(closest) = ClosestReader::of(slowest) {
+                verdict.set_closest_reader(closest);
+            }
+        }
         if verdict.verdict == Outcome::Applied && proposed == record.layers {
             verdict.verdict = Outcome::Unchanged;
         }
@@ -346,6 +362,33 @@ fn with_view<T>(
         proposed: Proposed::Rules(rules(proposed)?),
     };
     Ok(use_view(&view))
+}
+
+/// How long the slowest reader of a partition may stop under a lowering; `None` without a limit or unread records.
+fn slowest_reader(
+    view: &PartitionView<'_>,
+    report: &PartitionReport,
+    readers: &[CountedReader],
+    now_ms: i64,
+) -> Option<ClosestReader> {
+    let rules = match view.proposed {
+        Proposed::Rules(rules) if view.in_force.is_lowered_by(&rules) => rules,
+        _ => return None,
+    };
+    let (position, reader) = slowest_of(readers, view.partition, view.log_start..view.log_end)?;
+    last_data(report, &(position..view.log_end))?;
+    let headroom =
+        PassView::new(view.profile, view.log_start..view.log_end, now_ms).headroom(&rules, position);
+    let (headroom_ms, limit) = headroom.time_left(view.bytes_per_second)?;
+    Some(ClosestReader {
+        kind: reader.kind,
+        name: reader.name.to_string(),
+        partition: view.partition,
+        headroom_ms,
+        limit: limit.to_owned(),
+        is_endangered: retention::is_short_headroom(headroom_ms, rules.age_limit_ms()),
+        live: None,
+    })
 }
 
 impl DataTimes for BTreeMap<i32, PartitionReport> {

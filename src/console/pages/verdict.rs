@@ -236,7 +236,7 @@ fn next_steps(view: &TopicView) -> Markup {
         !(policy.required.is_empty() && policy.ignored.is_empty() && policy.declared.is_empty());
     let needs_manifest = limits.is_empty()
         || limits.iter().any(|(field, _)| field.is_override())
-        || (!view.is_exact && has_own_readers);
+        || (!view.is_exact && view.has_manifest && has_own_readers);
     let subject = if needs_manifest {
         let name = view
             .topic

@@ -477,7 +477,7 @@ impl GuardVerdict {
     }
 
     /// The verdict in the form of the control API. The caller fills in what only it knows: whether the change
-    /// was none ([`Outcome::Unchanged`]), what is in force, whether it is pending, the topic's id and
+    /// was none (`Outcome::Unchanged`), what is in force, whether it is pending, the topic's id and
     /// partitions, and how old records are.
     pub fn verdict(&self) -> Verdict {
         self.verdict_with(&self.subject(), &AtRisk::sentence)

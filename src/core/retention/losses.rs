@@ -116,7 +116,7 @@ impl Losses {
         })
     }
 
-    /// The sums of each reader, in the order of [`Worst`].
+    /// The sums of each reader, those with most to lose first.
     pub fn totals(&self) -> Vec<&ReaderTotal> {
         let mut totals: Vec<_> = self.totals.iter().collect();
         totals.sort_by_key(|(reader, total)| {

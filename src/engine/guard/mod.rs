@@ -25,7 +25,7 @@ pub mod pending;
 pub(crate) mod pending_runner;
 pub(crate) mod planned;
 mod records;
-mod slowest;
+pub(crate) mod slowest;
 pub(crate) mod trim_spec;
 
 use std::sync::Arc;

@@ -1,4 +1,6 @@
 //! How close a lowering that is allowed brings the slowest reader of each partition to a loss.
+use std::ops::Range;
+
 use tidemark_core::contract::ClosestReader;
 use tidemark_core::retention::{
     CountedReader, PositionState, Proposed, Reader, Rules, is_short_headroom, size_warning,
@@ -8,6 +10,19 @@ use tidemark_log::partition::PartitionLog;
 
 use crate::readers::headroom_in;
 use crate::topics::catalog::TopicState;
+
+/// The reader that is furthest behind on a partition with these offsets, after its next offset.
+pub(crate) fn slowest_of(
+    readers: &[CountedReader],
+    partition: i32,
+    offsets: Range<i64>,
+) -> Option<(i64, &Reader)> {
+    let positions = readers.iter().filter_map(|counted| {
+        let position = counted.counted_position(partition, offsets.end)?;
+        Some((position.next_offset(offsets.start), &counted.reader))
+    });
+    positions.min_by_key(|(position, _)| *position)
+}
 
 pub(super) struct SlowestReader<'a> {
     reader: &'a Reader,
@@ -32,11 +47,7 @@ impl<'a> SlowestReader<'a> {
             };
             let log = topic.log(partition)?;
             let bounds = log.bounds();
-            let positions = readers.iter().filter_map(|counted| {
-                let position = counted.counted_position(partition, bounds.log_end)?;
-                Some((position.next_offset(bounds.log_start), &counted.reader))
-            });
-            let (position, reader) = positions.min_by_key(|(position, _)| *position)?;
+            let (position, reader) = slowest_of(readers, partition, bounds.log_start..bounds.log_end)?;
             Some(Self {
                 reader,
                 partition,

@@ -52,7 +52,18 @@ impl DataSearch<'_> {
             }
             segments.log_end
         };
-        !self.has_unaborted(offset..log_end)
+        // A search passes over damage, which may hide any record.
+        self.ends_without_data(log_end)
+            && !self.has_unaborted(offset..log_end)
+            && self.0.0.state.lock().segments.damage.ranges().is_empty()
+    }
+
+    /// Whether the batch before `log_end` can be read, and has no data.
+    fn ends_without_data(self, log_end: i64) -> bool {
+        let Some(segment) = self.0.0.state.lock().segments.view(log_end - 1, log_end - 1) else {
+            return false;
+        };
+        matches!(self.0.locate(&segment, log_end - 1), Ok(Located::Batch(batch, _)) if !batch.header.has_data())
     }
 
     fn last_of(self, range: Range<i64>, aborted: Aborted) -> Option<i64> {

@@ -46,14 +46,14 @@ pub fn are_summed_on_a_terminal(site: &Site) {
         ]
     );
     let by_partition = shown("--group audit --group export --partitions");
-    assert_eq!(by_partition[1], "rows 0 audit 9 2 1d 10d 23h -");
+    assert_eq!(by_partition[1], "rows 0 audit 9 2 1d 10d 23h stopped");
     assert_eq!(
         by_partition,
         lines(&site.command("readers rows --ignore-group watching").run()),
         "as in a pipe"
     );
     let marked = shown("--ignore-group watching --partitions --below 3d");
-    assert_eq!(marked[1], "rows 1 export 0 11 10d 1d 23h, below 3d -");
+    assert_eq!(marked[1], "rows 1 export 0 11 10d 1d 23h, below 3d stopped");
     until_printed(
         &site.command("readers rows --below 3d --group export"),
         2,

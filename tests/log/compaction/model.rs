@@ -146,13 +146,24 @@ impl Modelled {
         let data: Vec<_> = data
             .flat_map(|batch| batch.records.iter().map(move |record| (record.offset, batch)))
             .collect();
+        // Aborted records after this one are no data.
+        let is_open = |offset: &i64| {
+            self.open
+                .values()
+                .flatten()
+                .any(|record| record.offset == *offset)
+        };
+        let last_unaborted = data
+            .iter()
+            .map(|(offset, _)| *offset)
+            .rfind(|offset| self.history.contains_key(offset) || is_open(offset));
         for _ in 0..4 {
             let from = self.random.below(log.log_end() as u64 + 1) as i64;
             let range = from..log.log_end().min(from + self.random.pick(&[1, 5, 100]));
             let last = data
                 .iter()
                 .map(|(offset, _)| *offset)
-                .rfind(|offset| range.contains(offset));
+                .rfind(|offset| range.contains(offset) && Some(*offset) <= last_unaborted);
             assert_eq!(log.last_data(range.clone()), last, "{range:?}");
             let next = data.iter().find(|(offset, _)| *offset >= from);
             assert_eq!(
