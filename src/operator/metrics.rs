@@ -81,6 +81,31 @@ metrics! {
         "tidemark_operator_invalid_manifests", "Manifests of the watched directory with a validation error";
 }
 
+/// A reconciliation that counts as running until this is dropped, as it is midway when the lease is lost.
+#[derive(Debug)]
+pub(crate) struct RunningReconciliation<'a>(Option<&'a OperatorMetrics>);
+
+impl<'a> RunningReconciliation<'a> {
+    pub fn begin(metrics: &'a OperatorMetrics) -> Self {
+        metrics.reconcile_began();
+        Self(Some(metrics))
+    }
+
+    pub fn end(mut self, result: &'static str, took: Duration) {
+        if let Some(metrics) = self.0.take() {
+            metrics.reconcile_ended(result, took);
+        }
+    }
+}
+
+impl Drop for RunningReconciliation<'_> {
+    fn drop(&mut self) {
+        if let Some(metrics) = self.0 {
+            metrics.running.dec();
+        }
+    }
+}
+
 impl OperatorMetrics {
     /// A reconciliation begins.
     pub fn reconcile_began(&self) {

@@ -42,7 +42,7 @@ use super::writes;
 use crate::backend::storage::{NoStorage, Storage};
 use crate::backoff::{Backoff, spread};
 use crate::events::TopicEvent;
-use crate::metrics::OperatorMetrics;
+use crate::metrics::{OperatorMetrics, RunningReconciliation};
 use crate::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler};
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::Topic;
@@ -288,7 +288,7 @@ async fn reconcile_now<S: Storage, T: Storage>(
     reconciler: &Reconciler<T>,
 ) -> Result<Action, kube::Error> {
     let began = Instant::now();
-    context.metrics.reconcile_began();
+    let running = RunningReconciliation::begin(&context.metrics);
     let reference = ObjectRef::from_obj(topic);
     let (result, action) = match reconcile_topic(topic, context, reconciler).await {
         Ok((result, next)) => {
@@ -307,7 +307,7 @@ async fn reconcile_now<S: Storage, T: Storage>(
             ("error", Action::requeue(context.backoff.failed(&reference)))
         }
     };
-    context.metrics.reconcile_ended(result, began.elapsed());
+    running.end(result, began.elapsed());
     Ok(action)
 }
 
