@@ -24,6 +24,9 @@ use crate::support::peer::becomes;
 
 /// No broker of a test gives out so high a producer id.
 const UNKNOWN_ID: i64 = 1 << 40;
+/// The last version of Fetch that only a leader answers. Kafka answers a later one before it leads again after a start,
+/// up to the high watermark of its checkpoint, which is not that of a partition whose files were replaced.
+const FETCH_FROM_LEADER: i16 = 10;
 const RECORDS_PER_BATCH: i32 = 2;
 /// Of every record. It is recent, because a producer expires a day after its last timestamp.
 static TIMESTAMP: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_millisecond());
@@ -462,7 +465,7 @@ impl Session {
             .with_isolation_level(committed.into())
             .with_topics(vec![topic]);
         self.client
-            .call(11, &request)
+            .call(FETCH_FROM_LEADER, &request)
             .await
             .unwrap()
             .responses
