@@ -1,4 +1,5 @@
 //! Partitions, and offsets and batches in them.
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use kafka_protocol::messages::list_offsets_response::ListOffsetsPartitionRespons
 use super::ClusterError;
 
 /// A partition of a topic.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct TopicPartition {
     /// The topic's name.
     pub topic: Arc<str>,
@@ -24,6 +25,23 @@ impl TopicPartition {
             topic: Arc::clone(topic),
             partition,
         }
+    }
+}
+
+/// By topic, then by number. Neighbours in a map mostly share their name, which is then not compared.
+impl Ord for TopicPartition {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let topics = match Arc::ptr_eq(&self.topic, &other.topic) {
+            true => Ordering::Equal,
+            false => self.topic.cmp(&other.topic),
+        };
+        topics.then(self.partition.cmp(&other.partition))
+    }
+}
+
+impl PartialOrd for TopicPartition {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 

@@ -209,7 +209,11 @@ fn saving(
             topic: Arc::clone(&name),
             partition: partition.partition,
         };
-        let first_kept = match first_kept.get(&key)?.as_ref().ok()? {
+        let listed = match is_cut_by(partition, cut_off_ms) {
+            true => *first_kept.get(&key)?.as_ref().ok()?,
+            false => None,
+        };
+        let first_kept = match listed {
             Some(listed) => listed.offset,
             // Kafka finds none as well where a client has deleted the young records of a segment.
             None if partition
@@ -229,7 +233,14 @@ fn saving(
     })
 }
 
-/// One offset of each partition that holds records.
+/// Whether a time may lie between the first record of a log and its newest. Otherwise all or none of it is kept.
+fn is_cut_by(partition: &PartitionSurvey, time_ms: i64) -> bool {
+    let ends = partition.oldest_ms.zip(partition.newest_ms);
+    ends.is_none_or(|(oldest_ms, newest_ms)| oldest_ms < time_ms && time_ms <= newest_ms)
+}
+
+/// One offset of each partition that holds records. A broker reads its disk to find a time, so it is asked only for
+/// one that cuts the log.
 async fn listed(
     client: &impl ClusterClient,
     survey: &Survey,
@@ -243,6 +254,7 @@ async fn listed(
             .partitions
             .iter()
             .filter(|one| one.offsets.is_ok() && !one.is_empty())
+            .filter(|one| !matches!(at, OffsetAt::Time(time_ms) if !is_cut_by(one, time_ms)))
         {
             asked.insert(
                 TopicPartition {
