@@ -16,6 +16,7 @@ use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
 use super::batcher::Batcher;
+use super::lockstep::{Lockstep, Member};
 use super::managed::{ManagedTopic, ManagedTopics, NotDurable};
 use super::rollback::{lost_since, noted_logs};
 use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification, edits};
@@ -69,7 +70,10 @@ pub struct Changed {
 
 /// Polls of a cluster that the changes under way share. Each check gets one that began after it asked.
 #[derive(Debug, Default)]
-pub struct SharedPolls(Batcher<Arc<str>, Result<Arc<ClusterState>, ClusterError>>);
+pub struct SharedPolls {
+    states: Batcher<Arc<str>, Result<Arc<ClusterState>, ClusterError>>,
+    changes: Lockstep,
+}
 
 /// A topic whose settings change.
 #[derive(Debug)]
@@ -118,6 +122,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             cause: None,
         };
         let (mut failure, mut until) = (None, None);
+        let member = polls.changes.join();
         loop {
             let step = change.next();
             if let Step::Finish(outcome) = step {
@@ -130,7 +135,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             if matches!(step, Step::RollBack(_) | Step::DropNote) {
                 until.get_or_insert_with(|| Instant::now() + RETRY_FOR);
             }
-            let result = match Box::pin(self.take(polls, &change, managed, &mut changed)).await {
+            let result = match Box::pin(self.take(polls, &member, &change, managed, &mut changed)).await {
                 Ok(result) => result,
                 Err(error) => match failure.insert(error) {
                     ChangeError::Cluster(error) if error.is_refusal() => StepResult::Refused,
@@ -152,6 +157,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     async fn take(
         &self,
         polls: &SharedPolls,
+        member: &Member<'_>,
         change: &Apply,
         managed: &mut ManagedTopic,
         changed: &mut Changed,
@@ -161,6 +167,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             Step::Wait(ms) => tokio::time::sleep(Duration::from_millis(ms)).await,
             Step::Ask(edits) => self.client.alter_topic(self.topic, &edits, true).await?,
             Step::Check => {
+                member.wait_for_others().await;
                 let (verdict, state) = self
                     .verdict_sharing(polls, CheckedChange::Proposed(&change.edits()), managed)
                     .await?;
@@ -183,7 +190,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Step::Verify => {
                 return Ok(StepResult::Verified(
-                    Box::pin(self.verify(polls, change, managed, changed)).await,
+                    Box::pin(self.verify(polls, member, change, managed, changed)).await,
                 ));
             }
             Step::RollBack(edits) => {
@@ -304,7 +311,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         managed: &ManagedTopic,
     ) -> Result<(Verdict, Arc<ClusterState>), PlanError> {
         let state = polls
-            .0
+            .states
             .call(Arc::clone(self.topic), |topics| self.observe(topics))
             .await?;
         let (asked, now_ms) = ((self.topic, change), self.clock.wall_ms());
@@ -328,6 +335,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     async fn verify(
         &self,
         polls: &SharedPolls,
+        member: &Member<'_>,
         change: &Apply,
         managed: &ManagedTopic,
         changed: &mut Changed,
@@ -335,6 +343,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         let overrides = self.agreed_overrides(&change.edits(), |_| true).await;
         let checked = match &overrides {
             Ok(_) => {
+                member.wait_for_others().await;
                 self.verdict_sharing(polls, CheckedChange::Made(&change.undo()), managed)
                     .await
             }

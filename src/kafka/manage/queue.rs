@@ -25,6 +25,8 @@ pub const MAX_CONCURRENT_CHANGES: usize = 200;
 /// Changes share requests only while they are at the same step, so they begin in waves. The next one begins when the
 /// last has ended, or after this time, so that a slow topic does not hold up the others.
 const MAX_WAVE_WAIT: Duration = Duration::from_secs(5);
+/// Fewer changes than these make no other wait for its turn.
+const MIN_WAVE: usize = 10;
 
 /// The poll at which a pending change is tried again; none for an edit.
 type RetriedAt = Option<Arc<ClusterState>>;
@@ -99,7 +101,7 @@ impl<C: ClusterClient> Changes<'_, C> {
         let mut running = FuturesUnordered::new();
         let mut next_wave = Instant::now();
         loop {
-            let is_due = running.is_empty() || next_wave <= Instant::now();
+            let is_due = running.len() < MIN_WAVE || next_wave <= Instant::now();
             while is_due
                 && running.len() < MAX_CONCURRENT_CHANGES
                 && let Some((topic, retried_at)) = queue.start()

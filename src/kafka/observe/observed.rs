@@ -32,8 +32,12 @@ pub async fn observed(
     // Every broker knows the settings of a topic, also of one whose replicas are all down.
     let any_broker = state.cluster.brokers.first().map(|broker| &broker.id);
     let broker = Vec::from_iter(leader.or(any_broker).copied());
-    let settings = describe_topic(client, &broker, topic, &[]).await?;
-    let sizes = PartitionSizes::read(client, &[(topic, metadata)], Replicas::Leaders).await;
+    let only = [(topic, metadata)];
+    let (settings, sizes) = futures::join!(
+        describe_topic(client, &broker, topic, &[]),
+        PartitionSizes::read(client, &only, Replicas::Leaders)
+    );
+    let settings = settings?;
     let partitions = metadata.partitions.keys().map(|partition| {
         let key = TopicPartition {
             topic: Arc::clone(topic),
