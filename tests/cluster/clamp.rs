@@ -13,9 +13,7 @@ use crate::support::kafka::Kafka;
 const WEEK: i64 = 168 * HOUR;
 const POLICY: &str = "cleanup.policy";
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_settings_from_before_return() {
-    let kafka = Kafka::start(&[("log.initial.task.delay.ms", "86400000")]);
+pub async fn the_settings_from_before_return(kafka: &Kafka) {
     let orders = Orders::create(vec![kafka.bootstrap().to_owned()], 1, 10).await;
     orders.commit(0).await;
     let storage = orders.storage(|_| Box::pin(async { Ok(()) }));

@@ -181,9 +181,7 @@ async fn the_end_of_parked_fetches(bootstrap: &str) -> Vec<String> {
     seen
 }
 
-#[test]
-fn a_member_is_notified_of_the_end_of_its_topic_as_by_kafka() {
-    let kafka = Kafka::start(&[]);
+pub fn a_member_is_notified_of_the_end_of_its_topic_as_by_kafka(kafka: &Kafka) {
     let home = TempDir::new("deleted-topic");
     let engine = Tidemark::engine(home.path(), &[]);
     let runtime = tokio::runtime::Builder::new_multi_thread()

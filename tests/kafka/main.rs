@@ -13,6 +13,7 @@ mod authorization;
 mod broker;
 mod committed;
 mod compaction;
+mod defaults;
 mod deleted_topic;
 mod differences;
 mod directory;

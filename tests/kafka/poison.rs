@@ -19,7 +19,7 @@ const UNKNOWN: i16 = -1;
 const INVALID_RECORD: i16 = 87;
 
 fn name() -> TopicName {
-    TopicName(StrBytes::from_static_str("t"))
+    TopicName(StrBytes::from_static_str("poisoned"))
 }
 
 /// A batch that claims `count` records from `base` on, and holds `payload`.
@@ -122,9 +122,7 @@ async fn codes(bootstrap: &str, now: i64) -> Vec<(Codec, &'static str, i16)> {
     codes
 }
 
-#[test]
-fn poison_is_refused_as_by_kafka() {
-    let kafka = Kafka::start(&[]);
+pub fn poison_is_refused_as_by_kafka(kafka: &Kafka) {
     let home = TempDir::new("poison");
     let engine = Tidemark::engine(home.path(), &["--kafka-exact"]);
     let now = SystemClock::new().wall_ms();

@@ -27,9 +27,7 @@ async fn ranges(bootstrap: &str) -> Ranges {
 }
 
 /// Every API is served in Kafka's versions, or listed with the reason why it is not.
-#[test]
-fn versions_are_kafkas() {
-    let kafka = Kafka::start(&[]);
+pub fn versions_are_kafkas(kafka: &Kafka) {
     let home = TempDir::new("versions");
     let engine = Tidemark::engine(home.path(), &[]);
     let runtime = tokio::runtime::Runtime::new().unwrap();

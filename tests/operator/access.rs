@@ -1,5 +1,5 @@
 //! `spec.access` from `kubectl apply` to the engine, and its end with the Topic.
-use crate::running::{Operator, TIMEOUT, apply, delete, event, install, kubectl, manifest, ready};
+use crate::running::{Operator, TIMEOUT, apply, delete, event, kubectl, manifest, ready};
 use crate::support::kcat::kcat;
 use crate::support::kube::KubeApi;
 use crate::support::temp::TempDir;
@@ -9,15 +9,12 @@ use crate::with_engine::{fill, read, spec};
 
 const ACCESS: &str = ", access: [{principal: 'User:shop', allow: [Read, Write], groups: [billing]}]";
 
-#[test]
-fn access_comes_and_goes_with_its_topic() {
-    let kube = KubeApi::start();
-    install(&kube);
+pub fn access_comes_and_goes_with_its_topic(kube: &KubeApi) {
     let home = TempDir::new("access");
     let mut engine = Tidemark::engine(home.path(), &[]);
-    let mut operator = Operator::start(&kube, engine.control());
-    let shown = |name| ready(&kube, name, "True/Applied")["status"]["access"].take();
-    apply(&kube, "orders", &spec("-1", ACCESS));
+    let mut operator = Operator::start(kube, engine.control());
+    let shown = |name| ready(kube, name, "True/Applied")["status"]["access"].take();
+    apply(kube, "orders", &spec("-1", ACCESS));
     assert_eq!(
         shown("orders"),
         "not enforced: the engine runs without --authorization declared"
@@ -36,8 +33,7 @@ fn access_comes_and_goes_with_its_topic() {
             "not possible on a Kafka cluster",
         ),
     ] {
-        let output =
-            kubectl(&kube, ["apply", "-f", "-"]).output_with(manifest("invalid", invalid).as_bytes());
+        let output = kubectl(kube, ["apply", "-f", "-"]).output_with(manifest("invalid", invalid).as_bytes());
         assert!(
             String::from_utf8_lossy(&output.stderr).contains(expected),
             "{output:?}"
@@ -54,25 +50,25 @@ fn access_comes_and_goes_with_its_topic() {
     until("the status to follow", TIMEOUT, || {
         shown("orders") == "User:shop may Read, Write (groups billing)"
     });
-    apply(&kube, "clicks", &spec("-1", ""));
+    apply(kube, "clicks", &spec("-1", ""));
     assert_eq!(shown("clicks"), "super users only");
     assert!(is_listed("orders") && !is_listed("clicks"));
-    apply(&kube, "clicks", &spec("-1", ACCESS));
+    apply(kube, "clicks", &spec("-1", ACCESS));
     until("access to be granted", TIMEOUT, || is_listed("clicks"));
 
     fill(&engine, "orders");
     read(&engine, "billing", "orders", 100);
-    apply(&kube, "orders", &spec("3000", ACCESS));
-    ready(&kube, "orders", "False/SlowReader");
+    apply(kube, "orders", &spec("3000", ACCESS));
+    ready(kube, "orders", "False/SlowReader");
     read(&engine, "billing", "orders", 300);
-    let released = event(&kube, "orders", "Released");
+    let released = event(kube, "orders", "Released");
     assert!(released.contains("of billing by User:shop"), "{released}");
 
-    delete(&kube, "orders");
+    delete(kube, "orders");
     until("access to end", TIMEOUT, || !is_listed("orders"));
     assert!(is_listed("clicks"));
     operator.stop();
-    delete(&kube, "clicks");
+    delete(kube, "clicks");
     operator.start_again();
     until(
         "access to end although no operator saw the deletion",

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::running::{
-    NAMESPACE, Operator, TIMEOUT, apply, condition, delete, event, gone, install, kubectl, manifest, patch,
-    ready, topic,
+    NAMESPACE, Operator, TIMEOUT, apply, condition, delete, event, gone, kubectl, manifest, patch, ready,
+    topic,
 };
 use crate::support::kcat::kcat;
 use crate::support::kube::KubeApi;
@@ -16,15 +16,15 @@ use crate::support::wait::until;
 /// Topics are reconciled this often without a reason.
 const RESYNC: &str = "1s";
 
-struct Scene {
+struct Scene<'a> {
     operator: Operator,
     engine: Tidemark,
-    kube: KubeApi,
+    kube: &'a KubeApi,
     runtime: tokio::runtime::Runtime,
     _home: TempDir,
 }
 
-impl Scene {
+impl Scene<'_> {
     /// So many records, ten to a batch, with segments of one batch each where the Topic says so.
     fn fill(&self, topic: &str, partition: i32, records: usize) {
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
@@ -72,7 +72,7 @@ impl Scene {
 
     /// A topic goes from the engine, without a change of the resource.
     fn remove_behind_its_back(&self, name: &str) {
-        let uid = topic(&self.kube, name)["metadata"]["uid"].clone();
+        let uid = topic(self.kube, name)["metadata"]["uid"].clone();
         let uid = uid.as_str().expect("a uid");
         let path = format!("/v1/topics/{name}?owner={uid}&policy=Delete&requestId=aside");
         let verdict = self.engine.http("DELETE", &path, None).json(200);
@@ -81,7 +81,7 @@ impl Scene {
 
     /// Every Topic is reconciled so many times more, by the timer alone.
     fn resyncs(&self, times: u32) {
-        let topics = kubectl(&self.kube, ["get", "topics", "-o", "name"])
+        let topics = kubectl(self.kube, ["get", "topics", "-o", "name"])
             .run()
             .lines()
             .count();
@@ -108,10 +108,7 @@ impl Scene {
 const KEEPS: &str = "retention.ms: -1, internal.segment.bytes: 4000";
 const LOW: &str = "retention.ms: -1, internal.segment.bytes: 4000, retention.bytes: 4000";
 
-#[test]
-fn real_cases_on_a_real_engine() {
-    let kube = KubeApi::start();
-    install(&kube);
+pub fn real_cases_on_a_real_engine(kube: &KubeApi) {
     let home = TempDir::new("cases");
     let engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
     for topic in ["a", "b"] {
@@ -119,7 +116,7 @@ fn real_cases_on_a_real_engine() {
         engine.http("PUT", &path, Some(r#"{"partitions": 1}"#)).json(200);
     }
     let rights = kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
-    let operator = Operator::start_with(&kube, engine.control(), rights, "cases", &["--resync", RESYNC]);
+    let operator = Operator::start_with(kube, engine.control(), rights, "cases", &["--resync", RESYNC]);
     let mut scene = Scene {
         operator,
         engine,
@@ -165,8 +162,8 @@ fn no_resource_is_no_reason_to_delete(scene: &mut Scene) {
         scene.operator.metric("tidemark_operator_relists_total") >= 1.0
     });
     both(scene);
-    apply(&scene.kube, "a", "{}");
-    ready(&scene.kube, "a", "True/Applied");
+    apply(scene.kube, "a", "{}");
+    ready(scene.kube, "a", "True/Applied");
     both(scene);
     scene.operator.kill();
     scene.operator.start_again();
@@ -176,15 +173,15 @@ fn no_resource_is_no_reason_to_delete(scene: &mut Scene) {
 
 /// G1: the field `topicName` counts where there is one, and the resource's name where not.
 fn a_name_that_kubernetes_does_not_allow(scene: &Scene) {
-    apply(&scene.kube, "my-topic", "{topicName: My_Topic.v1}");
-    let named = ready(&scene.kube, "my-topic", "True/Applied");
+    apply(scene.kube, "my-topic", "{topicName: My_Topic.v1}");
+    let named = ready(scene.kube, "my-topic", "True/Applied");
     assert_eq!(named["status"]["topicName"], "My_Topic.v1", "G1");
     assert!(
         scene.on_disk("My_Topic.v1", 0) && !scene.on_disk("my-topic", 0),
         "G1"
     );
-    apply(&scene.kube, "its-own", "{}");
-    let own = ready(&scene.kube, "its-own", "True/Applied");
+    apply(scene.kube, "its-own", "{}");
+    let own = ready(scene.kube, "its-own", "True/Applied");
     assert_eq!(own["status"]["topicName"], "its-own", "G1");
     assert!(scene.on_disk("its-own", 0), "G1");
     let listed = kcat(scene.engine.bootstrap(), ["-L"]).run();
@@ -198,23 +195,23 @@ fn a_name_that_kubernetes_does_not_allow(scene: &Scene) {
 /// G2: two names that a metric could not distinguish. The second is blocked with a reason, and goes in when
 /// the first has gone.
 fn dot_and_underscore(scene: &Scene) {
-    apply(&scene.kube, "x1", "{topicName: a.b_c, deletionPolicy: Delete}");
-    let first = ready(&scene.kube, "x1", "True/Applied");
-    apply(&scene.kube, "x2", "{topicName: a_b.c}");
-    let second = ready(&scene.kube, "x2", "False/NameCollision");
+    apply(scene.kube, "x1", "{topicName: a.b_c, deletionPolicy: Delete}");
+    let first = ready(scene.kube, "x1", "True/Applied");
+    apply(scene.kube, "x2", "{topicName: a_b.c}");
+    let second = ready(scene.kube, "x2", "False/NameCollision");
     assert!(
         second["status"]["conditions"].to_string().contains("a.b_c"),
         "G2: {second}"
     );
     assert!(!scene.on_disk("a_b.c", 0), "G2");
     assert_eq!(
-        topic(&scene.kube, "x1")["status"],
+        topic(scene.kube, "x1")["status"],
         first["status"],
         "G2: unaffected"
     );
-    delete(&scene.kube, "x1");
-    gone(&scene.kube, "x1");
-    let second = ready(&scene.kube, "x2", "True/Applied");
+    delete(scene.kube, "x1");
+    gone(scene.kube, "x1");
+    let second = ready(scene.kube, "x2", "True/Applied");
     assert_eq!(second["metadata"]["generation"], 1, "G2: without an edit");
     assert!(scene.on_disk("a_b.c", 0), "G2");
 }
@@ -225,11 +222,11 @@ fn names_of_the_engine(scene: &Scene) {
         .engine
         .http("PUT", "/v1/topics/__state", Some(r#"{"partitions": 1}"#))
         .json(200);
-    apply(&scene.kube, "ok", "{}");
-    ready(&scene.kube, "ok", "True/Applied");
-    scene.operator.settles(&scene.kube);
+    apply(scene.kube, "ok", "{}");
+    ready(scene.kube, "ok", "True/Applied");
+    scene.operator.settles(scene.kube);
     let kinds = "topics,leases.coordination.k8s.io,events.events.k8s.io";
-    let all = kubectl(&scene.kube, ["get", kinds, "-o", "json"]).run();
+    let all = kubectl(scene.kube, ["get", kinds, "-o", "json"]).run();
     assert!(!all.contains("__state"), "G5: {all}");
     let all: Value = serde_json::from_str(&all).expect("JSON");
     for object in all["items"].as_array().expect("a list") {
@@ -240,34 +237,34 @@ fn names_of_the_engine(scene: &Scene) {
 
 /// G7: a topic is not renamed; the edit is refused where it is made, and nothing of the topic changes.
 fn renamed_later(scene: &Scene) {
-    apply(&scene.kube, "renamed", "{topicName: before}");
-    ready(&scene.kube, "renamed", "True/Applied");
+    apply(scene.kube, "renamed", "{topicName: before}");
+    ready(scene.kube, "renamed", "True/Applied");
     scene.fill("before", 0, 100);
     let reported = scene.refused("renamed", "{topicName: after}");
     assert!(reported.contains("spec.topicName is immutable"), "G7: {reported}");
     scene.resyncs(1);
     assert_eq!(scene.log_end("before"), 100, "G7");
     assert!(!scene.known("after"), "G7");
-    apply(&scene.kube, "renamed", "{topicName: before}");
-    let healed = ready(&scene.kube, "renamed", "True/Applied");
+    apply(scene.kube, "renamed", "{topicName: before}");
+    let healed = ready(scene.kube, "renamed", "True/Applied");
     assert_eq!(healed["status"]["topicName"], "before", "G7");
 }
 
 /// H1: the refusal stays for as long as its reason does, with the time at which it began.
 fn fewer_partitions(scene: &Scene) {
-    apply(&scene.kube, "three", "{partitions: 3}");
-    ready(&scene.kube, "three", "True/Applied");
+    apply(scene.kube, "three", "{partitions: 3}");
+    ready(scene.kube, "three", "True/Applied");
     for partition in 0..3 {
         scene.fill("three", partition, 10);
     }
     // In one step the API server would refuse it.
-    apply(&scene.kube, "three", "{}");
-    ready(&scene.kube, "three", "True/Applied");
-    apply(&scene.kube, "three", "{partitions: 2}");
-    let refused = ready(&scene.kube, "three", "False/PartitionDecrease");
+    apply(scene.kube, "three", "{}");
+    ready(scene.kube, "three", "True/Applied");
+    apply(scene.kube, "three", "{partitions: 2}");
+    let refused = ready(scene.kube, "three", "False/PartitionDecrease");
     for _ in 0..3 {
         scene.resyncs(1);
-        let now = topic(&scene.kube, "three");
+        let now = topic(scene.kube, "three");
         assert_eq!(now["status"], refused["status"], "H1");
         assert_eq!(
             now["metadata"]["resourceVersion"], refused["metadata"]["resourceVersion"],
@@ -278,8 +275,8 @@ fn fewer_partitions(scene: &Scene) {
         assert_eq!(scene.partition("three", partition)["logEnd"], 10, "H1");
     }
     assert!(scene.on_disk("three", 2), "H1");
-    apply(&scene.kube, "three", "{partitions: 3}");
-    ready(&scene.kube, "three", "True/Applied");
+    apply(scene.kube, "three", "{partitions: 3}");
+    ready(scene.kube, "three", "True/Applied");
 }
 
 /// H4: the owner goes, and the one that waited takes over, with the data, once it says so; its lower limit
@@ -287,15 +284,15 @@ fn fewer_partitions(scene: &Scene) {
 fn handed_over(scene: &Scene) {
     let spec =
         |config: &str| format!("{{topicName: orders, config: {{{config}}}, readers: {{headroom: 0}}}}");
-    apply(&scene.kube, "t1", &spec(KEEPS));
-    let first = ready(&scene.kube, "t1", "True/Applied");
+    apply(scene.kube, "t1", &spec(KEEPS));
+    let first = ready(scene.kube, "t1", "True/Applied");
     scene.fill("orders", 0, 500);
     scene.commit("billing", "orders", 100);
-    apply(&scene.kube, "t2", &spec(LOW));
-    let waits = ready(&scene.kube, "t2", "False/Conflict");
+    apply(scene.kube, "t2", &spec(LOW));
+    let waits = ready(scene.kube, "t2", "False/Conflict");
     assert!(waits["status"]["topicId"].is_null(), "H4: {waits}");
-    delete(&scene.kube, "t1");
-    gone(&scene.kube, "t1");
+    delete(scene.kube, "t1");
+    gone(scene.kube, "t1");
     scene.resyncs(1);
     let kept = scene.engine.get("/v1/topics/orders");
     let holder = kept
@@ -303,8 +300,8 @@ fn handed_over(scene: &Scene) {
         .filter(|former| !former.is_null())
         .unwrap_or(&kept["owner"]);
     assert_eq!(holder["name"], "t1", "H4: waiting is no claim");
-    patch(&scene.kube, "t2", r#"{"spec":{"adopt":true}}"#);
-    let second = ready(&scene.kube, "t2", "False/SlowReader");
+    patch(scene.kube, "t2", r#"{"spec":{"adopt":true}}"#);
+    let second = ready(scene.kube, "t2", "False/SlowReader");
     assert_eq!(second["status"]["topicId"], first["status"]["topicId"], "H4");
     assert_eq!(
         second["status"]["plan"]["readersAtRisk"][0]["position"], 100,
@@ -316,7 +313,7 @@ fn handed_over(scene: &Scene) {
     assert_eq!(found["partitions"][0]["logStart"], 0, "H4");
     assert_eq!(found["partitions"][0]["logEnd"], 500, "H4");
     scene.commit("billing", "orders", 500);
-    ready(&scene.kube, "t2", "True/Applied");
+    ready(scene.kube, "t2", "True/Applied");
     scene.engine.pass();
     let start = scene.partition("orders", 0)["logStart"].as_i64();
     assert!(start > Some(400), "H4: {start:?}");
@@ -325,22 +322,22 @@ fn handed_over(scene: &Scene) {
 /// H8: reported, made again under a new id, and an old commit is no position in the new topic.
 fn removed_behind_our_back(scene: &Scene) {
     let spec = |config: &str| format!("{{config: {{{config}}}, readers: {{headroom: 0}}}}");
-    apply(&scene.kube, "removed", &spec(KEEPS));
-    let before = ready(&scene.kube, "removed", "True/Applied");
+    apply(scene.kube, "removed", &spec(KEEPS));
+    let before = ready(scene.kube, "removed", "True/Applied");
     scene.fill("removed", 0, 100);
     scene.commit("billing", "removed", 100);
     scene.remove_behind_its_back("removed");
-    let reported = event(&scene.kube, "removed", "TopicMissing");
+    let reported = event(scene.kube, "removed", "TopicMissing");
     let id = before["status"]["topicId"].as_str().expect("an id");
     assert!(reported.contains(id), "H8: {reported}");
     until("the new topic", TIMEOUT, || {
-        let now = topic(&scene.kube, "removed");
+        let now = topic(scene.kube, "removed");
         condition(&now, "Ready") == "True/Applied" && now["status"]["topicId"] != before["status"]["topicId"]
     });
     assert_eq!(scene.log_end("removed"), 0, "H8");
     scene.fill("removed", 0, 100);
-    apply(&scene.kube, "removed", &spec(LOW));
-    let held = ready(&scene.kube, "removed", "False/ReaderUnknown");
+    apply(scene.kube, "removed", &spec(LOW));
+    let held = ready(scene.kube, "removed", "False/ReaderUnknown");
     let risk = &held["status"]["plan"]["readersAtRisk"][0];
     assert_eq!(
         (&risk["name"], &risk["position"]),
@@ -354,63 +351,63 @@ fn removed_behind_our_back(scene: &Scene) {
 /// I5: a resource without a policy leaves its data, and the next one of its name says that it found them.
 /// With `Delete` a reader behind is named, with its count.
 fn deleted_by_accident(scene: &Scene) {
-    apply(&scene.kube, "kept", "{}");
-    let before = ready(&scene.kube, "kept", "True/Applied");
+    apply(scene.kube, "kept", "{}");
+    let before = ready(scene.kube, "kept", "True/Applied");
     assert!(
         before["metadata"]["finalizers"].is_null(),
         "I5: nothing to wait for"
     );
     scene.fill("kept", 0, 500);
-    delete(&scene.kube, "kept");
-    gone(&scene.kube, "kept");
+    delete(scene.kube, "kept");
+    gone(scene.kube, "kept");
     assert!(scene.on_disk("kept", 0), "I5");
     assert_eq!(scene.log_end("kept"), 500, "I5");
-    apply(&scene.kube, "kept", "{}");
-    let again = ready(&scene.kube, "kept", "True/Applied");
+    apply(scene.kube, "kept", "{}");
+    let again = ready(scene.kube, "kept", "True/Applied");
     assert_eq!(again["status"]["topicId"], before["status"]["topicId"], "I5");
     assert_eq!(scene.log_end("kept"), 500, "I5");
-    let reported = event(&scene.kube, "kept", "ExistingData");
+    let reported = event(scene.kube, "kept", "ExistingData");
     assert!(reported.contains("500 records"), "I5: {reported}");
 
-    apply(&scene.kube, "doomed", "{deletionPolicy: Delete}");
-    ready(&scene.kube, "doomed", "True/Applied");
+    apply(scene.kube, "doomed", "{deletionPolicy: Delete}");
+    ready(scene.kube, "doomed", "True/Applied");
     scene.fill("doomed", 0, 500);
     scene.commit("billing", "doomed", 120);
-    delete(&scene.kube, "doomed");
-    ready(&scene.kube, "doomed", "False/SlowReader");
-    let reported = event(&scene.kube, "doomed", "DeletionHeld");
+    delete(scene.kube, "doomed");
+    ready(scene.kube, "doomed", "False/SlowReader");
+    let reported = event(scene.kube, "doomed", "DeletionHeld");
     assert!(
         reported.contains("billing") && reported.contains("380 unread records"),
         "I5: {reported}"
     );
     assert_eq!(scene.log_end("doomed"), 500, "I5");
     scene.commit("billing", "doomed", 500);
-    gone(&scene.kube, "doomed");
+    gone(scene.kube, "doomed");
     assert!(!scene.known("doomed"), "I5");
 }
 
 /// I6: nothing waits for the end of a topic that is not there.
 fn deletion_of_what_nobody_has(scene: &mut Scene) {
-    apply(&scene.kube, "nowhere", "{deletionPolicy: Delete}");
-    ready(&scene.kube, "nowhere", "True/Applied");
+    apply(scene.kube, "nowhere", "{deletionPolicy: Delete}");
+    ready(scene.kube, "nowhere", "True/Applied");
     scene.operator.stop();
     scene.remove_behind_its_back("nowhere");
-    delete(&scene.kube, "nowhere");
+    delete(scene.kube, "nowhere");
     scene.operator.start_again();
-    gone(&scene.kube, "nowhere");
+    gone(scene.kube, "nowhere");
     assert!(!scene.known("nowhere"), "I6: not made again on the way out");
 }
 
 /// J5: what the user wrote is what there is, also after drift was repaired; ours are the status and one
 /// finalizer.
 fn the_spec_is_the_users(scene: &Scene) {
-    apply(&scene.kube, "minimal", "{partitions: 1}");
-    apply(&scene.kube, "bound", "{partitions: 1, deletionPolicy: Delete}");
+    apply(scene.kube, "minimal", "{partitions: 1}");
+    apply(scene.kube, "bound", "{partitions: 1, deletionPolicy: Delete}");
     for (name, spec) in [
         ("minimal", json!({"partitions": 1})),
         ("bound", json!({"partitions": 1, "deletionPolicy": "Delete"})),
     ] {
-        let settled = ready(&scene.kube, name, "True/Applied");
+        let settled = ready(scene.kube, name, "True/Applied");
         let owner = json!({"uid": settled["metadata"]["uid"], "namespace": NAMESPACE, "name": name});
         let drift = json!({"owner": owner, "config": {"retention.ms": "5"}, "requestId": "drift",
             "deletionPolicy": settled["spec"]["deletionPolicy"].as_str().unwrap_or("Retain")});
@@ -419,13 +416,13 @@ fn the_spec_is_the_users(scene: &Scene) {
             .engine
             .http("PUT", &path, Some(&drift.to_string()))
             .json(200);
-        event(&scene.kube, name, "DriftRepaired");
+        event(scene.kube, name, "DriftRepaired");
         until("the repair", TIMEOUT, || {
             scene.engine.get(&path)["inForce"]["config"]["retention.ms"]["value"] == "604800000"
         });
-        ready(&scene.kube, name, "True/Applied");
+        ready(scene.kube, name, "True/Applied");
         let args = ["get", "topic", name, "-o", "json", "--show-managed-fields"];
-        let topic: Value = serde_json::from_str(&kubectl(&scene.kube, args).run()).expect("JSON");
+        let topic: Value = serde_json::from_str(&kubectl(scene.kube, args).run()).expect("JSON");
         assert_eq!(topic["spec"], spec, "J5");
         assert_eq!(topic["metadata"]["generation"], 1, "J5");
         let managed = topic["metadata"]["managedFields"].as_array().expect("a list");
@@ -452,12 +449,12 @@ fn the_spec_is_the_users(scene: &Scene) {
 
 /// J7: a broker's key is refused with the topic's, and what is in force stays.
 fn a_key_of_the_broker(scene: &Scene) {
-    apply(&scene.kube, "keyed", "{config: {retention.ms: 7d}}");
-    ready(&scene.kube, "keyed", "True/Applied");
+    apply(scene.kube, "keyed", "{config: {retention.ms: 7d}}");
+    ready(scene.kube, "keyed", "True/Applied");
     for key in ["log.retention.ms", "log.retention.minutes"] {
         let edit = format!(r#"{{"spec": {{"config": {{"{key}": 1000}}}}}}"#);
         let output = kubectl(
-            &scene.kube,
+            scene.kube,
             ["patch", "topic", "keyed", "--type=merge", "-p", &edit],
         )
         .output();
@@ -480,9 +477,9 @@ fn in_force(scene: &Scene, topic: &str) -> Value {
 fn one_digit_apart(scene: &Scene) {
     let values = [("week", "604800000", "7d"), ("weeks", "6048000000", "70d")];
     for (name, ms, shown) in values {
-        apply(&scene.kube, name, &format!("{{config: {{retention.ms: {ms}}}}}"));
-        ready(&scene.kube, name, "True/Applied");
-        let row = kubectl(&scene.kube, ["get", "topics", name]).run();
+        apply(scene.kube, name, &format!("{{config: {{retention.ms: {ms}}}}}"));
+        ready(scene.kube, name, "True/Applied");
+        let row = kubectl(scene.kube, ["get", "topics", name]).run();
         let mut lines = row.lines();
         let header: Vec<&str> = lines.next().expect("a header").split_whitespace().collect();
         assert_eq!(
@@ -492,14 +489,14 @@ fn one_digit_apart(scene: &Scene) {
         );
         let cells: Vec<&str> = lines.next().expect("a row").split_whitespace().collect();
         assert_eq!(cells[..4], [name, "1", shown, "unlimited"], "J10: {row}");
-        let described = kubectl(&scene.kube, ["describe", "topic", name]).run();
+        let described = kubectl(scene.kube, ["describe", "topic", name]).run();
         let exact = described
             .lines()
             .filter(|line| line.trim_start().ends_with(ms))
             .count();
         assert!(exact >= 2, "J10: as asked and as in force: {described}");
     }
-    apply(&scene.kube, "in-days", "{config: {retention.ms: 7d}}");
-    ready(&scene.kube, "in-days", "True/Applied");
+    apply(scene.kube, "in-days", "{config: {retention.ms: 7d}}");
+    ready(scene.kube, "in-days", "True/Applied");
     assert_eq!(in_force(scene, "in-days"), in_force(scene, "week"), "J10");
 }

@@ -10,7 +10,7 @@ use tidemark_operator::source::kubernetes;
 use tidemark_operator::source::kubernetes::ClusterSettings;
 use tokio_util::sync::CancellationToken;
 
-use crate::running::{NAMESPACE, TIMEOUT, apply, condition, install, ready, topic};
+use crate::running::{NAMESPACE, TIMEOUT, apply, condition, ready, topic};
 use crate::stub::Stub;
 use crate::support::kube::KubeApi;
 use crate::support::manual_clock::ManualClock;
@@ -87,25 +87,22 @@ fn runtime() -> tokio::runtime::Runtime {
 
 /// F11: ten minutes without an engine are reported once. What was known keeps its time, the edit is not
 /// observed, and nothing is decided.
-#[test]
-fn ten_minutes_without_an_engine_are_reported_once() {
+pub fn ten_minutes_without_an_engine_are_reported_once(kube: &KubeApi) {
     const MINUTE_MS: i64 = 60_000;
     let runtime = runtime();
-    let kube = KubeApi::start();
-    install(&kube);
     let stub = Stub::start();
-    let operator = Operator::start(&runtime, &kube, &stub, "only");
+    let operator = Operator::start(&runtime, kube, &stub, "only");
     for days in [9, 8, 7] {
-        apply(&kube, "orders", &format!("{{config: {{retention.ms: {days}d}}}}"));
-        ready(&kube, "orders", "True/Applied");
+        apply(kube, "orders", &format!("{{config: {{retention.ms: {days}d}}}}"));
+        ready(kube, "orders", "True/Applied");
     }
-    let before = topic(&kube, "orders");
+    let before = topic(kube, "orders");
     assert_eq!(before["status"]["observedGeneration"], 3);
     let changes = stub.engine().changes.len();
     stub.engine().away = true;
     operator.clock.advance_ms(MINUTE_MS);
-    apply(&kube, "orders", "{config: {retention.ms: 1d}}");
-    let gone = ready(&kube, "orders", "Unknown/EngineUnreachable");
+    apply(kube, "orders", "{config: {retention.ms: 1d}}");
+    let gone = ready(kube, "orders", "Unknown/EngineUnreachable");
     assert_eq!(gone["metadata"]["generation"], 4);
     let mut asked = stub.engine().requests;
     for minute in 1..=10 {
@@ -117,7 +114,7 @@ fn ten_minutes_without_an_engine_are_reported_once() {
             operator.figure("tidemark_operator_reconciles_total") > rounds && stub.engine().requests > asked
         });
         asked = stub.engine().requests;
-        let now = topic(&kube, "orders");
+        let now = topic(kube, "orders");
         assert_eq!(now["status"], gone["status"], "minute {minute}");
         assert_eq!(
             now["metadata"]["resourceVersion"], gone["metadata"]["resourceVersion"],
@@ -150,7 +147,7 @@ fn ten_minutes_without_an_engine_are_reported_once() {
 
     stub.engine().away = false;
     stub.emit("TopicChanged", "orders");
-    let back = ready(&kube, "orders", "True/Applied");
+    let back = ready(kube, "orders", "True/Applied");
     assert_eq!(back["status"]["observedGeneration"], 4);
     assert_eq!(stub.value("orders", "retention.ms"), "86400000");
     assert_eq!(stub.engine().changes.len(), changes + 1);
@@ -158,20 +155,17 @@ fn ten_minutes_without_an_engine_are_reported_once() {
     runtime.shutdown_timeout(Duration::from_secs(20));
 }
 
-#[test]
-fn steps_of_the_clock_change_nothing() {
+pub fn steps_of_the_clock_change_nothing(kube: &KubeApi) {
     let runtime = runtime();
-    let kube = KubeApi::start();
-    install(&kube);
     let stub = Stub::start();
-    let first = Operator::start(&runtime, &kube, &stub, "first");
+    let first = Operator::start(&runtime, kube, &stub, "first");
     until("the first to lead", TIMEOUT, || first.leads());
-    apply(&kube, "orders", "{config: {retention.ms: 7d}}");
-    let before = ready(&kube, "orders", "True/Applied");
+    apply(kube, "orders", "{config: {retention.ms: 7d}}");
+    let before = ready(kube, "orders", "True/Applied");
     assert!(moved(&before, "Ready").starts_with("2026-"), "{before}");
 
     // The second lives a year later, by its own clock, and then a year before.
-    let second = Operator::start(&runtime, &kube, &stub, "second");
+    let second = Operator::start(&runtime, kube, &stub, "second");
     for step in [YEAR_MS, -2 * YEAR_MS, YEAR_MS] {
         first.clock.step_wall_ms(-step);
         second.clock.step_wall_ms(step);
@@ -195,19 +189,19 @@ fn steps_of_the_clock_change_nothing() {
         assert!((after - writes).abs() < f64::EPSILON, "{step}");
     }
     assert_eq!(
-        topic(&kube, "orders")["metadata"]["resourceVersion"],
+        topic(kube, "orders")["metadata"]["resourceVersion"],
         before["metadata"]["resourceVersion"]
     );
 
     // An edit in a wrong year is an edit; a transition is a transition, and nothing else moves.
     first.clock.step_wall_ms(-YEAR_MS);
-    apply(&kube, "orders", "{config: {retention.ms: 8d}}");
-    let edited = ready(&kube, "orders", "True/Applied");
+    apply(kube, "orders", "{config: {retention.ms: 8d}}");
+    let edited = ready(kube, "orders", "True/Applied");
     assert_eq!(edited["status"]["retention"], "8d");
     assert_eq!(moved(&edited, "Ready"), moved(&before, "Ready"));
     stub.engine().reader_at = Some(40);
-    apply(&kube, "orders", "{config: {retention.ms: 1d}}");
-    let refused = ready(&kube, "orders", "False/SlowReader");
+    apply(kube, "orders", "{config: {retention.ms: 1d}}");
+    let refused = ready(kube, "orders", "False/SlowReader");
     assert!(moved(&refused, "Ready").starts_with("2025-"), "{refused}");
     assert_eq!(
         moved(&refused, "StorageHealthy"),
@@ -215,7 +209,7 @@ fn steps_of_the_clock_change_nothing() {
     );
     first.clock.step_wall_ms(YEAR_MS);
     stub.catch_up();
-    let resumed = ready(&kube, "orders", "True/Applied");
+    let resumed = ready(kube, "orders", "True/Applied");
     assert_eq!(condition(&resumed, "Stalled"), "absent");
     assert!(moved(&resumed, "Ready").starts_with("2026-"), "{resumed}");
 
@@ -223,8 +217,8 @@ fn steps_of_the_clock_change_nothing() {
     second.clock.step_wall_ms(-5 * YEAR_MS);
     first.stop.cancel();
     until("the second to lead", TIMEOUT, || second.leads());
-    apply(&kube, "orders", "{config: {retention.ms: 9d}}");
-    ready(&kube, "orders", "True/Applied");
+    apply(kube, "orders", "{config: {retention.ms: 9d}}");
+    ready(kube, "orders", "True/Applied");
     second.stop.cancel();
     runtime.shutdown_timeout(Duration::from_secs(20));
 }

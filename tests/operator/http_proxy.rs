@@ -3,7 +3,7 @@ use std::io::{BufRead as _, BufReader, Write as _, copy};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc;
 
-use crate::running::{apply, install};
+use crate::running::apply;
 use crate::support::kube::KubeApi;
 use crate::support::process::Start;
 use crate::support::tidemark::binary;
@@ -29,11 +29,8 @@ fn start_proxy(server: String) -> (String, mpsc::Receiver<String>) {
     (url, requests)
 }
 
-#[test]
-fn the_plugin_follows_https_proxy_no_proxy_and_the_kubeconfig() {
-    let kube = KubeApi::start();
-    install(&kube);
-    apply(&kube, "orders", "{}");
+pub fn the_plugin_follows_https_proxy_no_proxy_and_the_kubeconfig(kube: &KubeApi) {
+    apply(kube, "orders", "{}");
     let server = kube.url().replace("https://", "");
     let (proxy, requests) = start_proxy(server.clone());
     let plugin = kube.home().join("kubectl-tidemark");

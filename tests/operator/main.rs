@@ -24,6 +24,7 @@ mod gitops;
 mod http_proxy;
 mod image;
 mod import;
+mod installed;
 mod kafka_clusters;
 mod kafka_logins;
 mod kills;

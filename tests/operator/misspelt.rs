@@ -2,25 +2,12 @@
 use serde_json::{Value, json};
 use tidemark_operator::resource::crd;
 
-use crate::running::{
-    Operator, TIMEOUT, apply, delete, gone, install, kubectl, manifest, patch, ready, topic,
-};
+use crate::running::{Operator, TIMEOUT, apply, delete, gone, kubectl, manifest, patch, ready, topic};
 use crate::stub::Stub;
 use crate::support::kube::KubeApi;
 use crate::support::wait::eventually;
 
-#[test]
-fn misspelt_settings_are_refused() {
-    on(&KubeApi::start());
-}
-
-#[test]
-fn misspelt_settings_are_refused_by_the_oldest_api_server() {
-    on(&KubeApi::start_oldest());
-}
-
-fn on(kube: &KubeApi) {
-    install(kube);
+pub fn misspelt_settings_are_refused(kube: &KubeApi) {
     new_ones_are_refused(kube);
     a_kafka_cluster_has_settings_of_its_own(kube);
     a_stored_one_blocks_no_update(kube);

@@ -1,4 +1,4 @@
-//! The oldest Kubernetes that is supported. `schema` and `misspelt` run their cases on it too.
+//! The oldest Kubernetes that is supported. With `--long`, `schema` and `misspelt` run their cases on it too.
 use crate::chart::{every_example_is_taken, helm};
 use crate::running::{NAMESPACE, Operator, install, ready};
 use crate::support::kube::KubeApi;

@@ -211,6 +211,7 @@ fn the_api_server_refuses_every_wrong_manifest_by_name() {
 }
 
 #[test]
+#[ignore = "long: a further version of Kubernetes"]
 fn the_oldest_api_server_refuses_and_accepts_the_same() {
     every_case(&KubeApi::start_oldest());
 }

@@ -3,8 +3,7 @@ use serde_json::Value;
 
 use crate::gitops::{argocd, kstatus};
 use crate::running::{
-    Operator, TIMEOUT, apply, condition, delete, event, events, gone, install, kubectl, notes, pause, ready,
-    topic,
+    Operator, TIMEOUT, apply, condition, delete, event, events, gone, kubectl, notes, pause, ready, topic,
 };
 use crate::support::kcat::{kcat, produce};
 use crate::support::kube::KubeApi;
@@ -70,23 +69,20 @@ fn position(topic: &Value) -> i64 {
         .unwrap_or(-1)
 }
 
-#[test]
-fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
-    let kube = KubeApi::start();
-    install(&kube);
+pub fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on(kube: &KubeApi) {
     let home = TempDir::new("scene");
     let mut engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
-    apply(&kube, "orders", &spec("-1", ""));
+    apply(kube, "orders", &spec("-1", ""));
     assert_eq!(
-        kstatus(&topic(&kube, "orders")),
+        kstatus(&topic(kube, "orders")),
         "InProgress",
         "from the first moment, before the operator runs"
     );
-    assert_eq!(argocd(&topic(&kube, "orders")), "Progressing");
-    let mut operator = Operator::start(&kube, engine.control());
-    apply(&kube, "clicks", "{partitions: 2, config: {retention.ms: 1h}}");
-    let orders = ready(&kube, "orders", "True/Applied");
-    ready(&kube, "clicks", "True/Applied");
+    assert_eq!(argocd(&topic(kube, "orders")), "Progressing");
+    let mut operator = Operator::start(kube, engine.control());
+    apply(kube, "clicks", "{partitions: 2, config: {retention.ms: 1h}}");
+    let orders = ready(kube, "orders", "True/Applied");
+    ready(kube, "clicks", "True/Applied");
     assert_eq!(
         (kstatus(&orders), argocd(&orders)),
         ("Current".to_owned(), "Healthy".to_owned())
@@ -95,18 +91,18 @@ fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
     read(&engine, "billing", "orders", 100);
 
     // Paused: the edit waits for a person, and the guard checks it when it goes on.
-    pause(&kube, "orders", true);
-    apply(&kube, "orders", &spec("3000", ""));
-    let orders = ready(&kube, "orders", "False/Paused");
+    pause(kube, "orders", true);
+    apply(kube, "orders", &spec("3000", ""));
+    let orders = ready(kube, "orders", "False/Paused");
     assert_eq!(argocd(&orders), "Suspended");
     engine.pass();
     assert_eq!(log_start(&engine, "orders"), 0);
     assert_eq!(in_force(&engine, "orders", "retention.bytes"), "-1");
-    pause(&kube, "orders", false);
+    pause(kube, "orders", false);
 
     // Lowered in the manifest: refused, and nothing is deleted.
-    apply(&kube, "orders", &spec("3000", ""));
-    let orders = ready(&kube, "orders", "False/SlowReader");
+    apply(kube, "orders", &spec("3000", ""));
+    let orders = ready(kube, "orders", "False/SlowReader");
     assert_eq!(condition(&orders, "Stalled"), "True/SlowReader");
     assert_eq!(
         (kstatus(&orders), argocd(&orders)),
@@ -121,21 +117,21 @@ fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
     engine.pass();
     assert_eq!(log_start(&engine, "orders"), 0);
     let at_risk = &orders["status"]["plan"]["readersAtRisk"][0]["recordsAtRisk"];
-    let reported = event(&kube, "orders", "Refused");
+    let reported = event(kube, "orders", "Refused");
     for words in ["billing", "partition 0", "100", &at_risk.to_string()] {
         assert!(reported.contains(words), "{words}: {reported}");
     }
-    let row = kubectl(&kube, ["get", "topics", "orders"]).run();
+    let row = kubectl(kube, ["get", "topics", "orders"]).run();
     assert!(row.contains("SlowReader") && row.contains("billing"), "{row}");
-    fails_at_once(&kube, &orders);
+    fails_at_once(kube, &orders);
 
     // Blocked another time for fewer records: the event reports how many now.
     read(&engine, "billing", "orders", 40);
-    apply(&kube, "orders", &spec("3001", ""));
-    let orders = ready(&kube, "orders", "False/SlowReader");
+    apply(kube, "orders", &spec("3001", ""));
+    let orders = ready(kube, "orders", "False/SlowReader");
     let at_risk = orders["status"]["plan"]["readersAtRisk"][0]["recordsAtRisk"].to_string();
     until("an event of its own", TIMEOUT, || {
-        let reported = notes(&kube, "orders", "Refused");
+        let reported = notes(kube, "orders", "Refused");
         reported.len() == 2
             && reported
                 .iter()
@@ -145,35 +141,35 @@ fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on() {
     // Engine restarted meanwhile, operator restarted meanwhile: the refusal stays what it is.
     engine.kill();
     engine.start_again();
-    ready(&kube, "orders", "False/SlowReader");
+    ready(kube, "orders", "False/SlowReader");
     operator.kill();
     operator.start_again();
 
     // A second lowering while one waits, then the revert, which clears it.
-    apply(&kube, "orders", &spec("6000", ""));
-    let orders = ready(&kube, "orders", "False/SlowReader");
+    apply(kube, "orders", &spec("6000", ""));
+    let orders = ready(kube, "orders", "False/SlowReader");
     assert_eq!(orders["status"]["plan"]["changes"][0]["to"], "6000");
-    apply(&kube, "orders", &spec("-1", ""));
-    let orders = ready(&kube, "orders", "True/Applied");
+    apply(kube, "orders", &spec("-1", ""));
+    let orders = ready(kube, "orders", "True/Applied");
     assert!(orders["status"]["plan"].is_null());
-    apply(&kube, "orders", &spec("3000", ""));
-    ready(&kube, "orders", "False/SlowReader");
+    apply(kube, "orders", &spec("3000", ""));
+    ready(kube, "orders", "False/SlowReader");
 
     // The reader reads on: the change goes in without an edit, and the next pass deletes.
     read(&engine, "billing", "orders", 260);
-    let orders = ready(&kube, "orders", "True/Applied");
+    let orders = ready(kube, "orders", "True/Applied");
     assert_eq!(kstatus(&orders), "Current");
     engine.pass();
     assert!(log_start(&engine, "orders") > 300);
     until("the events", TIMEOUT, || {
-        let reported = events(&kube, "orders");
+        let reported = events(kube, "orders");
         ["Refused", "Resumed", "Applied"]
             .iter()
             .all(|reason| reported.contains(&(*reason).to_owned()))
     });
-    held_under_pause(&kube, &engine);
-    what_only_the_engine_can_know(&kube, &engine);
-    operator.settles(&kube);
+    held_under_pause(kube, &engine);
+    what_only_the_engine_can_know(kube, &engine);
+    operator.settles(kube);
     operator.stop();
 }
 
@@ -261,13 +257,10 @@ fn die_at(engine: &mut Tidemark, point: &str, act: impl FnOnce()) {
     engine.start_again();
 }
 
-#[test]
-fn an_engine_that_dies_in_the_middle_of_a_change_is_asked_again() {
-    let kube = KubeApi::start();
-    install(&kube);
+pub fn an_engine_that_dies_in_the_middle_of_a_change_is_asked_again(kube: &KubeApi) {
     let home = TempDir::new("dies");
     let mut engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
-    let operator = Operator::start(&kube, engine.control());
+    let operator = Operator::start(kube, engine.control());
     let spec =
         |days: usize| format!("{{partitions: 2, config: {{retention.ms: {days}d}}, deletionPolicy: Delete}}");
     let creation = [
@@ -277,16 +270,16 @@ fn an_engine_that_dies_in_the_middle_of_a_change_is_asked_again() {
     ];
     for (number, point) in creation.iter().enumerate() {
         let name = format!("made-{number}");
-        die_at(&mut engine, point, || apply(&kube, &name, &spec(3)));
-        let made = ready(&kube, &name, "True/Applied");
+        die_at(&mut engine, point, || apply(kube, &name, &spec(3)));
+        let made = ready(kube, &name, "True/Applied");
         assert_eq!(made["status"]["partitions"], 2, "{point}");
         fill_one(&engine, &name);
     }
-    let id = topic(&kube, "made-0")["status"]["topicId"].clone();
+    let id = topic(kube, "made-0")["status"]["topicId"].clone();
     let edit = ["guard::checked", "guard::persisted", "guard::applied"];
     for (number, point) in edit.iter().enumerate() {
-        die_at(&mut engine, point, || apply(&kube, "made-0", &spec(4 + number)));
-        let edited = ready(&kube, "made-0", "True/Applied");
+        die_at(&mut engine, point, || apply(kube, "made-0", &spec(4 + number)));
+        let edited = ready(kube, "made-0", "True/Applied");
         let wanted = ((4 + number) * 86_400_000).to_string();
         assert_eq!(in_force(&engine, "made-0", "retention.ms"), wanted, "{point}");
         assert_eq!(edited["status"]["topicId"], id, "{point}");
@@ -299,9 +292,9 @@ fn an_engine_that_dies_in_the_middle_of_a_change_is_asked_again() {
     {
         let name = format!("made-{number}");
         die_at(&mut engine, point, || {
-            delete(&kube, &name);
+            delete(kube, &name);
         });
-        gone(&kube, &name);
+        gone(kube, &name);
         assert_eq!(
             engine.http("GET", &format!("/v1/topics/{name}"), None).status,
             404
@@ -309,57 +302,54 @@ fn an_engine_that_dies_in_the_middle_of_a_change_is_asked_again() {
     }
     let kept = &engine.get("/v1/topics/made-2")["partitions"][0]["logEnd"];
     assert_eq!(*kept, 1, "nobody asked for its end");
-    operator.settles(&kube);
+    operator.settles(kube);
 }
 
 fn fill_one(engine: &Tidemark, topic: &str) {
     produce(engine.bootstrap(), topic, 0, &["a record".to_owned()]);
 }
 
-#[test]
-fn clamp_steps_down_allow_gives_up_and_a_deletion_waits() {
-    let kube = KubeApi::start();
-    install(&kube);
+pub fn clamp_steps_down_allow_gives_up_and_a_deletion_waits(kube: &KubeApi) {
     let home = TempDir::new("scene");
     let engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
-    let operator = Operator::start(&kube, engine.control());
+    let operator = Operator::start(kube, engine.control());
     for name in ["clamped", "allowed", "doomed"] {
         let more = if name == "doomed" {
             ", deletionPolicy: Delete"
         } else {
             ""
         };
-        apply(&kube, name, &spec("-1", more));
-        ready(&kube, name, "True/Applied");
+        apply(kube, name, &spec("-1", more));
+        ready(kube, name, "True/Applied");
         fill(&engine, name);
         read(&engine, "billing", name, 100);
     }
     // Clamp: as low as the reader allows, and on as it reads on.
-    apply(&kube, "clamped", &spec("3000", "").replace("Refuse", "Clamp"));
-    let clamped = ready(&kube, "clamped", "False/Clamped");
+    apply(kube, "clamped", &spec("3000", "").replace("Refuse", "Clamp"));
+    let clamped = ready(kube, "clamped", "False/Clamped");
     assert_eq!(kstatus(&clamped), "InProgress");
     engine.pass();
     let start = log_start(&engine, "clamped");
     assert!(start > 0 && start <= 100, "{start}");
     read(&engine, "billing", "clamped", 300);
-    ready(&kube, "clamped", "True/Applied");
+    ready(kube, "clamped", "True/Applied");
     engine.pass();
     assert!(log_start(&engine, "clamped") > 300);
 
     // Allow: applied, with a warning that reports what was given up.
-    apply(&kube, "allowed", &spec("3000", "").replace("Refuse", "Allow"));
-    ready(&kube, "allowed", "True/Applied");
+    apply(kube, "allowed", &spec("3000", "").replace("Refuse", "Allow"));
+    ready(kube, "allowed", "True/Applied");
     until("the warning", TIMEOUT, || {
-        events(&kube, "allowed").contains(&"LossAccepted".to_owned())
+        events(kube, "allowed").contains(&"LossAccepted".to_owned())
     });
     engine.pass();
     assert!(log_start(&engine, "allowed") > 100);
 
     // A deletion waits like a lowering, and ends by itself.
-    delete(&kube, "doomed");
-    let doomed = ready(&kube, "doomed", "False/SlowReader");
+    delete(kube, "doomed");
+    let doomed = ready(kube, "doomed", "False/SlowReader");
     assert_eq!(kstatus(&doomed), "Terminating");
-    let reported = event(&kube, "doomed", "DeletionHeld");
+    let reported = event(kube, "doomed", "DeletionHeld");
     assert!(
         reported.contains("billing") && reported.contains("300 unread records"),
         "{reported}"
@@ -376,7 +366,7 @@ fn clamp_steps_down_allow_gives_up_and_a_deletion_waits() {
             .unwrap();
         client.commit("billing", "doomed", 0, 400).await.unwrap();
     });
-    gone(&kube, "doomed");
+    gone(kube, "doomed");
     assert_eq!(engine.http("GET", "/v1/topics/doomed", None).status, 404);
-    operator.settles(&kube);
+    operator.settles(kube);
 }

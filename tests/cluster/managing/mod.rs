@@ -33,6 +33,7 @@ pub const AGE: &str = "retention.ms";
 #[tokio::test(flavor = "multi_thread")]
 async fn readers_stay_protected_whatever_happens_around_the_manager() {
     let kafka = Kafka::start(&[("log.initial.task.delay.ms", "86400000")]);
+    Box::pin(crate::clamp::the_settings_from_before_return(&kafka)).await;
     let broker = Broker::at(kafka.bootstrap());
     clamps::a_clamp_whose_record_is_lost_goes_on_protecting(&broker).await;
     clamps::a_clamp_stays_below_an_inherited_limit(&broker).await;
