@@ -295,11 +295,12 @@ impl<C: ClusterClient> Changes<'_, C> {
         self.cluster.changing(topic).alter(&edits).await?;
         self.applied(topic, managed, note);
         let change = describe(&note.before, &note.after);
+        let changes_limit = edits.iter().any(|edit| edit.name.starts_with("retention."));
         edits.retain(|edit| effect(&edit.name).is_none());
-        let known = if edits.is_empty() {
-            ": retention is not lowered"
-        } else {
-            ""
+        let known = match note.after.get("cleanup.policy").map(String::as_str) {
+            _ if !edits.is_empty() => "",
+            Some("compact") if changes_limit => ": no limit deletes records while cleanup.policy is compact",
+            _ => ": retention is not lowered",
         };
         let message = format!("{topic}: {change} applied{known}");
         let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);

@@ -13,6 +13,7 @@ use super::describe;
 use crate::apply::managed::ManagedTopic;
 use crate::apply::rollback::describe_losses;
 use crate::apply::steps::edits;
+use crate::check::prover::{COMPACTION_LAG, TOMBSTONES};
 use crate::check::settings::{SettingsChange, with_raises};
 use crate::client::ClusterClient;
 use crate::observe::settings::SettingsByBroker;
@@ -221,10 +222,13 @@ impl<C: ClusterClient> Drift<'_, C> {
                 Some("the next retention pass may delete unread records"),
             ),
         };
+        let compacts = compacts_otherwise(&settings, &undo);
         let parts = [
             Some(change.description.as_str()),
             effect,
             verdict.losses.as_deref(),
+            (verdict.why.is_some() && compacts)
+                .then_some("compaction may have removed unread records already, which no metric counts"),
         ];
         let mut message = parts.into_iter().flatten().collect::<Vec<_>>().join("; ");
         if let Some(why) = verdict.why {
@@ -232,6 +236,12 @@ impl<C: ClusterClient> Drift<'_, C> {
         }
         self.cluster.metrics.lowered_outside(topic);
         self.cluster.emit(kind, topic, managed, message);
+        if compacts {
+            self.cluster
+                .surveyor
+                .note_compaction(topic, self.cluster.now_ms())
+                .await;
+        }
         Ok(altered?)
     }
 
@@ -262,6 +272,16 @@ impl<C: ClusterClient> Drift<'_, C> {
             },
         }
     }
+}
+
+/// Whether a topic with these `settings` is compacted, by other rules than after `undo`.
+fn compacts_otherwise(settings: &SettingsByBroker, undo: &[ConfigEdit]) -> bool {
+    const POLICY: &str = "cleanup.policy";
+    let mut policies = settings.brokers.iter().filter_map(|broker| broker.value(POLICY));
+    policies.any(|policy| policy.contains("compact"))
+        && undo
+            .iter()
+            .any(|edit| matches!(edit.name.as_str(), POLICY | COMPACTION_LAG | TOMBSTONES))
 }
 
 /// The edits that take back what others changed of the keys that are declared or decide what is deleted.

@@ -93,7 +93,7 @@ impl SurveyRequest {
 }
 
 /// Surveys a cluster again and again. It remembers what it has fetched, so a reader that does not move costs no
-/// fetch.
+/// fetch, unless its topic is compacted.
 #[derive(Debug, Default)]
 pub struct Surveyor {
     progress: SurveyProgress,
@@ -107,6 +107,11 @@ impl Surveyor {
     /// Follows its surveys.
     pub fn progress(&self) -> SurveyProgress {
         self.progress.clone()
+    }
+
+    /// Notes that a topic was compacted, for a time that no survey may have seen.
+    pub(crate) async fn note_compaction(&self, topic: &str, now_ms: i64) {
+        self.next_records.lock().await.follow_compaction([topic], now_ms);
     }
 
     /// Polls the cluster and surveys the topics of `request`, or all but the internal ones, at the time of `clock`.
@@ -259,6 +264,8 @@ impl Surveyor {
         let surveyed: BTreeSet<&str> = survey.topics.iter().map(|topic| topic.name.as_str()).collect();
         let mut known = self.next_records.lock().await;
         known.follow(state);
+        let compacted = survey.topics.iter().filter(|topic| topic.compacted);
+        known.follow_compaction(compacted.map(|topic| topic.name.as_str()), survey.at_ms);
         known
             .fetch(client, &surveyed, &unread, max_fetches, &self.progress)
             .await;

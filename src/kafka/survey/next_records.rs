@@ -1,4 +1,4 @@
-//! The timestamps of the records that readers read next. They do not change, so each is fetched once.
+//! The timestamps of the records that readers read next. Only compaction changes them, so without it each is fetched once.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -22,6 +22,8 @@ const MAX_CONCURRENT_FETCHES: usize = 8;
 
 /// Fetches that bring only transaction markers, after which the search for a record ends.
 const MAX_MARKER_FETCHES: usize = 256;
+/// How long a record counts as the next one where the cleaner can remove it, ms.
+const COMPACTED_VALID_MS: u64 = 60_000;
 
 /// What a fetch from a position found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,6 +57,11 @@ pub struct NextRecords {
     known: BTreeMap<TopicPartition, BTreeMap<i64, NextRecord>>,
     /// The ids of the topics that those are of.
     topic_ids: BTreeMap<Arc<str>, Uuid>,
+    /// The topics that were seen with compaction, and when their records were last doubted, ms. One stays here after
+    /// its policy is set back, because a cleaning that has begun goes on.
+    compacted: BTreeMap<Arc<str>, i64>,
+    /// Known positions that are to be fetched from again.
+    doubted: BTreeSet<(TopicPartition, i64)>,
     /// Of the partitions with an undecided next record, at the last fetch.
     stable_offsets: BTreeMap<TopicPartition, i64>,
     /// Why the last fetch from a partition failed.
@@ -96,12 +103,39 @@ impl NextRecords {
             .filter_map(|(topic, found)| Some((Arc::clone(topic), found.as_ref().ok()?.id)));
         let before = std::mem::replace(&mut self.topic_ids, ids.collect());
         let ids = &self.topic_ids;
-        let is_same = |key: &TopicPartition| {
-            ids.get(&key.topic)
-                .is_some_and(|id| before.get(&key.topic) == Some(id))
+        let is_same = |topic: &Arc<str>| ids.get(topic).is_some_and(|id| before.get(topic) == Some(id));
+        self.known.retain(|key, _| is_same(&key.topic));
+        self.failures.retain(|key, _| is_same(&key.topic));
+        self.compacted.retain(|topic, _| is_same(topic));
+    }
+
+    /// Has records fetched again that the cleaner may have removed, from these topics and those named before.
+    pub fn follow_compaction<'a>(&mut self, compacted: impl IntoIterator<Item = &'a str>, now_ms: i64) {
+        for topic in compacted {
+            self.compacted.entry(topic.into()).or_insert(now_ms);
+        }
+        let is_kept = |(key, offset): &(TopicPartition, i64)| {
+            self.known
+                .get(key)
+                .is_some_and(|known| known.contains_key(offset))
         };
-        self.known.retain(|key, _| is_same(key));
-        self.failures.retain(|key, _| is_same(key));
+        self.doubted.retain(is_kept);
+        for (topic, since_ms) in &mut self.compacted {
+            if since_ms.abs_diff(now_ms) < COMPACTED_VALID_MS {
+                continue;
+            }
+            *since_ms = now_ms;
+            for (key, known) in self
+                .known
+                .range(TopicPartition::new(topic, 0)..=TopicPartition::new(topic, i32::MAX))
+            {
+                let records = known
+                    .iter()
+                    .filter(|(_, next)| matches!(next, NextRecord::Stamped { .. }));
+                self.doubted
+                    .extend(records.map(|(offset, _)| (key.clone(), *offset)));
+            }
+        }
     }
 
     fn known(&self, from: &UnreadFrom) -> Option<(i64, NextRecord)> {
@@ -115,8 +149,8 @@ impl NextRecords {
     }
 
     /// Fetches what is not known of these positions, `limit` of them at most: first where nothing is known,
-    /// then where the record that stands for the next one is oldest, last where a fetch has failed. Forgets the
-    /// other positions on the `surveyed` topics.
+    /// then where the record that stands for the next one is oldest, then the doubted, last where a fetch has failed.
+    /// Forgets the other positions on the `surveyed` topics.
     pub async fn fetch(
         &mut self,
         client: &impl ClusterClient,
@@ -127,10 +161,18 @@ impl NextRecords {
     ) {
         self.keep(surveyed, wanted);
         let mut listed = BTreeSet::new();
-        let mut missing: Vec<&UnreadFrom> = wanted.iter().filter(|from| !self.is_known(from)).collect();
+        let mut missing: Vec<&UnreadFrom> = wanted
+            .iter()
+            .filter(|from| !self.is_known(from) || self.is_doubted(from))
+            .collect();
         missing.retain(|from| listed.insert((&from.partition, from.offset)));
-        missing
-            .sort_by_cached_key(|from| (self.failures.contains_key(&from.partition), self.assumed_ms(from)));
+        missing.sort_by_cached_key(|from| {
+            (
+                self.failures.contains_key(&from.partition),
+                self.is_doubted(from),
+                self.assumed_ms(from),
+            )
+        });
         missing.truncate(limit);
         for from in &missing {
             self.failures.remove(&from.partition);
@@ -232,6 +274,7 @@ impl NextRecords {
     }
 
     fn insert(&mut self, from: &UnreadFrom, record: NextRecord) {
+        self.doubted.remove(&(from.partition.clone(), from.offset));
         self.known
             .entry(from.partition.clone())
             .or_default()
@@ -241,6 +284,10 @@ impl NextRecords {
     fn is_known(&self, from: &UnreadFrom) -> bool {
         let known = self.known(from);
         known.is_some_and(|(at, record)| at == from.offset || matches!(record, NextRecord::NothingBelow(_)))
+    }
+
+    fn is_doubted(&self, from: &UnreadFrom) -> bool {
+        self.doubted.contains(&(from.partition.clone(), from.offset))
     }
 
     fn assumed_ms(&self, from: &UnreadFrom) -> i64 {
@@ -406,6 +453,30 @@ mod tests {
             .await;
         assert_eq!(client.fetches.load(Ordering::SeqCst), 0);
         assert_eq!(known.get(&from(1)), None);
+    }
+
+    #[tokio::test]
+    async fn a_record_that_the_cleaner_can_have_removed_is_fetched_again() {
+        let mut client = FakeClient::new((0..10).collect(), Vec::new());
+        let (mut known, progress) = (NextRecords::default(), SurveyProgress::default());
+        for (compacted, now_ms, expected, fetches) in [
+            (None, 0, stamped(2, 0), 1),
+            (None, 60_000, stamped(2, 0), 1),
+            (Some("orders"), 70_000, stamped(2, 0), 1),
+            (None, 130_000, stamped(8, 6), 2),
+            (None, 140_000, stamped(8, 6), 2),
+        ] {
+            known.follow_compaction(compacted, now_ms);
+            known
+                .fetch(&client, &["orders"].into(), &[from(2)], 10, &progress)
+                .await;
+            assert_eq!(
+                (known.get(&from(2)), client.fetches.load(Ordering::SeqCst)),
+                (expected, fetches),
+                "at {now_ms}"
+            );
+            client.timestamps[..8].fill(-1);
+        }
     }
 
     #[tokio::test]

@@ -122,7 +122,22 @@ pub async fn a_limit_is_set_back_with_the_policy(broker: &Broker) {
     .await;
     manager.poll().await;
     assert_eq!(broker.retention_ms(topic).await, Some(30 * DAY));
-    assert_eq!(manager.events(EventKind::LoweredBehindReader, topic).len(), 1);
+    let events = manager.events(EventKind::LoweredBehindReader, topic);
+    assert!(
+        matches!(&events[..], [only] if only.contains("compaction may have removed unread records")),
+        "{events:?}"
+    );
+
+    broker.client.alter_topic(topic, &edits, false).await.unwrap();
+    until("the edit", async || {
+        (broker.retention_ms(topic).await == Some(HOUR)).then_some(())
+    })
+    .await;
+    let verdict = broker.manager().apply(topic, &declared(&[(AGE, HOUR / 2)])).await;
+    assert!(
+        verdict.message.contains("no limit deletes records"),
+        "{verdict:?}"
+    );
 }
 
 pub async fn every_loss_is_an_event_and_is_counted(broker: &Broker) {
