@@ -77,7 +77,14 @@ async fn poll_named(installation: &Installation, topics: &[String]) -> anyhow::R
             .iter()
             .map(|problem| format!("; {problem}"))
             .collect();
-        bail!("there is no topic {topic} in {}{unknown}", storages.described());
+        let declared = match storages.clusters.is_empty() {
+            true => "",
+            false => " that a Topic or KafkaTopic declares",
+        };
+        bail!(
+            "there is no topic {topic} in {}{declared}{unknown}",
+            storages.described()
+        );
     }
     Ok(polled)
 }

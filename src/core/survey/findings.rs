@@ -148,7 +148,12 @@ impl TopicSurvey {
         }
         let mut message = format!("{} {} is stopped", reader.kind.noun(), text::name(&reader.name));
         if behind_ms > 0 {
-            message.push_str(&format!(" and is {} behind", about_duration_ms(behind_ms)));
+            let is_bound = reader
+                .positions
+                .iter()
+                .any(|one| one.position.is_none() && one.unread > 0);
+            let bound = if is_bound { "at most " } else { "" };
+            message.push_str(&format!(" and is {bound}{} behind", about_duration_ms(behind_ms)));
         }
         if let Some(loss) = loss(reader) {
             message.push_str(&format!("; {loss}"));
