@@ -5,8 +5,9 @@ use tidemark_core::contract::Attention;
 use tidemark_core::reason::Reason;
 
 use super::findings::PlanOutput;
+use super::layout::Layout;
 use super::planned::{self, Planned, unchanged};
-use super::render::Layout;
+use super::render;
 use super::screen;
 
 /// The first line, by which a later run finds the comment that it replaces.
@@ -109,8 +110,8 @@ fn section(one: &Planned, shared_caveats: &[String]) -> String {
     let mut caveats = one.verdict.parts().caveats;
     caveats.retain(|caveat| !shared_caveats.contains(caveat));
     let layout = Layout::new(None, false);
-    let body = layout.body(&one.verdict, one.next_step().as_slice()) + &layout.sentences(&caveats);
-    let (body, details) = (fenced(&body), layout.details(&one.verdict));
+    let body = render::body(layout, &one.verdict, one.next_step().as_slice()) + &layout.sentences(&caveats);
+    let (body, details) = (fenced(&body), render::details(layout, &one.verdict));
     let details = match details.trim_start_matches('\n') {
         "" => String::new(),
         details => format!(

@@ -26,6 +26,7 @@ mod hooks;
 mod job_log;
 mod junit;
 mod kafka;
+mod layout;
 mod manifests;
 mod markdown;
 mod operator_rules;

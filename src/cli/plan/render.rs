@@ -1,14 +1,13 @@
 //! A verdict as text: a headline, the readers with their totals, and what to do. Partitions and proofs are for those
 //! who ask.
-use tidemark_core::contract::{Attention, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict};
+use tidemark_core::contract::{PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{broken_max_age, has_gaps};
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 
+use super::layout::Layout;
 use super::trim;
-use crate::output::table::{fitted, indented};
-use crate::output::{self, BAD, GOOD, PARTLY, painted};
 
 /// What `tidemark plan --verbose` prints about one topic.
 ///
@@ -17,7 +16,7 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
     let layout = Layout::new(columns, true);
     let (attention, words) = verdict.summary();
     let headline = layout.headline(attention, &format!("{topic} {words}{}", reason(verdict)));
-    headline + &layout.body(verdict, &[]) + &layout.sentences(&verdict.parts().caveats)
+    headline + &body(layout, verdict, &[]) + &layout.sentences(&verdict.parts().caveats)
 }
 
 /// The reason that a headline names, in parentheses after a space.
@@ -31,181 +30,120 @@ pub(super) fn reason(verdict: &Verdict) -> String {
     }
 }
 
-/// How verdicts are laid out.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Layout {
-    columns: usize,
-    /// Whether partitions and proofs are shown.
-    pub is_verbose: bool,
+/// All below the headline but the caveats. `steps` come before those of the verdict.
+pub(super) fn body(layout: Layout, verdict: &Verdict, steps: &[String]) -> String {
+    let words = verdict.parts();
+    let mut text = String::new();
+    if words.sums_up_readers {
+        text.push_str(&totals(layout, verdict));
+    } else if layout.is_verbose || !verdict.is_in_parts() || verdict.endangered_reader().is_none() {
+        text.push_str(&layout.sentences(std::slice::from_ref(&words.finding)));
+    }
+    text.push_str(&layout.sentences(&words.notes));
+    // A message that has no parts has these already.
+    if verdict.is_in_parts() {
+        let closest = verdict.closest_reader.iter().map(|reader| reader.sentence());
+        let summary = trim::summary(verdict);
+        let warnings = verdict
+            .warnings
+            .iter()
+            .filter(|warning| !summary.contains(warning));
+        let warnings = warnings.map(|warning| format!("Warning: {warning}"));
+        text.push_str(&layout.sentences(&closest.chain(summary.clone()).chain(warnings).collect::<Vec<_>>()));
+    }
+    let others = verdict
+        .not_applied
+        .iter()
+        .filter(|part| part.message != words.finding);
+    let others = others.map(|part| format!("Not applied: {} ({})", part.message, part.reason));
+    text.push_str(&layout.sentences(&others.collect::<Vec<_>>()));
+    text.push_str(&layout.sentences(steps));
+    // These may have a command, which has to stay on one line to be copied.
+    text.push_str(&Layout::new(None, false).sentences(&words.next_steps));
+    if layout.is_verbose {
+        text.push_str(&details(layout, verdict));
+    }
+    text
 }
 
-impl Layout {
-    pub fn new(columns: Option<usize>, is_verbose: bool) -> Self {
-        Self {
-            columns: columns.unwrap_or(usize::MAX),
-            is_verbose,
-        }
-    }
+fn totals(layout: Layout, verdict: &Verdict) -> String {
+    let rows = verdict.readers.iter().map(|reader| {
+        [
+            text::name(&reader.name),
+            reader.state().to_owned(),
+            reader
+                .behind_ms
+                .map_or_else(|| "-".to_owned(), units::about_duration_ms),
+            reader.partitions.to_string(),
+            reader.shown_records(),
+        ]
+    });
+    let headers = ["READER", "STATE", "BEHIND", "PARTITIONS", "WOULD LOSE"];
+    let more = (verdict.more_readers > 0).then(|| format!("and {} more readers", verdict.more_readers));
+    let details = verdict.readers.iter();
+    let details = details.filter_map(|reader| {
+        Some(format!(
+            "{}: {}",
+            text::name(&reader.name),
+            reader.detail.as_ref()?
+        ))
+    });
+    layout.table(headers, rows, &["PARTITIONS", "STATE"])
+        + &layout.sentences(&more.into_iter().chain(details).collect::<Vec<_>>())
+}
 
-    pub fn headline(self, attention: Attention, words: &str) -> String {
-        let mark = match attention {
-            Attention::Blocked => painted(BAD, "✗"),
-            Attention::Deletion | Attention::Warning => painted(PARTLY, "!"),
-            Attention::Safe | Attention::Unchanged => painted(GOOD, "✓"),
-        };
-        self.line(&format!("{mark} "), words)
-    }
+/// Proofs, and the figures of each partition.
+pub(super) fn details(layout: Layout, verdict: &Verdict) -> String {
+    layout.sentences(&verdict.parts().details) + &partitions(layout, verdict)
+}
 
-    /// All below the headline but the caveats. `steps` come before those of the verdict.
-    pub fn body(self, verdict: &Verdict, steps: &[String]) -> String {
-        let words = verdict.parts();
-        let mut text = String::new();
-        if words.sums_up_readers {
-            text.push_str(&self.totals(verdict));
-        } else if self.is_verbose || !verdict.is_in_parts() || verdict.endangered_reader().is_none() {
-            text.push_str(&self.sentences(std::slice::from_ref(&words.finding)));
-        }
-        text.push_str(&self.sentences(&words.notes));
-        // A message that has no parts has these already.
-        if verdict.is_in_parts() {
-            let closest = verdict.closest_reader.iter().map(|reader| reader.sentence());
-            let summary = trim::summary(verdict);
-            let warnings = verdict
-                .warnings
-                .iter()
-                .filter(|warning| !summary.contains(warning));
-            let warnings = warnings.map(|warning| format!("Warning: {warning}"));
-            text.push_str(
-                &self.sentences(&closest.chain(summary.clone()).chain(warnings).collect::<Vec<_>>()),
-            );
-        }
-        let others = verdict
-            .not_applied
-            .iter()
-            .filter(|part| part.message != words.finding);
-        let others = others.map(|part| format!("Not applied: {} ({})", part.message, part.reason));
-        text.push_str(&self.sentences(&others.collect::<Vec<_>>()));
-        text.push_str(&self.sentences(steps));
-        // These may have a command, which has to stay on one line to be copied.
-        text.push_str(&Self::new(None, false).sentences(&words.next_steps));
-        if self.is_verbose {
-            text.push_str(&self.details(verdict));
-        }
-        text
+fn partitions(layout: Layout, verdict: &Verdict) -> String {
+    let moved = verdict
+        .partitions
+        .iter()
+        .map(|one| partition(one, has_gaps(verdict)));
+    let headers = [
+        "PARTITION",
+        "START NOW",
+        "START AFTER",
+        "RECORDS GONE",
+        "BYTES GONE",
+    ];
+    let moved = layout.table(headers, moved, &["START NOW", "BYTES GONE"]);
+    let has_details = verdict
+        .readers_at_risk
+        .iter()
+        .any(|reader| reader.detail.is_some());
+    let why = if has_details { "WHY" } else { "" };
+    let headers = [
+        "READER",
+        "PARTITION",
+        "POSITION",
+        "RECORDS LOST",
+        "BEHIND BY",
+        why,
+    ];
+    let mut at_risk = layout.table(
+        headers,
+        verdict.readers_at_risk.iter().map(reader),
+        &[why, "BEHIND BY", "POSITION"],
+    );
+    if verdict.more_readers_at_risk > 0 {
+        at_risk.push_str(&format!("  and {} more\n", verdict.more_readers_at_risk));
     }
-
-    /// Each on lines of its own, below a headline.
-    pub fn sentences(self, sentences: &[String]) -> String {
-        let sentences = sentences.iter().filter(|sentence| !sentence.is_empty());
-        sentences.map(|sentence| self.line("  ", sentence)).collect()
-    }
-
-    pub fn line(self, lead: &str, sentence: &str) -> String {
-        output::wrapped(lead, sentence, self.columns) + "\n"
-    }
-
-    /// A table below a headline; nothing without rows.
-    pub fn table<const COLUMNS: usize>(
-        self,
-        headers: [&str; COLUMNS],
-        rows: impl Iterator<Item = [String; COLUMNS]>,
-        dispensable: &[&str],
-    ) -> String {
-        let rows: Vec<Vec<String>> = std::iter::once(headers.map(str::to_owned))
-            .chain(rows)
-            .map(Vec::from)
-            .collect();
-        let room = if self.columns == usize::MAX {
-            usize::MAX
-        } else {
-            self.columns.saturating_sub(2)
-        };
-        match rows.len() {
-            1 => String::new(),
-            _ => indented(&fitted(rows, &["READER", "COUNTED READER"], dispensable, room)),
-        }
-    }
-
-    fn totals(self, verdict: &Verdict) -> String {
-        let rows = verdict.readers.iter().map(|reader| {
-            [
-                text::name(&reader.name),
-                reader.state().to_owned(),
-                reader
-                    .behind_ms
-                    .map_or_else(|| "-".to_owned(), units::about_duration_ms),
-                reader.partitions.to_string(),
-                reader.shown_records(),
-            ]
-        });
-        let headers = ["READER", "STATE", "BEHIND", "PARTITIONS", "WOULD LOSE"];
-        let more = (verdict.more_readers > 0).then(|| format!("and {} more readers", verdict.more_readers));
-        let details = verdict.readers.iter();
-        let details = details.filter_map(|reader| {
-            Some(format!(
-                "{}: {}",
-                text::name(&reader.name),
-                reader.detail.as_ref()?
-            ))
-        });
-        self.table(headers, rows, &["PARTITIONS", "STATE"])
-            + &self.sentences(&more.into_iter().chain(details).collect::<Vec<_>>())
-    }
-
-    /// Proofs, and the figures of each partition.
-    pub fn details(self, verdict: &Verdict) -> String {
-        self.sentences(&verdict.parts().details) + &self.partitions(verdict)
-    }
-
-    fn partitions(self, verdict: &Verdict) -> String {
-        let moved = verdict
-            .partitions
-            .iter()
-            .map(|one| partition(one, has_gaps(verdict)));
-        let headers = [
-            "PARTITION",
-            "START NOW",
-            "START AFTER",
-            "RECORDS GONE",
-            "BYTES GONE",
-        ];
-        let moved = self.table(headers, moved, &["START NOW", "BYTES GONE"]);
-        let has_details = verdict
-            .readers_at_risk
-            .iter()
-            .any(|reader| reader.detail.is_some());
-        let why = if has_details { "WHY" } else { "" };
-        let headers = [
-            "READER",
-            "PARTITION",
-            "POSITION",
-            "RECORDS LOST",
-            "BEHIND BY",
-            why,
-        ];
-        let mut at_risk = self.table(
-            headers,
-            verdict.readers_at_risk.iter().map(reader),
-            &[why, "BEHIND BY", "POSITION"],
-        );
-        if verdict.more_readers_at_risk > 0 {
-            at_risk.push_str(&format!("  and {} more\n", verdict.more_readers_at_risk));
-        }
-        let limits = verdict
-            .lowest_safe
-            .iter()
-            .map(safe_limit)
-            .reduce(|one, other| format!("{one}, {other}"));
-        let lowest =
-            limits.map(|limits| format!("Lowest that passes now, with no time for an outage: {limits}"));
-        let blocks = [moved, at_risk, self.sentences(lowest.as_slice())]
-            .into_iter()
-            .chain(trim::tables(verdict, self));
-        blocks
-            .filter(|block| !block.is_empty())
-            .map(|block| format!("\n{block}"))
-            .collect()
-    }
+    let limits = verdict
+        .lowest_safe
+        .iter()
+        .map(safe_limit)
+        .reduce(|one, other| format!("{one}, {other}"));
+    let lowest = limits.map(|limits| format!("Lowest that passes now, with no time for an outage: {limits}"));
+    let blocks = [moved, at_risk, layout.sentences(lowest.as_slice())]
+        .into_iter()
+        .chain(trim::tables(verdict, layout));
+    blocks
+        .filter(|block| !block.is_empty())
+        .map(|block| format!("\n{block}"))
+        .collect()
 }
 
 fn partition(partition: &PartitionVerdict, has_gaps: bool) -> [String; 5] {

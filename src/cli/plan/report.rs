@@ -9,8 +9,8 @@ use tidemark_core::contract::Attention;
 use tidemark_core::telemetry::text;
 
 use super::findings::PlanOutput;
+use super::layout::Layout;
 use super::planned::Planned;
-use super::render::Layout;
 use super::{PlanFormat, github, job_log, junit, markdown, sarif, screen};
 use crate::ExitStatus;
 use crate::flags::backend::announce;

@@ -4,8 +4,9 @@ use tidemark_core::telemetry::text;
 use tidemark_core::units::about_bytes;
 
 use super::findings::PlanOutput;
+use super::layout::Layout;
 use super::planned::{self, Planned};
-use super::render::Layout;
+use super::render;
 use crate::output::{PARTLY, painted};
 
 /// More safe changes than these are summed up.
@@ -29,7 +30,7 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
     });
     let section = |one: &&Planned| {
         layout.headline(one.attention(), &one.headline())
-            + &layout.body(&one.verdict, one.next_step().as_slice())
+            + &render::body(layout, &one.verdict, one.next_step().as_slice())
             + &layout.sentences(&own_caveats(one))
     };
     let mut sections: Vec<String> = others.iter().map(section).collect();

@@ -4,7 +4,7 @@ use tidemark_core::spec_rules::trim_summary;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_bytes;
 
-use super::render::Layout;
+use super::layout::Layout;
 
 /// Partitions and readers that a table lists; JSON has all.
 const MAX_ROWS: usize = 20;
