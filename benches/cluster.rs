@@ -89,6 +89,8 @@ async fn measure(names: &[String]) {
     let of_all = [
         ("offsets.topic.num.partitions", "12"),
         ("log.retention.check.interval.ms", "300000"),
+        // A pass would take the record for whose sake an outside lowering is set back.
+        ("log.initial.task.delay.ms", "86400000"),
     ];
     let brokers = Kafka::start_cluster(&of_all, [&[], &[], &[]]);
     let bootstrap = brokers.each_ref().map(|broker| broker.bootstrap().to_owned());
@@ -394,10 +396,7 @@ async fn adopt_and_lower(other: &KafkaClient, client: KafkaClient, names: &[Stri
                 {
                     break;
                 }
-                assert!(
-                    lowered.elapsed().as_secs() < 120,
-                    "not set back: a retention pass may have taken the unread record first"
-                );
+                assert!(lowered.elapsed().as_secs() < 120, "the lowering was not set back");
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
