@@ -134,7 +134,7 @@ fn terraform(topics: usize) -> f64 {
     let plan = tidemark(["plan", "-f", "plan.json", "--kafka", engine.bootstrap()]).directory(home.path());
     let runs = 2_000_usize.div_ceil(topics);
     let before = cpu_seconds("self", 13);
-    (0..runs).for_each(|_| assert!(plan.run().contains(&format!("{topics} apply"))));
+    (0..runs).for_each(|_| assert!(plan.run().contains(&format!("{topics} topics apply safely"))));
     (cpu_seconds("self", 13) - before) / runs as f64
 }
 
