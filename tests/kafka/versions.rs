@@ -49,7 +49,7 @@ pub fn versions_are_kafkas(kafka: &Kafka) {
         stale.is_empty(),
         "listed, and no API of Kafka's clients: {stale:?}"
     );
-    introductions(&kafka, &engine);
+    introductions(kafka, &engine);
 }
 
 /// Error code and whether there are versions, as the answer to ApiVersions 5 has them.
