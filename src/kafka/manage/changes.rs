@@ -13,7 +13,8 @@ use tidemark_core::units::about_duration_ms;
 
 use super::cluster::Cluster;
 use super::decide::{
-    ChangeAction, DeclaredChange, DeclaredSettings, decide_change, is_clamped, recognise_clamp, settle,
+    CLEANUP_POLICY, ChangeAction, DeclaredChange, DeclaredSettings, decide_change, is_clamped,
+    recognise_clamp, settle,
 };
 use super::describe;
 use super::drift::Drift;
@@ -297,7 +298,7 @@ impl<C: ClusterClient> Changes<'_, C> {
         let change = describe(&note.before, &note.after);
         let changes_limit = edits.iter().any(|edit| edit.name.starts_with("retention."));
         edits.retain(|edit| effect(&edit.name).is_none());
-        let known = match note.after.get("cleanup.policy").map(String::as_str) {
+        let known = match note.after.get(CLEANUP_POLICY).map(String::as_str) {
             _ if !edits.is_empty() => "",
             Some("compact") if changes_limit => ": no limit deletes records while cleanup.policy is compact",
             _ => ": retention is not lowered",

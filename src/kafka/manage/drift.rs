@@ -8,7 +8,7 @@ use tidemark_core::storage::StorageError;
 use tidemark_protocol::admin::ConfigEdit;
 
 use super::cluster::Cluster;
-use super::decide::{OutsideFacts, RepairAction, decide_repair, restore_policy};
+use super::decide::{CLEANUP_POLICY, OutsideFacts, RepairAction, decide_repair, restore_policy};
 use super::describe;
 use crate::apply::managed::ManagedTopic;
 use crate::apply::rollback::describe_losses;
@@ -276,12 +276,14 @@ impl<C: ClusterClient> Drift<'_, C> {
 
 /// Whether a topic with these `settings` is compacted, by other rules than after `undo`.
 fn compacts_otherwise(settings: &SettingsByBroker, undo: &[ConfigEdit]) -> bool {
-    const POLICY: &str = "cleanup.policy";
-    let mut policies = settings.brokers.iter().filter_map(|broker| broker.value(POLICY));
+    let mut policies = settings
+        .brokers
+        .iter()
+        .filter_map(|broker| broker.value(CLEANUP_POLICY));
     policies.any(|policy| policy.contains("compact"))
         && undo
             .iter()
-            .any(|edit| matches!(edit.name.as_str(), POLICY | COMPACTION_LAG | TOMBSTONES))
+            .any(|edit| matches!(edit.name.as_str(), CLEANUP_POLICY | COMPACTION_LAG | TOMBSTONES))
 }
 
 /// The edits that take back what others changed of the keys that are declared or decide what is deleted.
