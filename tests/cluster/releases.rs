@@ -231,6 +231,11 @@ fn record(build: &Build, folder: &Path) {
         scene.declare(topic, false, spec("1d", on_loss));
         scene.until_reason(topic, "Ready", reason);
     }
+    // With trim, the positions of its readers are stored.
+    let mut trimmed = spec("1d", "Refuse");
+    trimmed["trim"] = json!({"olderThan": "12h"});
+    scene.declare("blocked", false, trimmed);
+    scene.until_reason("blocked", "TrimActive", "TrimWaiting");
     scene.declare("paused", true, spec("1d", "Refuse"));
     scene.until_reason("paused", "Paused", "Paused");
     until("the Topic to go", TIMEOUT, || scene.status("kept").is_none());

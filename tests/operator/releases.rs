@@ -150,6 +150,11 @@ fn record(build: &Build, kube: &KubeApi, kafka: &Kafka, file: &Path) {
         kube.apply(&cluster.to_string());
         let spec = json!({"clusterRef": {"name": "prod-stored"}, "readers": {"onLoss": "Clamp"}});
         lower(kube, kafka.bootstrap(), "on-kafka-stored", spec, "Clamped");
+        let spec = json!({"clusterRef": {"name": "prod-stored"}, "trim": {"olderThan": "12h"}});
+        lower(kube, kafka.bootstrap(), "trimmed-stored", spec, "SlowReader");
+        until("the positions to be stored", TIMEOUT, || {
+            topic(kube, "trimmed-stored")["status"]["remembered"]["positions"].is_array()
+        });
     }
     operator.stop();
 

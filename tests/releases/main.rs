@@ -8,6 +8,9 @@
     reason = "what a test needs it takes, or fails; it prints what it found"
 )]
 
+mod bef44b54 {
+    mod rust_paths;
+}
 mod clients;
 mod e71e2078 {
     mod rust_paths;
