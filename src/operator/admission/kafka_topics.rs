@@ -32,7 +32,7 @@ use crate::resource::strimzi_spec::KafkaTopicScope;
 use crate::resource::waiver::Waiver;
 use crate::source::directory::scan::Key;
 use crate::source::kafka_clusters::ClusterLookup;
-use crate::strimzi::review::{self, KafkaTopicWrite, ReviewOutcome};
+use crate::strimzi::review::{self, KafkaTopicWrite, Propagation, ReviewOutcome};
 use crate::strimzi::{api, check, duplicates, probe};
 
 /// The largest request. An API server takes objects of 3 MiB, and sends one before and after its change.
@@ -152,7 +152,11 @@ impl KafkaTopicWebhook {
             (None, Some(write)) => Reviewed::unchecked(write.admitted()),
             (None, None) => Reviewed::ALLOWED,
             (Some(cluster), Some(write)) => self.write(write, cluster).await,
-            (Some(cluster), None) => self.deletion(std::slice::from_ref(object), cluster).await,
+            (Some(cluster), None) => {
+                let propagation = Propagation::of(request.options.as_ref().map(|options| &options.0));
+                self.deletion(std::slice::from_ref(object), propagation, cluster)
+                    .await
+            }
         }
     }
 
@@ -197,11 +201,16 @@ impl KafkaTopicWebhook {
     }
 
     /// The deletion of all of these KafkaTopics; the first that is blocked answers for all.
-    async fn deletion(&self, objects: &[DynamicObject], cluster: &KafkaCluster) -> Reviewed {
+    async fn deletion(
+        &self,
+        objects: &[DynamicObject],
+        propagation: Propagation,
+        cluster: &KafkaCluster,
+    ) -> Reviewed {
         let others = self.clusters.kafka_topics(&key(cluster));
         let read = objects
             .iter()
-            .filter(|object| !review::was_never_applied(object, &others))
+            .filter(|object| !review::goes_unnoticed(object, &others, propagation))
             .map(|object| check::read_for_deletion(object, cluster));
         let mut all: Vec<StrimziTopic> = match read.collect() {
             Ok(all) => all,
@@ -266,7 +275,8 @@ impl KafkaTopicWebhook {
                 if objects.is_empty() {
                     return Reviewed::ALLOWED;
                 }
-                return self.deletion(&objects, cluster).await;
+                // As the namespace controller deletes them, however the namespace itself is deleted.
+                return self.deletion(&objects, Propagation::Background, cluster).await;
             }
             Ok(Err(error)) => format!("cannot list the KafkaTopics of the namespace: {error}"),
             Err(_) => "the KafkaTopics of the namespace were not listed in time".to_owned(),

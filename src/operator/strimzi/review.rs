@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
+use serde_json::Value;
 use tidemark_core::contract::{Outcome, SettingChange, Verdict};
 use tidemark_core::keys::effects::only_raises;
 use tidemark_core::reason::Reason;
@@ -60,10 +61,47 @@ pub(crate) fn scope(object: &DynamicObject) -> Option<KafkaTopicScope> {
     })
 }
 
-/// Whether Strimzi never reconciled a KafkaTopic, because it was paused from its creation on or is a duplicate. Its
-/// deletion then keeps the topic. A Topic Operator that sets no finalizers, as one of the `others` would show, does
-/// not tell that.
-pub(crate) fn was_never_applied(object: &DynamicObject, others: &[Arc<DynamicObject>]) -> bool {
+/// What Kubernetes does with an object before it removes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Propagation {
+    /// Nothing, unless it has a finalizer.
+    Background,
+    /// It adds a finalizer and sets `deletionTimestamp`, or may do so.
+    Other,
+}
+
+impl Propagation {
+    /// By the `DeleteOptions` of a request. Custom resources are deleted in the background by default.
+    pub(crate) fn of(options: Option<&Value>) -> Self {
+        let is_background = options.is_some_and(|options| {
+            let policy = &options["propagationPolicy"];
+            options["kind"] == "DeleteOptions"
+                && (policy.is_null() || policy == "Background")
+                && options["orphanDependents"] != true
+        });
+        if is_background {
+            Self::Background
+        } else {
+            Self::Other
+        }
+    }
+}
+
+/// Whether a deletion keeps the topic although the KafkaTopic is managed. Strimzi deletes the topic of any that it
+/// sees with a `deletionTimestamp`, so the object has to go at once.
+pub(crate) fn goes_unnoticed(
+    object: &DynamicObject,
+    others: &[Arc<DynamicObject>],
+    propagation: Propagation,
+) -> bool {
+    propagation == Propagation::Background
+        && object.finalizers().is_empty()
+        && was_never_applied(object, others)
+}
+
+/// Whether Strimzi never reconciled a KafkaTopic, because it was paused from its creation on or is a duplicate. A
+/// Topic Operator that sets no finalizers, as one of the `others` would show, does not tell that.
+fn was_never_applied(object: &DynamicObject, others: &[Arc<DynamicObject>]) -> bool {
     let has_finalizer =
         |object: &DynamicObject| object.finalizers().iter().any(|name| name == STRIMZI_FINALIZER);
     let has_topic = |object: &DynamicObject| object.data.pointer("/status/topicId").is_some();
@@ -72,7 +110,7 @@ pub(crate) fn was_never_applied(object: &DynamicObject, others: &[Arc<DynamicObj
         .filter(|other| has_topic(other) && is_managed(&other.metadata));
     let waits = Pause::of(object.annotations()) != Pause::None
         || duplicates::verdict(object, others.iter().map(AsRef::as_ref)).is_some();
-    waits && !has_finalizer(object) && !has_topic(object) && reconciled.all(|other| has_finalizer(other))
+    waits && !has_topic(object) && reconciled.all(|other| has_finalizer(other))
 }
 
 /// A verdict that blocks a spec only because it will fail, as one that passes with a warning. A hold would keep a

@@ -74,6 +74,14 @@ fn a_duplicate_is_checked_when_it_takes_over(strimzi: &Strimzi) {
 
     // It was safe when it was admitted.
     strimzi.commit("billing", "clicks", 3);
+    // Strimzi deletes the topic of a duplicate that it sees terminating.
+    for (cascade, is_admitted) in [("background", true), ("foreground", false), ("orphan", false)] {
+        let cascade = format!("--cascade={cascade}");
+        let delete = ["delete", "kafkatopic", "clicks-new", "--dry-run=server", &cascade];
+        let deleted = answered(strimzi, &delete, &Value::Null, true);
+        assert_eq!(deleted.status.success(), is_admitted, "{deleted:?}");
+        assert_eq!(stderr(&deleted).contains("billing"), !is_admitted, "{deleted:?}");
+    }
     apply(
         strimzi,
         &annotated(retaining("clicks", MONTH), "strimzi.io/managed", "false"),

@@ -108,6 +108,23 @@ fn managing_a_terminating_topic_again_is_a_deletion() {
 }
 
 #[test]
+fn a_held_topic_goes_unnoticed_only_in_the_background_and_without_a_finalizer() {
+    let mut held = object(1, &hold("billing"));
+    let unnoticed = |object: &DynamicObject, mut options: Value| {
+        options["kind"] = json!("DeleteOptions");
+        goes_unnoticed(object, &[], Propagation::of(Some(&options)))
+    };
+    assert!(unnoticed(&held, json!({})));
+    assert!(unnoticed(&held, json!({"propagationPolicy": "Background"})));
+    assert!(!unnoticed(&held, json!({"propagationPolicy": "Foreground"})));
+    assert!(!unnoticed(&held, json!({"propagationPolicy": "Orphan"})));
+    assert!(!unnoticed(&held, json!({"orphanDependents": true})));
+    assert!(!goes_unnoticed(&held, &[], Propagation::of(None)));
+    held.finalizers_mut().push("example.com/backup".to_owned());
+    assert!(!unnoticed(&held, json!({})));
+}
+
+#[test]
 fn a_held_spec_is_no_measure_for_a_raise() {
     let (applied, held, new) = (object(1, &json!({})), object(1, &hold("")), object(2, &json!({})));
     assert!(update(&applied, &new).applied_before().is_some());
