@@ -1,4 +1,5 @@
 //! The watches on Topics and KafkaClusters, the same for the leader and for a standby.
+use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{self, Store};
@@ -58,22 +59,75 @@ pub(super) async fn keep_clusters(
             .reflect(writer);
         changes.push(watched.boxed());
     }
-    let mut changes = futures::stream::select_all(changes);
-    while let Some(change) = changes.next().await {
-        match change {
-            Ok(watcher::Event::Apply(_) | watcher::Event::Delete(_) | watcher::Event::InitDone) => {}
-            Ok(_) => continue,
-            // Without the definition, or the right to list them, there are none.
-            Err(watcher::Error::InitialListFailed(kube::Error::Api(answer)))
-                if [403, 404].contains(&answer.code) =>
-            {
-                tracing::debug!(error = answer.message, "KafkaClusters cannot be listed");
-            }
-            Err(error) => {
-                tracing::warn!(%error, "watch on KafkaClusters failed");
-                continue;
-            }
-        }
+    let mut changes = once_all_are_listed(changes);
+    while changes.next().await.is_some() {
         served.keep(clusters.iter().flat_map(Store::state).collect(), topics);
+    }
+}
+
+type ClusterChange = Result<watcher::Event<KafkaCluster>, watcher::Error>;
+
+/// An item for each change, from when every watch has listed its KafkaClusters. Before that a guard may be
+/// missing, and the webhook would take its KafkaTopics for unguarded.
+fn once_all_are_listed(
+    watches: Vec<BoxStream<'static, ClusterChange>>,
+) -> impl Stream<Item = ()> + Send + Unpin {
+    let mut is_listed = vec![false; watches.len()];
+    let numbered = watches
+        .into_iter()
+        .enumerate()
+        .map(|(index, watch)| watch.map(move |change| (index, change)));
+    futures::stream::select_all(numbered).filter_map(move |(index, change)| {
+        let is_news = completes_list(change);
+        is_listed[index] |= is_news;
+        std::future::ready((is_news && !is_listed.contains(&false)).then_some(()))
+    })
+}
+
+/// Whether the store of a watch has all of its KafkaClusters after this change. Errors are logged.
+fn completes_list(change: ClusterChange) -> bool {
+    match change {
+        Ok(watcher::Event::Apply(_) | watcher::Event::Delete(_) | watcher::Event::InitDone) => true,
+        Ok(_) => false,
+        // Without the definition, or the right to list them, there are none.
+        Err(watcher::Error::InitialListFailed(kube::Error::Api(answer)))
+            if [403, 404].contains(&answer.code) =>
+        {
+            tracing::debug!(error = answer.message, "KafkaClusters cannot be listed");
+            true
+        }
+        Err(error) => {
+            tracing::warn!(%error, "watch on KafkaClusters failed");
+            false
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn refused(code: u16) -> ClusterChange {
+        let status = json!({"status": "Failure", "message": "", "reason": "", "code": code});
+        Err(watcher::Error::InitialListFailed(kube::Error::Api(
+            serde_json::from_value(status).unwrap(),
+        )))
+    }
+
+    /// Whether the KafkaClusters count as known when one namespace is listed, and another has had these changes.
+    async fn are_known(other: Vec<ClusterChange>) -> bool {
+        let listed = vec![Ok(watcher::Event::Init), Ok(watcher::Event::InitDone)];
+        let watches = [listed, other].map(|changes| futures::stream::iter(changes).boxed());
+        once_all_are_listed(watches.into()).next().await.is_some()
+    }
+
+    #[tokio::test]
+    async fn the_guards_are_unknown_until_every_namespace_is_listed() {
+        assert!(!are_known(vec![Ok(watcher::Event::Init)]).await);
+        assert!(!are_known(vec![refused(429)]).await);
+        assert!(are_known(vec![refused(429), Ok(watcher::Event::InitDone)]).await);
+        assert!(are_known(vec![refused(403)]).await);
     }
 }
