@@ -2,6 +2,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tidemark_log::record::batch::{BatchHeader, attributes, encode};
@@ -25,6 +26,12 @@ pub struct FakeClient {
     pub list_groups_fails: bool,
     pub fetches: AtomicUsize,
     pub deletions: AtomicUsize,
+    /// The topics as a second broker has them, if there is one.
+    pub second_broker: Option<Answers<Arc<str>, TopicMetadata>>,
+    /// How long a response with metadata is under way.
+    pub metadata_delay: Duration,
+    /// The partitions that `DeleteRecords` was sent for.
+    pub trims: AtomicUsize,
 }
 
 #[derive(Debug, Clone)]
@@ -65,6 +72,9 @@ impl FakeClient {
             list_groups_fails: false,
             fetches: AtomicUsize::new(0),
             deletions: AtomicUsize::new(0),
+            second_broker: None,
+            metadata_delay: Duration::ZERO,
+            trims: AtomicUsize::new(0),
         }
     }
 
@@ -111,11 +121,13 @@ impl ClusterClient for FakeClient {
         Ok(ClusterDescription {
             id: "fake".to_owned(),
             controller: Some(1),
-            brokers: vec![BrokerEndpoint {
-                id: 1,
-                host: "127.0.0.1".to_owned(),
-                port: 9092,
-            }],
+            brokers: (1..=1 + i32::from(self.second_broker.is_some()))
+                .map(|id| BrokerEndpoint {
+                    id,
+                    host: "127.0.0.1".to_owned(),
+                    port: 9092,
+                })
+                .collect(),
             may_describe: self.may_describe,
         })
     }
@@ -124,6 +136,9 @@ impl ClusterClient for FakeClient {
         &self,
         topics: Option<&BTreeSet<Arc<str>>>,
     ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
+        if !self.metadata_delay.is_zero() {
+            tokio::time::sleep(self.metadata_delay).await;
+        }
         let is_asked = |name: &str| topics.is_none_or(|topics| topics.contains(name));
         let changes = self.leader_changes.load(Ordering::SeqCst);
         if is_asked("orders") && changes > 0 {
@@ -148,6 +163,17 @@ impl ClusterClient for FakeClient {
         Ok(asked
             .map(|(name, internal)| (name.into(), topic(internal)))
             .collect())
+    }
+
+    async fn metadata_at(
+        &self,
+        broker: i32,
+        topics: &BTreeSet<Arc<str>>,
+    ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
+        match &self.second_broker {
+            Some(view) if broker == 2 => Ok(view.clone()),
+            _ => self.metadata(Some(topics)).await,
+        }
     }
 
     async fn list_offsets(
@@ -289,6 +315,14 @@ impl ClusterClient for FakeClient {
 
     async fn create_partitions(&self, _: &str, _: i32) -> Result<(), ClusterError> {
         Err(ErrorCode::InvalidRequest.into())
+    }
+
+    async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
+        self.trims.fetch_add(below.len(), Ordering::SeqCst);
+        below
+            .keys()
+            .map(|partition| (partition.clone(), Ok(())))
+            .collect()
     }
 
     async fn delete_topic(&self, _: Uuid) -> Result<(), ClusterError> {

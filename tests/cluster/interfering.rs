@@ -87,6 +87,14 @@ impl ClusterClient for Interfering {
         Ok(found)
     }
 
+    async fn metadata_at(
+        &self,
+        broker: i32,
+        topics: &BTreeSet<Arc<str>>,
+    ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
+        self.client.metadata_at(broker, topics).await
+    }
+
     async fn list_offsets(
         &self,
         partitions: &BTreeMap<TopicPartition, OffsetAt>,

@@ -14,6 +14,7 @@ mod clamp;
 mod commands;
 mod documented;
 mod drift;
+mod elections;
 mod guarantee;
 mod interfering;
 mod interrupted;

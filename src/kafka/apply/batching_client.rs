@@ -14,9 +14,9 @@ use uuid::Uuid;
 use super::batcher::Batcher;
 use crate::LogMemory;
 use crate::client::{
-    Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, FetchedBatches, GroupDescription,
-    GroupListing, GroupType, ListedOffset, OffsetAt, Positions, ReplicaOnDisk, Setting, TopicMetadata,
-    TopicPartition,
+    Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, FetchedBatches,
+    GroupDescription, GroupListing, GroupType, ListedOffset, OffsetAt, Positions, ReplicaOnDisk, Setting,
+    TopicMetadata, TopicPartition,
 };
 
 type TopicsOrError = Result<Answers<Arc<str>, TopicMetadata>, ClusterError>;
@@ -257,6 +257,14 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
             .await
     }
 
+    async fn metadata_at(
+        &self,
+        broker: i32,
+        topics: &BTreeSet<Arc<str>>,
+    ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
+        self.inner.metadata_at(broker, topics).await
+    }
+
     async fn list_offsets(&self, partitions: &OffsetsQuery) -> ListedOffsets {
         if partitions.is_empty() {
             return Answers::new();
@@ -312,6 +320,17 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
 
     async fn committed_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
         self.inner.committed_offsets(groups).await
+    }
+
+    async fn commits(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits> {
+        self.inner.commits(groups).await
+    }
+
+    async fn epoch_ends(
+        &self,
+        epochs: &BTreeMap<TopicPartition, i32>,
+    ) -> Answers<TopicPartition, Option<i64>> {
+        self.inner.epoch_ends(epochs).await
     }
 
     async fn share_group_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {

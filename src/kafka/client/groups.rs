@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use kafka_protocol::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
-use kafka_protocol::messages::offset_fetch_response::{OffsetFetchResponse, OffsetFetchResponseGroup};
 use kafka_protocol::messages::{
     consumer_group_describe_response as consumer, describe_groups_response as classic,
     share_group_describe_response as share,
@@ -179,47 +178,6 @@ impl GroupDescription {
             members: members.collect(),
         })
     }
-}
-
-/// Committed offsets of a group.
-pub(super) fn committed(group: OffsetFetchResponseGroup) -> Result<Positions, ClusterError> {
-    ClusterError::check(group.error_code, None)?;
-    let mut positions = Positions::new();
-    for topic in group.topics {
-        let name: Arc<str> = Arc::from(topic.name.as_str());
-        positions.extend(topic.partitions.into_iter().map(|partition| {
-            // Only what was committed is in this answer, so a negative offset is a reader too.
-            let position =
-                ClusterError::check(partition.error_code, None).map(|()| Some(partition.committed_offset));
-            let key = TopicPartition {
-                topic: Arc::clone(&name),
-                partition: partition.partition_index,
-            };
-            (key, position)
-        }));
-    }
-    Ok(positions)
-}
-
-/// The same from a response for one group, before version 8.
-pub(super) fn committed_of_one(response: OffsetFetchResponse) -> Result<Positions, ClusterError> {
-    ClusterError::check(response.error_code, None)?;
-    let mut positions = Positions::new();
-    for topic in response.topics {
-        let name: Arc<str> = Arc::from(topic.name.as_str());
-        positions.extend(topic.partitions.into_iter().map(|partition| {
-            let position =
-                ClusterError::check(partition.error_code, None).map(|()| Some(partition.committed_offset));
-            (
-                TopicPartition {
-                    topic: Arc::clone(&name),
-                    partition: partition.partition_index,
-                },
-                position,
-            )
-        }));
-    }
-    Ok(positions)
 }
 
 /// Start offsets of a share group.

@@ -7,18 +7,18 @@ use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{GroupId, TopicName};
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
 use super::broker::BrokerClient;
+use super::commits::{Commits, Consistency};
 use super::fetch::BatchFetcher;
 use super::loaded::{Coordinators, Loaded, probes};
 use super::offsets::by_topic;
 use super::requests::{Api, STREAMS_GROUP_DESCRIBE, TypedRequest};
-use super::routing::{Routing, text};
+use super::routing::{Routing, metadata_request, text};
 use super::settings::{BROKER, TOPIC};
 use super::sizes::SizeReader;
 use super::{
@@ -35,9 +35,6 @@ const MAX_RESOURCES: usize = 1_000;
 
 /// The size of a response for several groups, bytes; beyond it, fewer are requested at once.
 const MAX_BYTES_OF_GROUPS: usize = 2 << 20;
-
-/// The first version of `OffsetFetch` that takes several groups (KIP-709).
-const BATCHED_OFFSET_FETCH: i16 = 8;
 
 /// A client of one cluster. It keeps a connection to each broker that it needs, and others for fetches and sizes.
 #[derive(Debug)]
@@ -168,48 +165,6 @@ impl KafkaClient {
         self.routing.by_broker(groups, route, in_parts).await
     }
 
-    /// Committed offsets of groups at their coordinator.
-    async fn ask_committed(
-        &self,
-        broker: Arc<BrokerClient>,
-        ids: Vec<Arc<str>>,
-    ) -> Result<Answers<Arc<str>, Positions>, ClusterError> {
-        let group = |id: &Arc<str>| {
-            OffsetFetchRequestGroup::default()
-                .with_group_id(GroupId(text(id)))
-                .with_member_epoch(-1)
-                .with_topics(None)
-        };
-        let request = m::OffsetFetchRequest::default().with_groups(ids.iter().map(group).collect());
-        let api = for_groups(m::OffsetFetchRequest::API.since(BATCHED_OFFSET_FETCH), ids.len());
-        match self.routing.send_as(&broker, api, &request).await {
-            Err(ClusterError::Unsupported { .. }) => self.committed_one_by_one(&broker, ids).await,
-            response => {
-                let groups = response?.groups.into_iter();
-                Ok(groups
-                    .map(|group| (Arc::from(group.group_id.as_str()), groups::committed(group)))
-                    .collect())
-            }
-        }
-    }
-
-    async fn committed_one_by_one(
-        &self,
-        broker: &BrokerClient,
-        ids: Vec<Arc<str>>,
-    ) -> Result<Answers<Arc<str>, Positions>, ClusterError> {
-        let api = m::OffsetFetchRequest::API.until(BATCHED_OFFSET_FETCH - 1);
-        let mut committed = Answers::new();
-        for id in ids {
-            let request = m::OffsetFetchRequest::default()
-                .with_group_id(GroupId(text(&id)))
-                .with_topics(None);
-            let response = self.routing.send_as(broker, api, &request).await?;
-            committed.insert(id, groups::committed_of_one(response));
-        }
-        Ok(committed)
-    }
-
     /// Describes groups of one type at their coordinator.
     async fn describe(
         &self,
@@ -274,6 +229,18 @@ impl ClusterClient for KafkaClient {
         topics: Option<&BTreeSet<Arc<str>>>,
     ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
         self.routing.metadata(topics).await
+    }
+
+    async fn metadata_at(
+        &self,
+        broker: i32,
+        topics: &BTreeSet<Arc<str>>,
+    ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
+        let response = self
+            .routing
+            .send_to_node(broker, &metadata_request(Some(topics)))
+            .await?;
+        Ok(TopicMetadata::all(response))
     }
 
     async fn list_offsets(
@@ -397,7 +364,7 @@ impl ClusterClient for KafkaClient {
             });
             routed.collect()
         };
-        let ask = |broker, groups| self.ask_committed(broker, groups);
+        let ask = |broker, groups| self.routing.commits_at(broker, groups, Consistency::Stable);
         let groups = missing.keys().cloned().collect();
         for answer in self.routing.by_broker(groups, route, ask).await.into_values() {
             answer.map_err(|error| error.needing(NeededAcl::Groups("Describe")))?;
@@ -434,8 +401,22 @@ impl ClusterClient for KafkaClient {
     }
 
     async fn committed_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
-        let ask = |broker, ids| self.ask_committed(broker, ids);
+        let commits = self.commits(groups).await.into_iter();
+        commits
+            .map(|(group, commits)| (group, commits.map(|commits| commits.positions)))
+            .collect()
+    }
+
+    async fn commits(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits> {
+        let ask = |broker, ids| self.routing.commits_at(broker, ids, Consistency::AsItIs);
         self.by_coordinator(groups.iter().cloned().collect(), ask).await
+    }
+
+    async fn epoch_ends(
+        &self,
+        epochs: &BTreeMap<TopicPartition, i32>,
+    ) -> Answers<TopicPartition, Option<i64>> {
+        self.routing.epoch_ends(epochs).await
     }
 
     async fn share_group_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
@@ -525,7 +506,7 @@ impl ClusterClient for KafkaClient {
 }
 
 /// One group cannot be split, and has the usual limit.
-fn for_groups(api: Api, groups: usize) -> Api {
+pub(super) fn for_groups(api: Api, groups: usize) -> Api {
     if groups > 1 {
         api.limited_to(MAX_BYTES_OF_GROUPS)
     } else {

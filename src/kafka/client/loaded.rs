@@ -1,7 +1,10 @@
 //! Whether the coordinators of groups have loaded them.
 //!
 //! A broker that was just elected coordinator lists no groups, and reports no error either, until it has
-//! begun to load them (observed on 4.4.0). Its response for a single group shows the difference.
+//! begun to load them (observed on 4.4.0). After that it answers at its own high
+//! watermark, which lies before the last commits until its followers have fetched. A stable `OffsetFetch` for a
+//! group that does not exist is a barrier for both: it fails until reads are current, and they stay so for the
+//! rest of the leader epoch.
 //!
 //! Such a request goes to the broker where Java's hash places the group. Redpanda has another hash, so after a
 //! refusal `FindCoordinator` names the broker. The requests may then miss a partition, but Redpanda's `ListGroups`
@@ -9,12 +12,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{MetadataRequest, TopicName};
 use parking_lot::Mutex;
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::routing::{Routing, text};
+use super::routing::{Routing, metadata_request};
 use super::{Answers, ClusterError};
 use crate::observe::groups::OFFSETS_TOPIC;
 
@@ -50,10 +51,7 @@ impl Routing {
         groups: &[Arc<str>],
     ) -> Result<Answers<Arc<str>, i32>, ClusterError> {
         let broker = self.connected(self.deadline()).await?;
-        let topic = MetadataRequestTopic::default().with_name(Some(TopicName(text(OFFSETS_TOPIC))));
-        let request = MetadataRequest::default()
-            .with_topics(Some(vec![topic]))
-            .with_allow_auto_topic_creation(false);
+        let request = metadata_request(Some(&[Arc::from(OFFSETS_TOPIC)].into()));
         let topics = self.send(&broker, &request).await?.topics;
         let partitions = topics.iter().flat_map(|topic| &topic.partitions);
         let known: Coordinators = partitions

@@ -8,6 +8,7 @@ mod address;
 mod broker;
 mod changes;
 mod command_config;
+mod commits;
 mod connection;
 mod description;
 mod error;
@@ -42,6 +43,7 @@ use std::sync::Arc;
 pub use acl::NeededAcl;
 pub use address::bootstrap_addresses;
 pub use command_config::{ClientProperties, CommandConfig, CommandConfigError};
+pub use commits::Commits;
 pub use error::ClusterError;
 pub use groups::{GroupDescription, GroupListing, GroupMember, GroupType, Positions};
 pub use kafka_client::KafkaClient;
@@ -86,6 +88,16 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         topics: Option<&BTreeSet<Arc<str>>>,
     ) -> impl Future<Output = Result<Answers<Arc<str>, TopicMetadata>, ClusterError>> + Send;
 
+    /// The same topics as `broker` has them, which may be as they were a while ago. A client that cannot choose
+    /// the broker answers with [`metadata`](Self::metadata).
+    fn metadata_at(
+        &self,
+        _broker: i32,
+        topics: &BTreeSet<Arc<str>>,
+    ) -> impl Future<Output = Result<Answers<Arc<str>, TopicMetadata>, ClusterError>> + Send {
+        self.metadata(Some(topics))
+    }
+
     /// One offset of each partition, from its leader. `Ok(None)` is Kafka's −1: no record is at or after that
     /// time. A leader that does not know its high watermark yet is an error, `OFFSET_NOT_AVAILABLE`.
     fn list_offsets(
@@ -122,13 +134,12 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         broker: i32,
     ) -> impl Future<Output = Result<Vec<GroupListing>, ClusterError>> + Send;
 
-    /// Whether these coordinators are known to have loaded their groups. Before that they list none, without
-    /// an error.
+    /// Whether these coordinators are known to serve the latest state of their groups. Before that they list
+    /// none, or report earlier commits, without an error.
     fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool;
 
-    /// Waits for a moment until they have. `listed` has the groups that were just listed, each with its
-    /// broker: their coordinators are not asked. Returns whether any other was, so that the list may be
-    /// outdated.
+    /// Waits for a moment until they do. The coordinators of the groups in `listed`, each with its broker, are
+    /// taken on trust; a poll names none. Returns whether any coordinator was asked.
     fn load_groups(
         &self,
         coordinators: &Coordinators,
@@ -147,6 +158,32 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         &self,
         groups: &BTreeSet<Arc<str>>,
     ) -> impl Future<Output = Answers<Arc<str>, Positions>> + Send;
+
+    /// The same with the leader epochs that were committed.
+    fn commits(
+        &self,
+        groups: &BTreeSet<Arc<str>>,
+    ) -> impl Future<Output = Answers<Arc<str>, Commits>> + Send {
+        async move {
+            let without_epochs = |positions| Commits {
+                positions,
+                ..Commits::default()
+            };
+            let offsets = self.committed_offsets(groups).await.into_iter();
+            offsets
+                .map(|(group, positions)| (group, positions.map(without_epochs)))
+                .collect()
+        }
+    }
+
+    /// Where a past leader epoch of each partition ends in the log of its leader: the first offset of a later
+    /// epoch. `Ok(None)`: the leader does not know.
+    fn epoch_ends(
+        &self,
+        epochs: &BTreeMap<TopicPartition, i32>,
+    ) -> impl Future<Output = Answers<TopicPartition, Option<i64>>> + Send {
+        std::future::ready(unsupported(epochs.keys()))
+    }
 
     /// Start offsets of share groups on all topics.
     fn share_group_offsets(

@@ -61,7 +61,7 @@ impl Api {
 
     /// Whether the request changes nothing, so that it may be sent twice.
     pub fn is_read(self) -> bool {
-        const READS: [i16; 13] = [
+        const READS: [i16; 14] = [
             m::DescribeClusterRequest::KEY,
             m::MetadataRequest::KEY,
             m::ListOffsetsRequest::KEY,
@@ -72,6 +72,7 @@ impl Api {
             m::ConsumerGroupDescribeRequest::KEY,
             m::ShareGroupDescribeRequest::KEY,
             m::OffsetFetchRequest::KEY,
+            m::OffsetForLeaderEpochRequest::KEY,
             m::DescribeShareGroupOffsetsRequest::KEY,
             m::FetchRequest::KEY,
             m::FindCoordinatorRequest::KEY,
@@ -181,6 +182,7 @@ requests! {
     "ConsumerGroupDescribe" ConsumerGroupDescribeRequest 0 0 CONSUMER_GROUP_DESCRIBE,
     "ShareGroupDescribe" ShareGroupDescribeRequest 1 1 SHARE_GROUP_DESCRIBE,
     "OffsetFetch" OffsetFetchRequest 5 9 OFFSET_FETCH,
+    "OffsetForLeaderEpoch" OffsetForLeaderEpochRequest 3 4 OFFSET_FOR_LEADER_EPOCH,
     "DescribeShareGroupOffsets" DescribeShareGroupOffsetsRequest 0 0 DESCRIBE_SHARE_GROUP_OFFSETS,
     "Fetch" FetchRequest 11 11 FETCH,
     "IncrementalAlterConfigs" IncrementalAlterConfigsRequest 0 1 INCREMENTAL_ALTER_CONFIGS,

@@ -382,12 +382,8 @@ impl Routing {
         &self,
         topics: Option<&BTreeSet<Arc<str>>>,
     ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
-        let named = |name: &Arc<str>| MetadataRequestTopic::default().with_name(Some(TopicName(text(name))));
-        let request = MetadataRequest::default()
-            .with_topics(topics.map(|topics| topics.iter().map(named).collect()))
-            .with_allow_auto_topic_creation(false);
         let broker = self.connected(self.deadline()).await?;
-        let answer = self.send(&broker, &request).await?;
+        let answer = self.send(&broker, &metadata_request(topics)).await?;
         self.follow_moves(&answer);
         let is_all = topics.is_none();
         let topics = TopicMetadata::all(answer);
@@ -538,6 +534,14 @@ async fn attempt(
     reached
         .map(|description| (broker, description))
         .map_err(|error| FailedAttempt { error, is_seed })
+}
+
+/// A request for these topics, or for all, that creates none.
+pub(super) fn metadata_request(topics: Option<&BTreeSet<Arc<str>>>) -> MetadataRequest {
+    let named = |name: &Arc<str>| MetadataRequestTopic::default().with_name(Some(TopicName(text(name))));
+    MetadataRequest::default()
+        .with_topics(topics.map(|topics| topics.iter().map(named).collect()))
+        .with_allow_auto_topic_creation(false)
 }
 
 /// Text as the protocol crate holds it.

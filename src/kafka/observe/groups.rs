@@ -12,9 +12,11 @@ use tidemark_core::retention::{Position, PositionState, Reader};
 use tidemark_core::survey::ReaderSurvey;
 use tidemark_protocol::error_code::ErrorCode;
 
+use super::agreement::Reported;
 use super::last_positions::GroupPartition;
+use super::truncation::EpochCommit;
 use crate::client::{
-    Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, GroupListing, GroupType,
+    Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, GroupListing, GroupType,
     NeededAcl, Positions, TopicMetadata, TopicPartition,
 };
 
@@ -86,6 +88,8 @@ pub struct ClusterGroups {
     members: BTreeMap<Arc<str>, (u32, Vec<String>)>,
     /// Whether there are groups although the brokers deny that [`OFFSETS_TOPIC`] exists.
     without_offsets_topic: bool,
+    /// The commits that have a leader epoch, until they are compared with the logs.
+    epoch_commits: Vec<EpochCommit>,
     /// Why the list is not complete, if so: the first reason of each kind of request.
     pub incomplete: Vec<ReadersIncomplete>,
 }
@@ -124,11 +128,16 @@ impl ClusterGroups {
         let (others, share) = (of_kind(false), of_kind(true));
         let (members, committed, shared) = futures::join!(
             client.describe_groups(&with_members),
-            answers_unless_empty(&others, client.committed_offsets(&others)),
+            answers_unless_empty(&others, client.commits(&others)),
             answers_unless_empty(&share, client.share_group_offsets(&share)),
         );
         let mut groups: BTreeMap<Arc<str>, BTreeMap<TopicPartition, PositionState>> = BTreeMap::new();
-        for (group, positions) in committed.into_iter().chain(shared) {
+        let mut epoch_commits = Vec::new();
+        let committed = committed.into_iter().map(|(group, commits)| {
+            epoch_commits.extend(commits.iter().flat_map(|commits| with_epochs(&group, commits)));
+            (group, commits.map(|commits| commits.positions))
+        });
+        for (group, positions) in committed.chain(shared) {
             match positions.and_then(known_positions) {
                 Ok(positions) => _ = groups.insert(group, positions),
                 Err(error) => incomplete.extend(unread(group, error)),
@@ -168,8 +177,19 @@ impl ClusterGroups {
             members: clients,
             without_offsets_topic: !listings.is_empty()
                 && coordinators.as_ref().is_ok_and(BTreeMap::is_empty),
+            epoch_commits,
             incomplete,
         }
+    }
+
+    pub(super) fn take_epoch_commits(&mut self) -> Vec<EpochCommit> {
+        std::mem::take(&mut self.epoch_commits)
+    }
+
+    /// Whether a broker has failed to list its groups.
+    pub(super) fn lacks_a_broker(&self) -> bool {
+        let mut causes = self.incomplete.iter();
+        causes.any(|why| matches!(why, ReadersIncomplete::Broker { .. }))
     }
 
     /// Notes where a group may have been missed: `before` and `after` are the coordinators around the
@@ -296,57 +316,80 @@ pub fn coordinators(offsets_topic: Option<Result<TopicMetadata, ClusterError>>) 
         .collect()
 }
 
-/// The groups by id, from coordinators that have loaded them.
+/// The groups by id, from coordinators that serve their latest state.
 async fn list_loaded(
     client: &impl ClusterClient,
     cluster: &ClusterDescription,
     coordinators: &CoordinatorsOrError,
 ) -> (BTreeMap<Arc<str>, GroupListing>, Vec<ReadersIncomplete>) {
-    // Before the list: that they have loaded by its end would prove nothing.
-    let unconfirmed = coordinators
-        .as_ref()
-        .ok()
-        .filter(|all| !client.has_loaded_groups(all));
-    let (mut groups, mut incomplete) = list(client, cluster).await;
-    if let Some(coordinators) = unconfirmed {
-        match client.load_groups(coordinators, &groups).await {
-            Ok(true) => (groups, incomplete) = list(client, cluster).await,
-            Ok(false) => {}
-            Err(error) => incomplete.push(ReadersIncomplete::Coordinators(error)),
-        }
-    }
-    let by_id = groups
-        .into_iter()
-        .map(|(_, group)| (Arc::clone(&group.id), group));
+    // Before the list: that they are current by its end would prove nothing.
+    let barrier = match coordinators {
+        Ok(all) if !client.has_loaded_groups(all) => Box::pin(pass_barrier(client, cluster, all)).await,
+        _ => Ok(()),
+    };
+    let (groups, mut incomplete) = list(client, cluster).await;
+    incomplete.extend(barrier.err().map(ReadersIncomplete::Coordinators));
+    let by_id = groups.into_iter().map(|group| (Arc::clone(&group.id), group));
     (by_id.collect(), incomplete)
 }
 
-/// Each group with the broker that lists it.
+/// Has each of these coordinators show that it serves its latest state.
+async fn pass_barrier(
+    client: &impl ClusterClient,
+    cluster: &ClusterDescription,
+    coordinators: &Coordinators,
+) -> Result<(), ClusterError> {
+    // A broker that lags could pass it as the coordinator that it was in an earlier epoch.
+    let reported = Reported {
+        coordinators: Some(coordinators),
+        topics: &Answers::new(),
+    };
+    match reported.confirm(client, cluster).await.coordinators {
+        Some(error) => Err(error),
+        None => client.load_groups(coordinators, &[]).await.map(drop),
+    }
+}
+
+/// The groups that the brokers list.
 async fn list(
     client: &impl ClusterClient,
     cluster: &ClusterDescription,
-) -> (Vec<(i32, GroupListing)>, Vec<ReadersIncomplete>) {
+) -> (Vec<GroupListing>, Vec<ReadersIncomplete>) {
     let brokers = cluster.brokers.iter();
     let listings =
         join_all(brokers.map(async |broker| (broker.id, client.list_groups(broker.id).await))).await;
     let (mut groups, mut incomplete) = (Vec::new(), Vec::new());
     for (broker, listing) in listings {
         match listing {
-            Ok(listing) => groups.extend(listing.into_iter().map(|group| (broker, group))),
+            Ok(listing) => groups.extend(listing),
             Err(error) => incomplete.push(ReadersIncomplete::Broker { broker, error }),
         }
     }
     (groups, incomplete)
 }
 
-async fn answers_unless_empty(
+async fn answers_unless_empty<V>(
     groups: &BTreeSet<Arc<str>>,
-    asked: impl Future<Output = Answers<Arc<str>, Positions>>,
-) -> Answers<Arc<str>, Positions> {
+    asked: impl Future<Output = Answers<Arc<str>, V>>,
+) -> Answers<Arc<str>, V> {
     if groups.is_empty() {
         return Answers::new();
     }
     asked.await
+}
+
+fn with_epochs(group: &Arc<str>, commits: &Commits) -> impl Iterator<Item = EpochCommit> {
+    commits
+        .leader_epochs
+        .iter()
+        .filter_map(move |(partition, leader_epoch)| {
+            Some(EpochCommit {
+                group: Arc::clone(group),
+                partition: partition.clone(),
+                offset: (*commits.positions.get(partition)?.as_ref().ok()?)?,
+                leader_epoch: *leader_epoch,
+            })
+        })
 }
 
 /// The positions of a group; an error on one partition is an error of the group, because it may read any

@@ -11,6 +11,7 @@ use uuid::Uuid;
 use super::arrivals::Arrivals;
 use super::last_positions::GroupPartition;
 use super::mirrors::MirrorMemory;
+use super::truncation::EpochEnds;
 use crate::check::survey::LogSamples;
 use crate::client::TopicPartition;
 
@@ -26,6 +27,7 @@ pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_secs(60);
 pub struct LogMemory {
     topics: Mutex<Topics>,
     pub(crate) mirrors: MirrorMemory,
+    pub(super) epoch_ends: EpochEnds,
     /// By topic, where there is anything.
     pub(crate) noted: Mutex<HashMap<String, NotedTopic>>,
 }

@@ -1,4 +1,5 @@
 //! What a poll finds on a Kafka cluster: logs, groups, mirrors, declared readers, settings and sizes.
+mod agreement;
 pub(crate) mod arrivals;
 pub(crate) mod assumptions;
 pub(crate) mod declared;
@@ -13,4 +14,5 @@ pub mod settings;
 pub(crate) mod sizes;
 pub mod snapshot;
 pub(crate) mod state;
+mod truncation;
 pub(crate) mod verdict_counts;

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use tidemark_core::retention::Reader;
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::groups::{ClusterGroups, CoordinatorsOrError, OFFSETS_TOPIC, coordinators};
+use super::agreement::Reported;
+use super::groups::{ClusterGroups, CoordinatorsOrError, OFFSETS_TOPIC, ReadersIncomplete, coordinators};
 use super::memory::LogMemory;
 use super::mirrors::{ClusterMirrors, target_alias};
+use super::truncation::doubt_truncated;
 use super::verdict_counts::VerdictCounts;
 use crate::client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, ListedOffset, OffsetAt, TopicMetadata,
@@ -88,7 +90,8 @@ impl ClusterState {
                 ))
             );
             let mut logs = log_offsets(client, &before.topics).await;
-            let after =
+            Box::pin(doubt_truncated(client, &before.topics, &mut groups, &mut logs)).await;
+            let mut after =
                 read_topics(client, topics, Some(before.sync_topics.keys().cloned().collect())).await?;
             let moved = moved(&before.topics, &after.topics);
             if attempts > 0 && (!moved.is_empty() || before.coordinators != after.coordinators) {
@@ -98,6 +101,10 @@ impl ClusterState {
             groups.check_coordinators(&cluster, &before.coordinators, &after.coordinators);
             for partition in moved {
                 logs.insert(partition, Err(leader_changed()));
+            }
+            // The poll is incomplete already, and a silent broker would cost its deadline once more.
+            if !groups.lacks_a_broker() {
+                Box::pin(after.drop_unconfirmed(client, &cluster, &mut groups, &mut logs)).await;
             }
             if let Some(memory) = memory {
                 remember(memory, &after.topics, &logs);
@@ -186,6 +193,40 @@ struct PolledMetadata {
     sync_topics: Answers<Arc<str>, TopicMetadata>,
 }
 
+impl PolledMetadata {
+    /// Makes unknown what rests on a topic, a leader or a coordinator that any broker has otherwise.
+    async fn drop_unconfirmed(
+        &mut self,
+        client: &impl ClusterClient,
+        cluster: &ClusterDescription,
+        groups: &mut ClusterGroups,
+        logs: &mut Answers<TopicPartition, LogOffsets>,
+    ) {
+        let reported = Reported {
+            coordinators: self.coordinators.as_ref().ok(),
+            topics: &self.topics,
+        };
+        let unconfirmed = reported.confirm(client, cluster).await;
+        if let Some(why) = unconfirmed.coordinators.map(ReadersIncomplete::Coordinators)
+            && !groups.incomplete.contains(&why)
+        {
+            groups.incomplete.push(why);
+        }
+        for (topic, error) in unconfirmed.topics {
+            match self.topics.get(&topic) {
+                Some(Ok(metadata)) => {
+                    let partitions = metadata.partitions.keys();
+                    logs.extend(
+                        partitions.map(|number| (TopicPartition::new(&topic, *number), Err(error.clone()))),
+                    );
+                }
+                // It is not known to be missing.
+                _ => _ = self.topics.insert(topic, Err(error)),
+            }
+        }
+    }
+}
+
 /// All topics are listed where the poll is of all, or the names of the `sync_topics` are not known.
 async fn read_topics(
     client: &impl ClusterClient,
@@ -233,7 +274,7 @@ async fn read_topics(
     })
 }
 
-fn is_unknown(metadata: &Result<TopicMetadata, ClusterError>) -> bool {
+pub(super) fn is_unknown(metadata: &Result<TopicMetadata, ClusterError>) -> bool {
     matches!(metadata, Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition))
 }
 

@@ -141,6 +141,13 @@ schemas! {
         throttle_time_ms: INT32,
         responses: [{ name: STRING, topic_id: UUID, error_code: INT16, error_message: STRING }],
     }
+    OFFSET_FOR_LEADER_EPOCH {
+        throttle_time_ms: INT32,
+        topics: [{
+            topic: STRING,
+            partitions: [{ error_code: INT16, partition: INT32, leader_epoch: INT32, end_offset: INT64 }],
+        }],
+    }
     FIND_COORDINATOR {
         throttle_time_ms: INT32, error_code until 3: INT16, error_message until 3: STRING,
         node_id until 3: INT32, host until 3: STRING, port until 3: INT32,

@@ -4,7 +4,7 @@ mod forgotten;
 mod histories;
 mod max_age;
 mod mirrors;
-mod peers;
+pub mod peers;
 mod scenes;
 
 use std::sync::Arc;

@@ -195,28 +195,7 @@ impl Peers {
 
     /// Asks for another leader of each topic, and does not wait for it.
     pub async fn move_leaders(&self, topics: &[String]) -> Option<()> {
-        let (mut reassigned, mut elected) = (Vec::new(), Vec::new());
-        for topic in topics {
-            let mut replicas = self.metadata(topic).await?.partitions.remove(&0)?.replicas;
-            replicas.rotate_left(1);
-            let partition = ReassignablePartition::default()
-                .with_replicas(Some(replicas.into_iter().map(m::BrokerId).collect()));
-            reassigned.push(
-                ReassignableTopic::default()
-                    .with_name(name(topic))
-                    .with_partitions(vec![partition]),
-            );
-            elected.push(
-                TopicPartitions::default()
-                    .with_topic(name(topic))
-                    .with_partitions(vec![0]),
-            );
-        }
-        let mut wire = Client::connect(&self.addresses[0], "test").await.ok()?;
-        let reassignment = m::AlterPartitionReassignmentsRequest::default().with_topics(reassigned);
-        wire.call(0, &reassignment).await.ok()?;
-        let election = m::ElectLeadersRequest::default().with_topic_partitions(Some(elected));
-        wire.call(2, &election).await.ok().map(drop)
+        move_leaders(&self.client, &self.addresses[0], topics).await
     }
 
     /// Appends one record in a transaction that stays open, on a single broker. The request commits it.
@@ -238,4 +217,38 @@ impl Peers {
         })
         .await;
     }
+}
+
+/// Asks the broker at `address` for another leader of each topic, and does not wait for it.
+pub async fn move_leaders(client: &KafkaClient, address: &str, topics: &[String]) -> Option<()> {
+    let (mut reassigned, mut elected) = (Vec::new(), Vec::new());
+    for topic in topics {
+        let mut replicas = client
+            .metadata(Some(&[topic.as_str().into()].into()))
+            .await
+            .ok()?
+            .remove(topic.as_str())?
+            .ok()?
+            .partitions
+            .remove(&0)?
+            .replicas;
+        replicas.rotate_left(1);
+        let partition = ReassignablePartition::default()
+            .with_replicas(Some(replicas.into_iter().map(m::BrokerId).collect()));
+        reassigned.push(
+            ReassignableTopic::default()
+                .with_name(name(topic))
+                .with_partitions(vec![partition]),
+        );
+        elected.push(
+            TopicPartitions::default()
+                .with_topic(name(topic))
+                .with_partitions(vec![0]),
+        );
+    }
+    let mut wire = Client::connect(address, "test").await.ok()?;
+    let reassignment = m::AlterPartitionReassignmentsRequest::default().with_topics(reassigned);
+    wire.call(0, &reassignment).await.ok()?;
+    let election = m::ElectLeadersRequest::default().with_topic_partitions(Some(elected));
+    wire.call(2, &election).await.ok().map(drop)
 }

@@ -1,0 +1,194 @@
+//! Committed offsets with their leader epochs, and where those epochs end in a log.
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use kafka_protocol::messages::offset_fetch_response::{OffsetFetchResponse, OffsetFetchResponseGroup};
+use kafka_protocol::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+use kafka_protocol::messages::{GroupId, OffsetFetchRequest, OffsetForLeaderEpochRequest, TopicName};
+
+use super::broker::BrokerClient;
+use super::kafka_client::{MAX_PARTITIONS, for_groups};
+use super::offsets::by_topic;
+use super::requests::TypedRequest as _;
+use super::routing::{Routing, text};
+use super::{Answers, ClusterError, Positions, TopicPartition};
+
+/// The first version of `OffsetFetch` that has `require_stable` (KIP-447).
+const STABLE_OFFSET_FETCH: i16 = 7;
+
+/// The first version of `OffsetFetch` that takes several groups (KIP-709).
+const BATCHED_OFFSET_FETCH: i16 = 8;
+
+/// What a group has committed.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Commits {
+    /// The offsets.
+    pub positions: Positions,
+    /// The leader epoch of the record before each offset, where the client has committed it (KIP-320).
+    pub leader_epochs: BTreeMap<TopicPartition, i32>,
+}
+
+impl Commits {
+    fn insert(&mut self, key: TopicPartition, error_code: i16, offset: i64, leader_epoch: i32) {
+        if leader_epoch >= 0 {
+            self.leader_epochs.insert(key.clone(), leader_epoch);
+        }
+        // Only what was committed is in a response, so a negative offset is a reader too.
+        let position = ClusterError::check(error_code, None).map(|()| Some(offset));
+        self.positions.insert(key, position);
+    }
+
+    fn of_group(group: OffsetFetchResponseGroup) -> Result<Self, ClusterError> {
+        ClusterError::check(group.error_code, None)?;
+        let mut commits = Self::default();
+        for topic in group.topics {
+            let name: Arc<str> = Arc::from(topic.name.as_str());
+            for found in topic.partitions {
+                let key = TopicPartition::new(&name, found.partition_index);
+                commits.insert(
+                    key,
+                    found.error_code,
+                    found.committed_offset,
+                    found.committed_leader_epoch,
+                );
+            }
+        }
+        Ok(commits)
+    }
+
+    /// From a response for one group, before version 8.
+    fn of_response(response: OffsetFetchResponse) -> Result<Self, ClusterError> {
+        ClusterError::check(response.error_code, None)?;
+        let mut commits = Self::default();
+        for topic in response.topics {
+            let name: Arc<str> = Arc::from(topic.name.as_str());
+            for found in topic.partitions {
+                let key = TopicPartition::new(&name, found.partition_index);
+                commits.insert(
+                    key,
+                    found.error_code,
+                    found.committed_offset,
+                    found.committed_leader_epoch,
+                );
+            }
+        }
+        Ok(commits)
+    }
+}
+
+/// Which state of a coordinator answers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Consistency {
+    /// That at its high watermark, which after an election lies before commits that were acknowledged.
+    AsItIs,
+    /// That at the end of its log, once the high watermark is there (`require_stable`). A group fails while a
+    /// transaction has a pending offset of it.
+    Stable,
+}
+
+impl Routing {
+    /// The commits of groups at their coordinator.
+    pub async fn commits_at(
+        &self,
+        broker: Arc<BrokerClient>,
+        ids: Vec<Arc<str>>,
+        consistency: Consistency,
+    ) -> Result<Answers<Arc<str>, Commits>, ClusterError> {
+        let group = |id: &Arc<str>| {
+            OffsetFetchRequestGroup::default()
+                .with_group_id(GroupId(text(id)))
+                .with_member_epoch(-1)
+                .with_topics(None)
+        };
+        let request = OffsetFetchRequest::default()
+            .with_groups(ids.iter().map(group).collect())
+            .with_require_stable(consistency == Consistency::Stable);
+        let api = for_groups(OffsetFetchRequest::API.since(BATCHED_OFFSET_FETCH), ids.len());
+        match self.send_as(&broker, api, &request).await {
+            Err(ClusterError::Unsupported { .. }) => {
+                let mut commits = Answers::new();
+                for id in ids {
+                    let response = self.fetch_one_group(&broker, &id, consistency).await?;
+                    commits.insert(id, Commits::of_response(response));
+                }
+                Ok(commits)
+            }
+            response => {
+                let groups = response?.groups.into_iter();
+                Ok(groups
+                    .map(|group| (Arc::from(group.group_id.as_str()), Commits::of_group(group)))
+                    .collect())
+            }
+        }
+    }
+
+    async fn fetch_one_group(
+        &self,
+        broker: &BrokerClient,
+        id: &str,
+        consistency: Consistency,
+    ) -> Result<OffsetFetchResponse, ClusterError> {
+        let api = OffsetFetchRequest::API.until(BATCHED_OFFSET_FETCH - 1);
+        let request = OffsetFetchRequest::default()
+            .with_group_id(GroupId(text(id)))
+            .with_topics(None);
+        if consistency == Consistency::Stable {
+            let stable = request.clone().with_require_stable(true);
+            match self
+                .send_as(broker, api.since(STABLE_OFFSET_FETCH), &stable)
+                .await
+            {
+                // Not Apache Kafka: a verdict names what it assumes of such a broker.
+                Err(ClusterError::Unsupported { .. }) => {}
+                response => return response,
+            }
+        }
+        self.send_as(broker, api, &request).await
+    }
+
+    pub async fn epoch_ends(
+        &self,
+        epochs: &BTreeMap<TopicPartition, i32>,
+    ) -> Answers<TopicPartition, Option<i64>> {
+        let route = |keys, refresh| self.leaders(keys, refresh);
+        let send = async |broker: Arc<BrokerClient>, keys: Vec<TopicPartition>| {
+            let mut ends = Answers::new();
+            for keys in keys.chunks(MAX_PARTITIONS) {
+                for topic in self.send(&broker, &epoch_request(keys, epochs)).await?.topics {
+                    let name: Arc<str> = Arc::from(topic.topic.as_str());
+                    for found in topic.partitions {
+                        let end = ClusterError::check(found.error_code, None)
+                            .map(|()| (found.end_offset >= 0).then_some(found.end_offset));
+                        ends.insert(TopicPartition::new(&name, found.partition), end);
+                    }
+                }
+            }
+            Ok(ends)
+        };
+        self.by_broker(epochs.keys().cloned().collect(), route, send)
+            .await
+    }
+}
+
+fn epoch_request(
+    keys: &[TopicPartition],
+    epochs: &BTreeMap<TopicPartition, i32>,
+) -> OffsetForLeaderEpochRequest {
+    let topics = by_topic(keys, |key| {
+        OffsetForLeaderPartition::default()
+            .with_partition(key.partition)
+            .with_current_leader_epoch(-1)
+            .with_leader_epoch(epochs.get(key).copied().unwrap_or(-1))
+    });
+    let topics = topics.into_iter().map(|(topic, partitions)| {
+        OffsetForLeaderTopic::default()
+            .with_topic(TopicName(text(&topic)))
+            .with_partitions(partitions)
+    });
+    OffsetForLeaderEpochRequest::default()
+        .with_replica_id((-1).into())
+        .with_topics(topics.collect())
+}

@@ -1,0 +1,136 @@
+//! Commits whose offsets a log has given to other records since.
+//!
+//! An unclean election cuts a log, and new records take the offsets of the lost ones. A commit beyond the end of
+//! its own leader epoch says nothing about them, even when the log has grown past it (KIP-320).
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidemark_protocol::error_code::ErrorCode;
+use uuid::Uuid;
+
+use super::groups::ClusterGroups;
+use super::state::LogOffsets;
+use crate::client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
+
+/// The most ends that are remembered; beyond that all are requested anew.
+const MAX_ENDS: usize = 100_000;
+
+/// A commit that has a leader epoch.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct EpochCommit {
+    pub group: Arc<str>,
+    pub partition: TopicPartition,
+    pub offset: i64,
+    pub leader_epoch: i32,
+}
+
+/// A past epoch of a partition, as the leader of `current_epoch` has it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+struct PastEpoch {
+    topic_id: Uuid,
+    partition: i32,
+    current_epoch: i32,
+    epoch: i32,
+}
+
+/// Where past epochs end. Only an election can cut a log, so each is requested once for each leader.
+#[derive(Debug, Default)]
+pub(crate) struct EpochEnds(Mutex<HashMap<PastEpoch, Option<i64>>>);
+
+/// Makes the positions unknown that lie beyond the end of their epoch. Where a leader fails to report that end,
+/// its log becomes unknown.
+pub(super) async fn doubt_truncated(
+    client: &impl ClusterClient,
+    topics: &Answers<Arc<str>, TopicMetadata>,
+    groups: &mut ClusterGroups,
+    logs: &mut Answers<TopicPartition, LogOffsets>,
+) {
+    let mut commits = Vec::new();
+    let mut wanted: BTreeMap<TopicPartition, BTreeSet<PastEpoch>> = BTreeMap::new();
+    for commit in groups.take_epoch_commits() {
+        if let Some(past) = past_epoch(&commit, topics, logs) {
+            wanted.entry(commit.partition.clone()).or_default().insert(past);
+            commits.push((commit, past));
+        }
+    }
+    let ends = read_ends(client, wanted).await;
+    for (commit, past) in commits {
+        match ends.get(&(commit.partition.clone(), past)) {
+            Some(Ok(Some(end))) if *end < commit.offset => {
+                let doubted = ((commit.group, past.partition), commit.offset);
+                groups.doubt(&commit.partition.topic, &[doubted]);
+            }
+            Some(Err(error)) if !is_unsupported(error) => {
+                _ = logs.insert(commit.partition, Err(error.clone()))
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The epoch of a commit, if a later leader may have cut the log before a record that the commit passes.
+fn past_epoch(
+    commit: &EpochCommit,
+    topics: &Answers<Arc<str>, TopicMetadata>,
+    logs: &Answers<TopicPartition, LogOffsets>,
+) -> Option<PastEpoch> {
+    let topic = topics.get(&commit.partition.topic)?.as_ref().ok()?;
+    let current_epoch = topic.partitions.get(&commit.partition.partition)?.leader_epoch;
+    let log = logs.get(&commit.partition)?.as_ref().ok()?;
+    (commit.leader_epoch < current_epoch && commit.offset > log.log_start).then_some(PastEpoch {
+        topic_id: topic.id,
+        partition: commit.partition.partition,
+        current_epoch,
+        epoch: commit.leader_epoch,
+    })
+}
+
+/// A request has one epoch of each partition, so there are as many rounds as one partition has new epochs.
+async fn read_ends(
+    client: &impl ClusterClient,
+    wanted: BTreeMap<TopicPartition, BTreeSet<PastEpoch>>,
+) -> Answers<(TopicPartition, PastEpoch), Option<i64>> {
+    let known = client.memory().map(|memory| &memory.epoch_ends.0);
+    let mut ends = Answers::new();
+    let mut rounds: Vec<BTreeMap<TopicPartition, PastEpoch>> = Vec::new();
+    for (partition, epochs) in wanted {
+        let mut round = 0;
+        for past in epochs {
+            if let Some(end) = known.and_then(|known| known.lock().get(&past).copied()) {
+                ends.insert((partition.clone(), past), Ok(end));
+                continue;
+            }
+            rounds.resize_with(rounds.len().max(round + 1), BTreeMap::new);
+            rounds[round].insert(partition.clone(), past);
+            round += 1;
+        }
+    }
+    for round in rounds {
+        let epochs = round
+            .iter()
+            .map(|(key, past)| (key.clone(), past.epoch))
+            .collect();
+        let mut found = client.epoch_ends(&epochs).await;
+        for (partition, past) in round {
+            let end = found
+                .remove(&partition)
+                .unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()));
+            // Without topic ids, two topics would share an entry.
+            if let (Some(known), Ok(end), false) = (known, &end, past.topic_id.is_nil()) {
+                let mut known = known.lock();
+                if known.len() >= MAX_ENDS {
+                    known.clear();
+                }
+                known.insert(past, *end);
+            }
+            ends.insert((partition, past), end);
+        }
+    }
+    ends
+}
+
+/// Every release of Apache Kafka that is supported has the request; some other brokers do not.
+fn is_unsupported(error: &ClusterError) -> bool {
+    matches!(error, ClusterError::Unsupported { .. }) || error.code() == Some(ErrorCode::UnsupportedVersion)
+}
