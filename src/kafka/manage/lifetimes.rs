@@ -13,6 +13,7 @@ use tidemark_core::remembered::Remembered;
 use tidemark_core::survey::Survey;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::trim::{TrimObstacle, TrimSums};
+use tokio::time::Instant;
 
 use super::cluster::Cluster;
 use super::declarations::PolledTopics;
@@ -163,9 +164,13 @@ impl LifetimeMemory {
     }
 }
 
-/// When the settings of each topic last came into force, ms.
+/// What was so when a poll began.
 #[derive(Debug)]
-pub(super) struct LastApplied(HashMap<String, Option<i64>>);
+pub(super) struct PollStart {
+    at: Instant,
+    /// When the settings of each topic last came into force, ms.
+    last_applied_ms: HashMap<String, Option<i64>>,
+}
 
 /// Trims topics, and reports on trim and `maxAge`.
 pub(super) struct Lifetimes<'a, C> {
@@ -175,13 +180,14 @@ pub(super) struct Lifetimes<'a, C> {
 
 impl<C: ClusterClient> Lifetimes<'_, C> {
     /// To be taken before a poll: a topic that is changed from then on has other settings than the poll has.
-    pub fn last_applied(&self) -> LastApplied {
+    pub fn poll_start(&self) -> PollStart {
         let topics = self.cluster.topics().all().into_iter();
-        LastApplied(
-            topics
+        PollStart {
+            at: Instant::now(),
+            last_applied_ms: topics
                 .map(|(topic, managed)| (topic, managed.last_applied_ms))
                 .collect(),
-        )
+        }
     }
 
     /// Adds to a survey of `state` what trim changes in it.
@@ -345,14 +351,14 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
     }
 
     /// The part of a poll that trims.
-    pub async fn trim(&self, topics: &PolledTopics, now: &Snapshot, applied: &LastApplied) {
+    pub async fn trim(&self, topics: &PolledTopics, now: &Snapshot, start: &PollStart) {
         let before: HashMap<&str, _> = topics
             .iter()
             .filter_map(|(topic, managed)| {
                 let declared = self.declared_trim(topic, managed)?;
                 Some((
                     topic.as_str(),
-                    (declared, applied.0.get(topic).copied().flatten()),
+                    (declared, start.last_applied_ms.get(topic).copied().flatten()),
                 ))
             })
             .collect();
@@ -381,7 +387,7 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
         let trimmer = &self.memory.trimmer;
         let rounds = Box::pin(trimmer.delete(
             self.cluster.client(),
-            &now.state,
+            (&now.state, start.at),
             round,
             is_allowed,
             self.cluster.clock(),

@@ -138,7 +138,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// When the cluster does not answer, or is another one than before.
     pub async fn poll(&self) -> Result<Arc<ClusterState>, StorageError> {
         let _one_at_a_time = self.polls.turn.lock().await;
-        let applied = self.lifetimes().last_applied();
+        let start = self.lifetimes().poll_start();
         let polled = Box::pin(self.snapshot()).await;
         if self.polls.is_away.swap(polled.is_err(), Ordering::Relaxed) != polled.is_err() {
             let message = match &polled {
@@ -161,7 +161,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         Box::pin(self.readers.measure(&lifetimes, &topics, &now)).await;
         Box::pin(lifetimes.store(&topics)).await;
         // Last: all that comes before works with the log starts of this poll.
-        Box::pin(lifetimes.trim(&topics, &now, &applied)).await;
+        Box::pin(lifetimes.trim(&topics, &now, &start)).await;
         lifetimes.report(&topics, &now.state);
         Ok(now.state)
     }

@@ -8,6 +8,7 @@ mod clock;
 pub mod compacted;
 mod decide;
 mod examine;
+mod expiry;
 mod memory;
 mod preview;
 mod surveyed;
@@ -22,6 +23,7 @@ use tidemark_core::contract::{ObservedTrim, ReaderKind};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::{TrimObstacle, TrimRecord, trim_state};
+use tokio::time::Instant;
 pub use topic::TrimmedTopic;
 
 use self::clock::ClockWatch;
@@ -217,12 +219,13 @@ impl Trimmer {
         }
     }
 
-    /// Sends the deletions of a round that was prepared on `state`. Topic ids and leaders must be the same, and
-    /// `is_allowed` has the last word on each topic. Returns what was deleted.
+    /// Sends the deletions of a round that was prepared on `state`, whose poll began at `polled_at`. That must be
+    /// recent, topic ids and leaders must be the same, and `is_allowed` has the last word on each topic. Returns
+    /// what was deleted.
     pub async fn delete(
         &self,
         client: &impl ClusterClient,
-        state: &ClusterState,
+        (state, polled_at): (&ClusterState, Instant),
         TrimRound(mut round): TrimRound,
         is_allowed: impl Fn(&str) -> bool,
         clock: &dyn Clock,
@@ -231,6 +234,7 @@ impl Trimmer {
             return Vec::new();
         }
         let names: BTreeSet<Arc<str>> = round.keys().cloned().collect();
+        let looked_up_at = Instant::now();
         let present = client.metadata(Some(&names)).await;
         round.retain(|topic, _| {
             let is_allowed = is_allowed(topic);
@@ -239,6 +243,8 @@ impl Trimmer {
             }
             is_allowed
         });
+        let present =
+            present.and_then(|present| expiry::check_age(polled_at, looked_up_at).map(|()| present));
         let mut below = BTreeMap::new();
         for (topic, round) in &mut round {
             let present = match &present {
