@@ -1,0 +1,64 @@
+# Runs .ci/run on every pull request: the lints and all tiers, with real peers.
+name: CI
+
+on:
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    # The tests need root, and tests/peers/install needs Debian: Ubuntu's chromium is a snap, and its containerd conflicts with
+    # the runner's Docker. The version of Rust is fixed, because a new lint of clippy would fail every pull request.
+    container:
+      image: rust:1.95-bookworm
+      # The tier `node` runs a kubelet and containerd in namespaces of its own.
+      options: --privileged --cgroupns=host --init
+      volumes:
+        # containerd cannot mount its overlays on the overlay of this container.
+        - /tmp
+        - /usr/local/lib/android:/unused/android
+        - /usr/local/.ghcup:/unused/ghcup
+        - /usr/share/dotnet:/unused/dotnet
+    steps:
+      # A runner promises 14 GB, which is too little for the builds, the peers and the data of the tests.
+      - name: Free disk space
+        run: |
+          find /unused -mindepth 2 -delete
+          df --human-readable . /tmp
+
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+
+      - name: Install the JDK, Python and the lints of Rust
+        run: |
+          apt-get update
+          apt-get install --yes --no-install-recommends default-jdk-headless maven procps python3 python3-venv
+          rustup component add clippy rustfmt
+          # The checkout belongs to the runner's user.
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+
+      - name: Test
+        run: .ci/run
