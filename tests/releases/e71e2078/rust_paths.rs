@@ -1,4 +1,4 @@
-//! The documented Rust paths of this release, written by `tests/releases/record-rust-paths`.
+//! The documented Rust paths that this release adds, written by `tests/releases/record-rust-paths`.
 #![allow(unused_imports, dead_code, reason = "it only has to compile")]
 use std::mem::offset_of;
 
