@@ -24,6 +24,10 @@ use crate::with_engine::{fill, read, spec};
 /// only.
 const BLOCKED: &str = "blocked: billing would lose ";
 
+/// How many changes may be admitted after a timeout during a rotation. A busy machine explains one for each of
+/// the two clients; more suggest that the rotation itself stalls the webhook.
+const MAX_LATE_ADMISSIONS: u32 = 2;
+
 /// A cluster whose API server finds the webhook as in a real one: by the Service, and the certificate by the
 /// Service's name.
 pub struct Scene {
@@ -322,6 +326,7 @@ fn denied(scene: &Scene, engine: &Tidemark) {
     let (first, rotated) = (authority(), AtomicBool::new(false));
     // A change that is answered too late is stored, and the same one again would be none.
     let bytes = AtomicU32::new(3000);
+    let excused = AtomicU32::new(0);
     let log = scene.kube.home().join("kube-apiserver.log");
     std::thread::scope(|scope| {
         let asking = [0, 1].map(|_| {
@@ -332,6 +337,11 @@ fn denied(scene: &Scene, engine: &Tidemark) {
                     let logged = std::fs::metadata(&log).expect("a log").len() as usize;
                     let output = scene.apply("orders", &lowered, false);
                     if output.status.success() && was_late(&output, &log, logged) {
+                        let count = excused.fetch_add(1, Ordering::Relaxed) + 1;
+                        assert!(
+                            count <= MAX_LATE_ADMISSIONS,
+                            "{count} changes were admitted after a timeout; the last: {output:?}"
+                        );
                         continue;
                     }
                     refused(&output).expect("a refusal, whatever the certificate");
