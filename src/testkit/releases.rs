@@ -19,6 +19,9 @@ pub type Facts = BTreeSet<String>;
 /// Fields whose values programs branch on. Of all others only the type is a fact.
 pub const DISCRIMINANTS: [&str; 6] = ["apiVersion", "code", "kind", "reason", "type", "verdict"];
 
+/// The file of `--readers` in a recorded directory.
+pub const RULES_FILE: &str = "readers.yaml";
+
 /// A binary, and the checkout that it was built from.
 #[derive(Debug, Clone)]
 pub struct Build {
@@ -196,7 +199,12 @@ pub fn documents(yaml: &str) -> Vec<Value> {
         .collect()
 }
 
-/// Writes the folders `data` and `topics` of `home` to a `.tar.zst`, with the times of their files.
+/// Whether a recorded directory has rules, `minAge` and a pending deletion, as those from 0.4.0 on do.
+pub fn has_lifetimes(home: &Path) -> bool {
+    home.join(RULES_FILE).exists()
+}
+
+/// Writes the folders `data` and `topics` of `home` and its rules to a `.tar.zst`, with the times of the files.
 #[track_caller]
 pub fn pack(home: &Path, archive: &Path) {
     let write = || {
@@ -204,6 +212,7 @@ pub fn pack(home: &Path, archive: &Path) {
         for folder in ["data", "topics"] {
             tar.append_dir_all(folder, home.join(folder))?;
         }
+        tar.append_path_with_name(home.join(RULES_FILE), RULES_FILE)?;
         tar.into_inner()?.finish()
     };
     write().unwrap_or_else(|e| panic!("cannot write {}: {e}", archive.display()));

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::apply::change::overrides;
+use tidemark_kafka::apply::managed::ManagedTopics;
 use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -16,7 +18,8 @@ use crate::support::kafka::{Kafka, NODE_ID};
 use crate::support::ports::free_port;
 use crate::support::process::ProcessGuard;
 use crate::support::releases::{
-    Build, Facts, hold, metrics, pack, recording, records, shape, unpack, values, write_facts,
+    Build, Facts, RULES_FILE, has_lifetimes, hold, metrics, pack, recording, records, shape, unpack, values,
+    write_facts,
 };
 use crate::support::temp::TempDir;
 use crate::support::tidemark::request;
@@ -25,6 +28,10 @@ use crate::support::wait::{TIMEOUT, eventually, until};
 const DAY_MS: i64 = 86_400_000;
 const RECORDS: i64 = 10;
 const TOPICS: [&str; 4] = ["blocked", "clamped", "kept", "paused"];
+/// From 0.4.0 on: with a `minAge` in its manifest, and with one from [`RULES`].
+const WITH_MIN_AGE: [&str; 2] = ["aged", "ruled"];
+/// The file of `--readers`.
+const RULES: &str = "- {topics: ['rule*'], minAge: 5d, readers: {required: [billing]}}\n";
 
 struct Scene {
     kafka: Kafka,
@@ -92,8 +99,39 @@ impl Scene {
     }
 
     fn run(&self, build: &Build) -> ProcessGuard {
-        let run = build.tidemark(["run", "--kafka", self.kafka.bootstrap()]);
+        let mut run = build.tidemark(["run", "--kafka", self.kafka.bootstrap()]);
+        if has_lifetimes(self.home.path()) {
+            run = run.args(["--readers", RULES_FILE]);
+        }
         run.directory(self.home.path()).spawn(self.home.path())
+    }
+
+    /// The store of a `run` that is not running.
+    fn store(&self) -> ManagedTopics {
+        ManagedTopics::open(&self.home.join("data/cluster.store")).unwrap()
+    }
+
+    /// Creates the topic of a pending deletion, and returns when that is due. A deletion ends if its topic
+    /// has another id, and only brokers choose ids, so the store gets the new one.
+    fn create_for_deletion(&self, name: &str) -> i64 {
+        self.create(name, &(7 * DAY_MS).to_string());
+        let names = BTreeSet::from([Arc::from(name)]);
+        let found = self.runtime.block_on(self.client.metadata(Some(&names))).unwrap();
+        let id = Some(format_id(found[name].as_ref().unwrap().id));
+        let store = self.store();
+        let mut managed = store.get(name);
+        managed.remembered.topic_id = managed.remembered.topic_id.and(id.clone());
+        managed.remembered.declared_topic_id = managed.remembered.declared_topic_id.and(id);
+        self.runtime.block_on(store.put(name, &managed)).unwrap();
+        managed.deletion_due_ms.expect("a pending deletion")
+    }
+
+    /// Changes `retention.ms` in a manifest, and nothing else of it.
+    fn set_retention(&self, name: &str, retention: &str) {
+        let text = std::fs::read(self.home.join(format!("topics/{name}.yaml"))).unwrap();
+        let mut spec = serde_json::from_slice::<Value>(&text).unwrap()["spec"].take();
+        spec["config"]["retention.ms"] = json!(retention);
+        self.declare(name, false, spec);
     }
 
     fn declare(&self, name: &str, is_paused: bool, spec: Value) {
@@ -193,7 +231,14 @@ fn run_goes_on_with_the_directory_of_a_release() {
             scene.create(topic, &in_force.unwrap_or(week));
         }
         scene.commit("paused", RECORDS);
-        let _run = scene.run(&Build::current());
+        let due_ms = has_lifetimes(scene.home.path()).then(|| {
+            for topic in WITH_MIN_AGE {
+                scene.create(topic, &(7 * DAY_MS).to_string());
+                scene.commit(topic, RECORDS);
+            }
+            scene.create_for_deletion("delayed")
+        });
+        let mut run = scene.run(&Build::current());
 
         let mut heir = spec("7d", "Refuse");
         heir["topicName"] = json!("kept");
@@ -215,6 +260,30 @@ fn run_goes_on_with_the_directory_of_a_release() {
         until("the override to go", TIMEOUT, || {
             scene.retention_ms("paused").is_none()
         });
+
+        if due_ms.is_some() {
+            min_age_still_blocks(&scene);
+            assert!(run.stop().success());
+            // Once the delay is over, `billing` keeps the topic, so this holds on any date.
+            assert_eq!(scene.store().get("delayed").deletion_due_ms, due_ms);
+            assert_eq!(scene.retention_ms("delayed"), Some(7 * DAY_MS));
+        }
+    }
+}
+
+/// The reader of these topics has caught up, and they allow losses.
+fn min_age_still_blocks(scene: &Scene) {
+    for topic in WITH_MIN_AGE {
+        assert_eq!(scene.retention_ms(topic), Some(7 * DAY_MS), "{topic}");
+    }
+    for (retention, reason) in [("6d", "Applied"), ("4d", "BelowMinAge")] {
+        for topic in WITH_MIN_AGE {
+            scene.set_retention(topic, retention);
+        }
+        for topic in WITH_MIN_AGE {
+            scene.until_reason(topic, "Ready", reason);
+            assert_eq!(scene.retention_ms(topic), Some(6 * DAY_MS), "{topic}");
+        }
     }
 }
 
@@ -224,11 +293,31 @@ fn record(build: &Build, folder: &Path) {
         scene.create(topic, &(6 * DAY_MS).to_string());
         scene.declare(topic, false, spec("7d", "Refuse"));
     }
+    std::fs::write(scene.home.join(RULES_FILE), RULES).unwrap();
+    let config = json!({"retention.ms": "7d"});
+    let aged = json!({"config": config, "readers": {"onLoss": "Allow"}, "minAge": "5d",
+        "deletionPolicy": "Delete", "deletionDelay": "24h"});
+    let delayed = json!({"config": config, "readers": {"required": ["billing"]},
+        "deletionPolicy": "Delete", "deletionDelay": "365d"});
+    for (topic, spec) in [
+        ("aged", aged),
+        ("ruled", spec("7d", "Allow")),
+        ("delayed", delayed),
+    ] {
+        scene.create(topic, &(6 * DAY_MS).to_string());
+        scene.declare(topic, false, spec);
+    }
     let mut run = scene.run(build);
-    for topic in TOPICS {
+    for topic in TOPICS.into_iter().chain(WITH_MIN_AGE).chain(["delayed"]) {
         scene.until_reason(topic, "Ready", "Applied");
     }
-    std::fs::remove_file(scene.home.join("topics/kept.yaml")).unwrap();
+    for topic in ["kept", "delayed"] {
+        std::fs::remove_file(scene.home.join(format!("topics/{topic}.yaml"))).unwrap();
+    }
+    for topic in WITH_MIN_AGE {
+        scene.set_retention(topic, "1d");
+        scene.until_reason(topic, "Ready", "BelowMinAge");
+    }
     for (topic, on_loss, reason) in [
         ("blocked", "Refuse", "SlowReader"),
         ("paused", "Refuse", "SlowReader"),
@@ -244,7 +333,9 @@ fn record(build: &Build, folder: &Path) {
     scene.until_reason("blocked", "TrimActive", "TrimWaiting");
     scene.declare("paused", true, spec("1d", "Refuse"));
     scene.until_reason("paused", "Paused", "Paused");
-    until("the Topic to go", TIMEOUT, || scene.status("kept").is_none());
+    for topic in ["kept", "delayed"] {
+        until("the Topic to go", TIMEOUT, || scene.status(topic).is_none());
+    }
     assert!(run.stop().success());
     pack(scene.home.path(), &folder.join("run-kafka.tar.zst"));
     let status = build

@@ -2,22 +2,26 @@
 //! its operator reconciles them.
 use std::path::Path;
 
-use kafka_protocol::messages::FindCoordinatorRequest;
+use jiff::Timestamp;
+use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::{CreateTopicsRequest, FindCoordinatorRequest, TopicName};
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::client::{Client, ClientRecord};
 
-use crate::running::{NAMESPACE, TIMEOUT, apply, condition, kubectl, pause, ready, topic};
+use crate::running::{NAMESPACE, TIMEOUT, apply, condition, delete, gone, kubectl, pause, ready, topic};
 use crate::support::kafka::Kafka;
 use crate::support::kube::KubeApi;
 use crate::support::ports::free_port;
 use crate::support::process::ProcessGuard;
 use crate::support::releases::{Build, recording, records, values};
 use crate::support::temp::TempDir;
-use crate::support::tidemark::Tidemark;
+use crate::support::tidemark::{Tidemark, request};
 use crate::support::wait::{eventually, until};
 
 const DAY_MS: i64 = 86_400_000;
+const BELOW_MIN_AGE: &str = "False/BelowMinAge";
 
 #[test]
 fn stored_resources_are_kept_whole_and_reconciled() {
@@ -35,7 +39,7 @@ fn stored_resources_are_kept_whole_and_reconciled() {
         let text = std::fs::read_to_string(&file)
             .unwrap()
             .replace("-stored", &format!("-{release}"));
-        let text = text.replace("BOOTSTRAP", kafka.bootstrap());
+        let text = with_topics_to_delete(text.replace("BOOTSTRAP", kafka.bootstrap()), &kafka);
         stored.extend(serde_json::from_str::<Vec<Value>>(&text).unwrap());
     }
     for resource in &stored {
@@ -49,18 +53,83 @@ fn stored_resources_are_kept_whole_and_reconciled() {
     // Storage is empty, so a Topic that is reconciled gets a topic with another id.
     let home = TempDir::new("release");
     let engine = Tidemark::engine(home.path(), &[]);
-    let _operator = start_operator(&build, &kube, &engine);
+    let is_below_min_age = |resource: &Value| condition(resource, "Ready") == BELOW_MIN_AGE;
+    // A change can only be blocked on a topic that exists.
+    for resource in stored.iter().filter(|resource| is_below_min_age(resource)) {
+        let bootstrap = match resource["spec"]["clusterRef"] {
+            Value::Null => engine.bootstrap(),
+            _ => kafka.bootstrap(),
+        };
+        create(bootstrap, resource["metadata"]["name"].as_str().unwrap());
+    }
+    let probes = format!("127.0.0.1:{}", free_port());
+    let _operator = start_operator(&build, &kube, &engine, &probes);
     let is_active =
         |resource: &&Value| resource["kind"] == "Topic" && condition(resource, "Paused") != "True/Paused";
     for resource in stored.iter().filter(is_active) {
         eventually("a stored Topic to be reconciled", TIMEOUT, || {
             let now = topic(&kube, resource["metadata"]["name"].as_str().unwrap());
             let is_new = now["status"]["topicId"] != resource["status"]["topicId"];
-            (is_new && condition(&now, "Ready") == "True/Applied")
-                .then_some(())
-                .ok_or(now)
+            let is_reconciled = if is_below_min_age(resource) {
+                is_below_min_age(&now) && now["status"]["retention"] == "7d"
+            } else {
+                condition(&now, "Ready") == "True/Applied"
+            };
+            (is_new && is_reconciled).then_some(()).ok_or(now)
         });
     }
+    for cluster in &stored {
+        for (name, deletion) in pending_deletions(cluster) {
+            let cluster = cluster["metadata"]["name"].as_str().unwrap();
+            is_pending_until_reverted(&kube, &probes, cluster, name, deletion);
+        }
+    }
+}
+
+fn pending_deletions(resource: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    resource["status"]["pendingDeletions"]
+        .as_object()
+        .into_iter()
+        .flatten()
+}
+
+/// Creates the topics of the pending deletions in a record. A deletion ends if its topic has another id, and
+/// only brokers choose ids, so the record is returned with the new ones.
+fn with_topics_to_delete(mut record: String, kafka: &Kafka) -> String {
+    let resources: Vec<Value> = serde_json::from_str(&record).unwrap();
+    for (name, deletion) in resources.iter().flat_map(pending_deletions) {
+        let recorded_id = deletion["remembered"]["declaredTopicId"].as_str().unwrap();
+        record = record.replace(recorded_id, &create(kafka.bootstrap(), name));
+    }
+    record
+}
+
+/// Once the delay is over, `billing` keeps the topic, so this holds on any date.
+fn is_pending_until_reverted(kube: &KubeApi, probes: &str, cluster: &str, name: &str, stored: &Value) {
+    let pending = || {
+        let cluster = kubectl(kube, ["get", "kafkacluster", cluster, "-o", "json"]).run();
+        serde_json::from_str::<Value>(&cluster).unwrap()["status"]["pendingDeletions"][name].clone()
+    };
+    let due: Timestamp = stored["dueTime"].as_str().unwrap().parse().unwrap();
+    let series = format!(
+        r#"tidemark_deletion_due_timestamp_seconds{{cluster="{NAMESPACE}/{cluster}",topic="{name}"}} {}"#,
+        due.as_second()
+    );
+    until(&series, TIMEOUT, || {
+        request(probes, "GET", "/metrics", None, None).is_ok_and(|reply| reply.body.contains(&series))
+    });
+    let now = pending();
+    for field in ["owner", "uid", "dueTime", "readers"] {
+        assert_eq!(now[field], stored[field], "{field}");
+    }
+
+    let spec = json!({"clusterRef": {"name": cluster}, "config": {"retention.ms": "7d"}});
+    apply(kube, name, &spec.to_string());
+    assert_eq!(
+        ready(kube, name, "True/Applied")["status"]["topicId"],
+        stored["remembered"]["declaredTopicId"]
+    );
+    assert_eq!(pending(), Value::Null);
 }
 
 /// Creates a resource with its status; returns what the API server has then.
@@ -93,7 +162,7 @@ fn install_crds(build: &Build, kube: &KubeApi) -> Vec<String> {
         .collect()
 }
 
-fn start_operator(build: &Build, kube: &KubeApi, engine: &Tidemark) -> ProcessGuard {
+fn start_operator(build: &Build, kube: &KubeApi, engine: &Tidemark, probes: &str) -> ProcessGuard {
     build
         .tidemark([
             "operator",
@@ -108,7 +177,7 @@ fn start_operator(build: &Build, kube: &KubeApi, engine: &Tidemark) -> ProcessGu
             "--control",
             &format!("http://{}", engine.control()),
         ])
-        .args(["--probes", &format!("127.0.0.1:{}", free_port())])
+        .args(["--probes", probes])
         .env("KUBECONFIG", kube.kubeconfig())
         .spawn(kube.home())
 }
@@ -117,7 +186,7 @@ fn record(build: &Build, kube: &KubeApi, kafka: &Kafka, file: &Path) {
     let crds = install_crds(build, kube);
     let home = TempDir::new("release");
     let engine = Tidemark::engine_by(build.tidemark(["engine"]), home.path(), &[]);
-    let mut operator = start_operator(build, kube, &engine);
+    let mut operator = start_operator(build, kube, &engine, &format!("127.0.0.1:{}", free_port()));
     let overrides = "{partitions: 3, deletionPolicy: Delete, \
         config: {retention.ms: 30d, retention.bytes: 2Gi}, \
         partitionConfig: [{partition: 1, config: {retention.ms: 20d}}], \
@@ -143,10 +212,14 @@ fn record(build: &Build, kube: &KubeApi, kafka: &Kafka, file: &Path) {
     until("the pause", TIMEOUT, || {
         condition(&topic(kube, "paused-stored"), "Paused") == "True/Paused"
     });
+    let aged = json!({"minAge": "5d", "readers": {"onLoss": "Allow"},
+        "deletionPolicy": "Delete", "deletionDelay": "24h"});
+    lower(kube, engine.bootstrap(), "aged-stored", aged, "BelowMinAge");
     if crds.iter().any(|crd| crd.starts_with("kafkaclusters")) {
         let cluster = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "KafkaCluster",
             "metadata": {"name": "prod-stored", "namespace": NAMESPACE},
-            "spec": {"bootstrapServers": [kafka.bootstrap()], "mode": "Manage", "poll": "1s"}});
+            "spec": {"bootstrapServers": [kafka.bootstrap()], "mode": "Manage", "poll": "1s",
+                "rules": [{"topics": ["ruled-*"], "minAge": "5d", "readers": {"required": ["billing"]}}]}});
         kube.apply(&cluster.to_string());
         let spec = json!({"clusterRef": {"name": "prod-stored"}, "readers": {"onLoss": "Clamp"}});
         lower(kube, kafka.bootstrap(), "on-kafka-stored", spec, "Clamped");
@@ -155,6 +228,15 @@ fn record(build: &Build, kube: &KubeApi, kafka: &Kafka, file: &Path) {
         until("the positions to be stored", TIMEOUT, || {
             topic(kube, "trimmed-stored")["status"]["remembered"]["positions"].is_array()
         });
+        let spec = json!({"clusterRef": {"name": "prod-stored"}, "readers": {"onLoss": "Allow"}});
+        lower(kube, kafka.bootstrap(), "ruled-stored", spec, "BelowMinAge");
+        let spec = json!({"clusterRef": {"name": "prod-stored"}, "config": {"retention.ms": "7d"},
+            "readers": {"required": ["billing"]}, "deletionPolicy": "Delete", "deletionDelay": "365d"});
+        apply(kube, "delayed-stored", &spec.to_string());
+        ready(kube, "delayed-stored", "True/Applied");
+        fill(kafka.bootstrap(), "delayed-stored");
+        delete(kube, "delayed-stored");
+        gone(kube, "delayed-stored");
     }
     operator.stop();
 
@@ -175,6 +257,34 @@ fn lower(kube: &KubeApi, bootstrap: &str, name: &str, mut spec: Value, reason: &
     spec["config"] = json!({"retention.ms": "7d"});
     apply(kube, name, &spec.to_string());
     ready(kube, name, "True/Applied");
+    fill(bootstrap, name);
+    spec["config"] = json!({"retention.ms": "1d"});
+    apply(kube, name, &spec.to_string());
+    ready(kube, name, &format!("False/{reason}"));
+}
+
+/// Creates a topic that keeps records for a week, and fills it. Returns its id.
+fn create(bootstrap: &str, name: &str) -> String {
+    let week = CreatableTopicConfig::default()
+        .with_name("retention.ms".into())
+        .with_value(Some((7 * DAY_MS).to_string().into()));
+    let topic = CreatableTopic::default()
+        .with_name(TopicName(name.to_owned().into()))
+        .with_num_partitions(1)
+        .with_replication_factor(1)
+        .with_configs(vec![week]);
+    let request = CreateTopicsRequest::default().with_topics(vec![topic]);
+    let created = tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let mut client = Client::connect(bootstrap, "app").await.unwrap();
+        client.call(7, &request).await.unwrap().topics.remove(0)
+    });
+    assert_eq!(created.error_code, 0, "{name}");
+    fill(bootstrap, name);
+    format_id(created.topic_id)
+}
+
+/// Produces ten records that are two days old, of which `billing` has read three.
+fn fill(bootstrap: &str, name: &str) {
     let batch = vec![ClientRecord::new(SystemClock::new().wall_ms() - 2 * DAY_MS, "unread"); 10];
     let runtime = tokio::runtime::Runtime::new().unwrap();
     eventually("a leader and a coordinator", TIMEOUT, || {
@@ -187,7 +297,4 @@ fn lower(kube: &KubeApi, bootstrap: &str, name: &str, mut spec: Value, reason: &
             client.commit("billing", name, 0, 3).await
         })
     });
-    spec["config"] = json!({"retention.ms": "1d"});
-    apply(kube, name, &spec.to_string());
-    ready(kube, name, &format!("False/{reason}"));
 }

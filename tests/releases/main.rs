@@ -8,6 +8,9 @@
     reason = "what a test needs it takes, or fails; it prints what it found"
 )]
 
+mod b9f905b3 {
+    mod rust_paths;
+}
 mod bef44b54 {
     mod rust_paths;
 }
@@ -19,6 +22,7 @@ mod fba6dad {
     mod rust_paths;
 }
 mod format_two;
+mod lifetimes;
 mod site;
 mod stored;
 mod surface;

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 
 use crate::clients::{Connection, DAY_MS};
-use crate::support::releases::Build;
+use crate::support::releases::{Build, RULES_FILE};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 use crate::support::wait::{TIMEOUT, eventually, until};
@@ -29,9 +29,19 @@ impl Site {
     /// | `kept` | `archive` at 25 | 30d; see [`Self::remove_kept`] |
     /// | `wire` | none | created by a client; three records of an idempotent producer |
     pub fn start(build: &Build) -> Self {
+        Self::start_in(build, TempDir::new("release"), &[])
+    }
+
+    /// The same with this text as the file of `--readers`.
+    pub fn with_rules(build: &Build, rules: &str) -> Self {
         let home = TempDir::new("release");
+        std::fs::write(home.join(RULES_FILE), rules).unwrap();
+        Self::start_in(build, home, &["--readers", RULES_FILE])
+    }
+
+    fn start_in(build: &Build, home: TempDir, flags: &[&str]) -> Self {
         std::fs::create_dir(home.join("topics")).unwrap();
-        let run = Tidemark::engine_by(build.tidemark(["run", "--topics", "topics"]), home.path(), &[]);
+        let run = Tidemark::engine_by(build.tidemark(["run", "--topics", "topics"]), home.path(), flags);
         let site = Self { run, home };
         site.populate();
         site

@@ -10,30 +10,34 @@ use kafka_protocol::messages::{
     DescribeProducersRequest, ListGroupsRequest, MetadataRequest, OffsetFetchRequest, TopicName,
 };
 use serde_json::{Value, json};
+use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
 use tidemark_kafka::apply::managed::ManagedTopics;
 use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::reconcile::due_deletions::delete_due;
 use tidemark_operator::resource::kafka_cluster::KafkaCluster;
+use tidemark_operator::resource::reader_rules::ReaderRules;
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 
 use crate::clients::{Connection, DAY_MS, text};
-use crate::format_two;
 use crate::site::{Site, declare, manifest, status_file, until_reason};
 use crate::support::manual_clock::ManualClock;
 use crate::support::releases::{
-    Build, Facts, assert_holds, leaves, pack, recording, records, unpack, values, write_facts,
+    Build, Facts, RULES_FILE, assert_holds, has_lifetimes, leaves, pack, recording, records, unpack, values,
+    write_facts,
 };
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request, tidemark};
 use crate::support::wait::{TIMEOUT, until};
+use crate::{format_two, lifetimes};
 
 const OUT_OF_ORDER_SEQUENCE_NUMBER: i16 = 45;
-const POLICY_VIOLATION: i16 = 44;
+pub const POLICY_VIOLATION: i16 = 44;
 
 /// Fields that are for people, or computed from other fields, the clock or the machine.
 const NOT_STORED: &[&str] = &[
@@ -84,11 +88,28 @@ impl Opened {
 
     /// Reconciles the manifests from here on, as `tidemark run` does.
     pub fn start_operator(&self) {
-        let settings = DirectorySettings::new(self.home.join("topics"), self.home.join("data/status"));
+        let mut settings = DirectorySettings::new(self.home.join("topics"), self.home.join("data/status"));
+        if let Ok(rules) = std::fs::read_to_string(self.home.join(RULES_FILE)) {
+            settings.rules = ReaderRules::read(&rules).unwrap();
+        }
         let _entered = self.runtime.enter();
         let storage = Arc::new(ControlClient::new(&self.control(), None).unwrap());
         let source = DirectorySource::new(settings, storage, self.clock.clone(), Arc::new(drop));
         self.runtime.spawn(source.run(self.stop.clone()));
+    }
+
+    /// Requests the deletions whose delay is over, as an operator does. Returns whether there was any.
+    pub fn request_due_deletions(&self) -> bool {
+        self.runtime.block_on(async {
+            let storage = ControlClient::new(&self.control(), None).unwrap();
+            delete_due(&storage, |_| async { Ok(()) }).await
+        })
+    }
+
+    /// A topic as the control API shows it, if it exists.
+    pub fn topic(&self, name: &str) -> Option<Value> {
+        let reply = request(&self.control(), "GET", &format!("/v1/topics/{name}"), None, None).unwrap();
+        (reply.status != 404).then(|| reply.json(200))
     }
 
     fn control(&self) -> String {
@@ -160,6 +181,10 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
             format_two::trim_waits_for_its_reader(&mut opened);
             format_two::compaction_goes_on(&mut opened);
         }
+        if has_lifetimes(opened.home.path()) {
+            lifetimes::min_age_still_blocks(&mut Opened::new(&archive));
+            lifetimes::the_deletion_waits_for_its_delay_and_its_reader(&mut Opened::new(&archive));
+        }
 
         let home = TempDir::new("at-rest");
         unpack(&archive, home.path());
@@ -172,16 +197,20 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
 /// The measure is what the release itself finds in the directory: what any restart forgets is not lost by an
 /// upgrade.
 fn record(build: &Build, archive: &Path, end: fn(&mut Tidemark)) {
-    let mut site = Site::start(build);
+    let mut site = Site::with_rules(build, lifetimes::RULES);
     format_two::populate(&site);
+    lifetimes::populate(&site);
     site.remove_kept();
+    lifetimes::until_deletion_is_pending(&site);
     site.run.pass();
     end(&mut site.run);
     pack(site.home.path(), archive);
     let now_ms = SystemClock::new().wall_ms();
     std::fs::write(sibling(archive, "clock"), format!("{now_ms}\n")).unwrap();
     let engine = Tidemark::engine_by(build.tidemark(["engine"]), site.home.path(), &[]);
-    let content = content(engine.control(), &mut Connection::open(engine.bootstrap()));
+    let mut content = content(engine.control(), &mut Connection::open(engine.bootstrap()));
+    // Explanations are for people. They are not in `NOT_STORED`, because the record of 0.3.0 has some.
+    content.retain(|fact| !fact.contains(".explanation."));
     write_facts(&sibling(archive, "txt"), &content);
 }
 
@@ -351,6 +380,18 @@ fn directories_of_run_with_kafka_are_read_whole() {
         assert!(managed.get("clamped").clamped.is_some());
         assert!(managed.get("paused").paused);
         assert_eq!(managed.get("kept").retained_for.unwrap().name, "kept");
+        if has_lifetimes(home.path()) {
+            for topic in ["aged", "ruled"].map(|topic| managed.get(topic)) {
+                assert_eq!(topic.readers.min_age_ms, Some(5 * DAY_MS));
+                assert_eq!(topic.pending.unwrap().verdict.reason, Reason::BelowMinAge);
+            }
+            assert_eq!(managed.get("aged").deletion_delay_ms, Some(DAY_MS));
+            assert_eq!(managed.get("ruled").readers.required, ["billing"]);
+            let delayed = managed.get("delayed");
+            assert!(delayed.deletion_due_ms.is_some() && delayed.remembered.declared_topic_id.is_some());
+            assert_eq!(delayed.guarded_for().unwrap().name, "delayed");
+            assert_eq!(delayed.readers.required, ["billing"]);
+        }
     }
 }
 
