@@ -204,7 +204,7 @@ pub fn has_lifetimes(home: &Path) -> bool {
     home.join(RULES_FILE).exists()
 }
 
-/// Writes the folders `data` and `topics` of `home` and its rules to a `.tar.zst`, with the times of the files.
+/// Writes `data`, `topics` and the rules of `home` to a `.tar.zst`, with the times of the files.
 #[track_caller]
 pub fn pack(home: &Path, archive: &Path) {
     let write = || {

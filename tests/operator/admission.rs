@@ -24,8 +24,8 @@ use crate::with_engine::{fill, read, spec};
 /// only.
 const BLOCKED: &str = "blocked: billing would lose ";
 
-/// How many changes may be admitted after a timeout during a rotation. A busy machine explains one for each of
-/// the two clients; more suggest that the rotation itself stalls the webhook.
+/// How many changes may be admitted after a timeout during a rotation. A busy machine explains one for each
+/// of the two clients; more suggest that the rotation itself stalls the webhook.
 const MAX_LATE_ADMISSIONS: u32 = 2;
 
 /// A cluster whose API server finds the webhook as in a real one: by the Service, and the certificate by the
