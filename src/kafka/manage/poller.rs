@@ -1,5 +1,5 @@
-//! The steps of a poll. Repairs come first, because a retention pass may begin at any moment; then pending changes
-//! are resumed, readers measured, and topics trimmed.
+//! The steps of a poll. Repairs come first, because a retention pass may begin at any moment; then positions are
+//! stored, pending changes resumed, readers measured, and topics trimmed.
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -156,17 +156,18 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let topics = self.cluster.declared().polled(&now.state);
         Box::pin(self.existence().end_needless_deletions(&topics, &now.state)).await;
         let has_repaired = Box::pin(self.repair_all(&topics, &now)).await;
+        let lifetimes = self.lifetimes();
+        Box::pin(lifetimes.remember(&topics, &now, &start)).await;
+        // Storing needs the lock of a topic, which its pending change is about to take.
+        Box::pin(lifetimes.store(&topics)).await;
         let has_resumed = Box::pin(self.resume_all(&topics, &now)).await;
         self.cluster.locks.prune();
         if has_repaired || has_resumed {
             let read = Box::pin(self.cluster.observer.with_settings(now.state)).await;
             now = read.inspect_err(|_| self.cluster.metrics.poll_failed())?;
         }
-        let lifetimes = self.lifetimes();
         lifetimes.report_late_trims(&now.state);
-        Box::pin(lifetimes.remember(&topics, &now, &start)).await;
         Box::pin(self.readers.measure(&lifetimes, &topics, &now)).await;
-        Box::pin(lifetimes.store(&topics)).await;
         // Last: all that comes before works with the log starts of this poll.
         Box::pin(lifetimes.trim(&topics, &now, &start)).await;
         lifetimes.report(&topics, &now.state);
