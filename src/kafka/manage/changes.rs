@@ -20,6 +20,7 @@ use super::decide::{
 use super::describe;
 use super::drift::Drift;
 use super::lifetimes::LifetimeMemory;
+use super::objections::LoweringBasis;
 use super::queue::LoweringQueue;
 use crate::apply::change::Changed;
 use crate::apply::managed::ManagedTopic;
@@ -28,6 +29,7 @@ use crate::apply::steps::{Apply, ApplyOutcome, edits};
 use crate::check::tightening::Tightening;
 use crate::client::ClusterClient;
 use crate::trim::compacted::{TableEdit, guard_compacted_data};
+use crate::write::Sender;
 use crate::write::permit::Permit;
 use crate::{CheckedChange, ClusterState, PlanError, check, lost_since};
 
@@ -357,6 +359,11 @@ impl<C: ClusterClient> Changes<'_, C> {
                 return Ok(verdict);
             }
         }
+        if let Some(why) = LoweringBasis::new(self.cluster, self.lifetimes, managed, note).objection() {
+            let change = describe(&note.before, &note.after);
+            let message = format!("{topic}: {change} blocked: {}", why.message);
+            return Ok(Verdict::of(Outcome::Refused, why.reason, message));
+        }
         let changed = self.run_change(topic, managed, note, Apply::new).await?;
         Ok(verdict_after(topic, changed))
     }
@@ -389,8 +396,12 @@ impl<C: ClusterClient> Changes<'_, C> {
         begin: fn(Note) -> Apply,
     ) -> Result<Changed, StorageError> {
         self.cluster.writers.expect(topic, &note.before);
+        let sender = Sender {
+            authority: &LoweringBasis::new(self.cluster, self.lifetimes, managed, note),
+            ..self.cluster.sender()?
+        };
         let changed = Box::pin(self.cluster.changing(topic).run_with(
-            &self.cluster.sender()?,
+            &sender,
             &self.cluster.checks,
             begin(note.clone()),
             managed,

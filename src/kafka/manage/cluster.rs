@@ -150,7 +150,7 @@ impl<C: ClusterClient> Authority for Cluster<C> {
             is_paused: self.writers.is_paused(topic),
             kafka_topic,
             rival,
-            trim: None,
+            ..Standing::default()
         }
     }
 }

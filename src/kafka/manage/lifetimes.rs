@@ -73,7 +73,8 @@ impl LifetimeReport {
 #[derive(Debug)]
 struct ConfirmedTopic {
     topic: String,
-    trim: Option<(TrimPolicy, ReadersPolicy)>,
+    trim: Option<TrimPolicy>,
+    readers: ReadersPolicy,
 }
 
 /// What is kept of trim and `maxAge` from poll to poll.
@@ -105,10 +106,13 @@ impl LifetimeMemory {
         let mut confirmed = self.confirmed.lock();
         match desired {
             Some(desired) => {
-                let trim = desired.trim.map(|trim| (trim, desired.readers.clone()));
-                let topic = topic.to_owned();
                 self.withdrawn.lock().remove(&owner.uid);
-                confirmed.insert(owner.uid.clone(), ConfirmedTopic { topic, trim })
+                let declared = ConfirmedTopic {
+                    topic: topic.to_owned(),
+                    trim: desired.trim,
+                    readers: desired.readers.clone(),
+                };
+                confirmed.insert(owner.uid.clone(), declared)
             }
             None => {
                 self.withdrawn.lock().insert(owner.uid.clone());
@@ -128,11 +132,23 @@ impl LifetimeMemory {
 
     fn is_confirmed(&self, topic: &str, owner: &Owner, managed: &ManagedTopic) -> bool {
         self.confirmed.lock().get(&owner.uid).is_some_and(|confirmed| {
-            let trim = confirmed.trim.as_ref();
-            confirmed.topic == topic
-                && trim
-                    .is_some_and(|(trim, readers)| managed.trim == Some(*trim) && managed.readers == *readers)
+            confirmed.topic == topic && confirmed.trim == managed.trim && confirmed.readers == managed.readers
         })
+    }
+
+    /// Whether a Topic is valid, and has these settings of the guard.
+    pub fn declares(&self, owner: &Owner, readers: &ReadersPolicy) -> bool {
+        let confirmed = self.confirmed.lock();
+        confirmed
+            .get(&owner.uid)
+            .is_some_and(|confirmed| confirmed.readers == *readers)
+    }
+
+    /// The defaults of a Topic have changed, which gives it these settings of the guard.
+    pub fn set_readers(&self, owner: &Owner, readers: &ReadersPolicy) {
+        if let Some(confirmed) = self.confirmed.lock().get_mut(&owner.uid) {
+            confirmed.readers.clone_from(readers);
+        }
     }
 
     /// Whether the Topic of a topic is valid now, so that its pending change may go in.

@@ -8,7 +8,7 @@
 //! | job | in |
 //! |---|---|
 //! | the calls of a reconciliation | `storage` |
-//! | changes of settings, their queue, clamps | `changes`, `queue`, `clamp` |
+//! | changes of settings, their queue, clamps, what stops them late | `changes`, `queue`, `clamp`, `objections` |
 //! | creation, partitions and deletion | `topics` |
 //! | what others have changed | `drift` |
 //! | what is declared and reported of trim and `maxAge` | `lifetimes` |
@@ -32,6 +32,7 @@ mod inspect;
 mod lifetimes;
 mod locks;
 mod mode;
+mod objections;
 pub mod once;
 mod other_writers;
 mod poller;
@@ -190,6 +191,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Replaces the guard's settings of a topic of this owner; the next poll checks its pending change again.
     pub fn set_readers(&self, topic: &str, owner: &Owner, readers: ReadersPolicy) {
+        self.lifetimes.set_readers(owner, &readers);
         self.topics().set_readers(topic, owner, readers);
         self.polls.forget(topic);
     }

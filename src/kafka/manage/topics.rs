@@ -19,6 +19,7 @@ use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::known_topic;
 use super::lifetimes::LifetimeMemory;
+use super::objections::{clock_in_doubt, goes_by_age};
 use super::other_writers::Rival;
 use crate::apply::managed::ManagedTopic;
 use crate::client::{ClusterClient, TopicMetadata};
@@ -164,11 +165,16 @@ impl<C: ClusterClient> Topics<'_, C> {
             return self.delay((topic, metadata), managed, delay_ms).await;
         }
         let (change, now_ms) = ((topic, CheckedChange::Deletion), self.cluster.now_ms());
+        let is_clock_trusted = self.trusted_now_ms().is_some();
         let policy = managed.readers.with_history(ChangeHistory {
             awaits_reader: managed.remembered.deletion_awaits_reader,
             sets_back: false,
         });
         let mut verdict = Box::pin(check(self.cluster.client(), &state, change, &policy, now_ms)).await?;
+        if verdict.verdict != Outcome::Refused && !is_clock_trusted && goes_by_age(&policy) {
+            let why = clock_in_doubt();
+            verdict.refuse(why.reason, format!("{topic}: deletion blocked: {}", why.message));
+        }
         if request.dry_run {
             return Ok(verdict);
         }
@@ -180,7 +186,7 @@ impl<C: ClusterClient> Topics<'_, C> {
             read_to_end_since_ms: managed.read_to_end_since_ms,
             due_ms: managed.deletion_due_ms,
             now_ms,
-            is_clock_trusted: self.trusted_now_ms().is_some(),
+            is_clock_trusted,
         };
         managed.read_to_end_since_ms = match Permit::delete_topic((topic, metadata), evidence) {
             Err(DeletionObstacle::NotDue(due_ms)) => {

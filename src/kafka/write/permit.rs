@@ -72,6 +72,8 @@ pub struct Standing {
     pub rival: Option<String>,
     /// The trim that is validly declared, if nothing stands in its way.
     pub trim: Option<TrimmedTopic>,
+    /// Why the check of a lowering no longer holds.
+    pub against_lowering: Option<NotApplied>,
 }
 
 /// What a round of trim rests on, beside the offsets that `trim::decide` has named.
@@ -311,6 +313,7 @@ impl Permit {
             {
                 Err(refusal(Reason::Progressing, "its declaration has changed"))
             }
+            Write::Alter(Alteration::Lower, _) => standing.against_lowering.clone().map_or(Ok(()), Err),
             _ => Ok(()),
         }
     }

@@ -1,0 +1,80 @@
+//! What stops a lowering that the guard allows: the check has gone by a declaration or a clock that is out of date.
+use tidemark_core::contract::{NotApplied, Owner, ReadersPolicy};
+use tidemark_core::note::Note;
+use tidemark_core::reason::Reason;
+
+use super::cluster::Cluster;
+use super::lifetimes::LifetimeMemory;
+use crate::apply::managed::ManagedTopic;
+use crate::apply::steps::edits;
+use crate::check::prover::RETENTION_MS;
+use crate::client::ClusterClient;
+use crate::write::Authority;
+use crate::write::permit::Standing;
+
+/// What the check of one lowering goes by.
+pub(super) struct LoweringBasis<'a, C> {
+    cluster: &'a Cluster<C>,
+    lifetimes: &'a LifetimeMemory,
+    owner: Option<Owner>,
+    readers: ReadersPolicy,
+    /// Whether a clock that is ahead could let it pass. For `retention.ms` alone, such a clock only blocks more.
+    needs_clock: bool,
+}
+
+impl<'a, C: ClusterClient> LoweringBasis<'a, C> {
+    pub fn new(
+        cluster: &'a Cluster<C>,
+        lifetimes: &'a LifetimeMemory,
+        managed: &ManagedTopic,
+        change: &Note,
+    ) -> Self {
+        let edits = edits(&change.before, &change.after);
+        Self {
+            cluster,
+            lifetimes,
+            owner: managed.owner.clone(),
+            readers: managed.readers.clone(),
+            needs_clock: goes_by_age(&managed.readers) && edits.iter().any(|edit| edit.name != RETENTION_MS),
+        }
+    }
+
+    /// Why the lowering must not go in now.
+    pub fn objection(&self) -> Option<NotApplied> {
+        if self
+            .owner
+            .as_ref()
+            .is_some_and(|owner| !self.lifetimes.declares(owner, &self.readers))
+        {
+            let why = "its Topic has not been applied as it is now, or is being deleted";
+            return Some(NotApplied::new(Reason::Progressing, why));
+        }
+        let is_in_doubt = || {
+            self.lifetimes
+                .trimmer
+                .clock_doubted_until_ms(self.cluster.clock())
+                .is_some()
+        };
+        (self.needs_clock && is_in_doubt()).then(clock_in_doubt)
+    }
+}
+
+impl<C: ClusterClient> Authority for LoweringBasis<'_, C> {
+    fn standing(&self, topic: &str) -> Standing {
+        Standing {
+            against_lowering: self.objection(),
+            ..self.cluster.standing(topic)
+        }
+    }
+}
+
+/// Whether a policy keeps records for their age, so that a clock which is ahead would let them go.
+pub(super) fn goes_by_age(policy: &ReadersPolicy) -> bool {
+    policy.min_age_ms.is_some() || !policy.declared.is_empty()
+}
+
+pub(super) fn clock_in_doubt() -> NotApplied {
+    let why = "the wall clock jumped ahead, so it is unknown which records minAge or a declared reader keeps; the \
+               check goes on when the clock is back or confirmed, or after an hour";
+    NotApplied::new(Reason::ClockInDoubt, why)
+}
