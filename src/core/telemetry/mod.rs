@@ -1,5 +1,6 @@
 //! Clocks, metrics and logging.
 pub mod clock;
+pub mod defences;
 pub mod exposition;
 pub mod failpoints;
 pub mod logging;

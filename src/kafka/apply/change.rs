@@ -10,6 +10,7 @@ use tidemark_core::keys::shortened;
 use tidemark_core::note::{Note, NotedLog};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
@@ -182,7 +183,7 @@ impl<C: ClusterClient> Changing<'_, C> {
                     .verdict_sharing(polls, CheckedChange::Proposed(&edits), managed)
                     .await?;
                 changed.logs = noted_logs(&state, self.topic, &verdict);
-                run.permit = Permit::lower(self.topic, edits, (&verdict, &state), checked_at);
+                run.permit = Permit::lower(self.topic, change.note(), (&verdict, &state), checked_at);
                 changed.verdict = Some(verdict);
                 return Ok(StepResult::Checked(run.permit.is_some()));
             }
@@ -389,7 +390,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         }
         Verification {
             overrides: overrides.ok(),
-            readers_are_safe,
+            readers_are_safe: readers_are_safe || Defence::Rollback.is_removed(),
         }
     }
 

@@ -6,6 +6,7 @@ use futures::{StreamExt, TryStreamExt};
 use tidemark_core::contract::{DeclaredReader, ReadersPolicy, Verdict};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::retention::{CountedReader, Reader, counted_readers};
+use tidemark_core::telemetry::defences::Defence;
 
 use super::bounds::ReaderVerdict;
 use super::deciding::DecidingSettings;
@@ -89,10 +90,15 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
 
     fn prover(&self, change: Tightening) -> Prover {
         let VerdictReport { settings, policy, .. } = self.report;
+        let headroom_ms = policy.headroom_ms.unwrap_or(settings.headroom_ms);
         Prover {
             change,
             now_ms: self.now_ms,
-            headroom_ms: policy.headroom_ms.unwrap_or(settings.headroom_ms),
+            headroom_ms: if Defence::Margin.is_removed() {
+                0
+            } else {
+                headroom_ms
+            },
         }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! A call can wait long for its connection, and a process can stand still. A timeout around the call would also
 //! drop a response that is merely slow, so the deadline travels with the task and is checked at the socket.
+use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
@@ -16,12 +17,16 @@ pub(crate) async fn send_by<F: Future>(deadline: Instant, call: F) -> F::Output 
     SEND_BY.scope(deadline, call).await
 }
 
+pub(crate) fn has_passed(deadline: Instant) -> bool {
+    deadline < Instant::now() && !Defence::Deadline.is_removed()
+}
+
 /// What a client checks last before it sends a request that changes the cluster.
 ///
 /// # Errors
 /// A [refusal](ClusterError::is_refusal), when the call has a deadline and that has passed.
 pub fn check_deadline() -> Result<(), ClusterError> {
-    match SEND_BY.try_with(|deadline| *deadline < Instant::now()) {
+    match SEND_BY.try_with(|deadline| has_passed(*deadline)) {
         Ok(true) => Err(ClusterError::Kafka {
             code: ErrorCode::BrokerNotAvailable.code(),
             message: Some("the decision had expired before it could be sent, and is made again".to_owned()),

@@ -14,7 +14,7 @@ use uuid::Uuid;
 use super::broker::BrokerClient;
 use super::commits::{Commits, Consistency};
 use super::fetch::BatchFetcher;
-use super::loaded::{Coordinators, Loaded, probes};
+use super::loaded::{Coordinators, Loaded};
 use super::offsets::by_topic;
 use super::requests::{Api, STREAMS_GROUP_DESCRIBE, TypedRequest};
 use super::routing::{Routing, metadata_request, text};
@@ -355,36 +355,8 @@ impl ClusterClient for KafkaClient {
         coordinators: &Coordinators,
         listed: &[(i32, GroupListing)],
     ) -> Result<bool, ClusterError> {
-        let missing = probes(
-            coordinators,
-            listed.iter().map(|(broker, group)| (*broker, &*group.id)),
-        )?;
-        let route = async |groups: Vec<Arc<str>>, is_retry: bool| {
-            let mut found = if is_retry {
-                self.routing.coordinators_under(coordinators, &groups).await
-            } else {
-                Ok(Answers::new())
-            };
-            let leader = |group: &Arc<str>| coordinators.get(missing.get(group)?).map(|(leader, _)| *leader);
-            let unknown = || ErrorCode::CoordinatorNotAvailable.into();
-            let routed = groups.into_iter().map(|group| {
-                let coordinator = match &mut found {
-                    Ok(found) => found
-                        .remove(&group)
-                        .unwrap_or_else(|| leader(&group).ok_or_else(unknown)),
-                    Err(error) => Err(error.clone()),
-                };
-                (group, coordinator)
-            });
-            routed.collect()
-        };
-        let ask = |broker, groups| self.routing.commits_at(broker, groups, Consistency::Stable);
-        let groups = missing.keys().cloned().collect();
-        for answer in self.routing.by_broker(groups, route, ask).await.into_values() {
-            answer.map_err(|error| error.needing(NeededAcl::Groups("Describe")))?;
-        }
-        self.loaded.remember(coordinators);
-        Ok(!missing.is_empty())
+        let read_stable = |groups| self.routing.read_stable(coordinators, groups);
+        self.loaded.pass(coordinators, listed, read_stable).await
     }
 
     async fn describe_groups(

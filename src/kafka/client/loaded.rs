@@ -13,10 +13,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
 
+use super::commits::Consistency;
 use super::routing::{Routing, metadata_request};
-use super::{Answers, ClusterError};
+use super::{Answers, ClusterError, Commits, GroupListing, NeededAcl};
 use crate::observe::groups::OFFSETS_TOPIC;
 
 /// Leader and epoch by partition of `__consumer_offsets`.
@@ -28,7 +30,7 @@ const MOST_TRIES: usize = 1_000;
 /// The coordinators that have loaded their groups. A new one has another epoch, and so has one that was
 /// started again.
 #[derive(Debug, Default)]
-pub(super) struct Loaded(Mutex<Coordinators>);
+pub struct Loaded(Mutex<Coordinators>);
 
 impl Loaded {
     /// Whether all of these have.
@@ -36,16 +38,63 @@ impl Loaded {
         *self.0.lock() == *coordinators
     }
 
-    /// All of these have.
-    pub fn remember(&self, coordinators: &Coordinators) {
+    /// Passes the barrier, and returns whether that took a request. `read_stable` makes a stable `OffsetFetch` for some
+    /// groups, each given with its partition of `__consumer_offsets`.
+    ///
+    /// # Errors
+    /// When a coordinator does not show that its reads are current.
+    pub async fn pass<T, F: Future<Output = Answers<Arc<str>, T>>>(
+        &self,
+        coordinators: &Coordinators,
+        listed: &[(i32, GroupListing)],
+        read_stable: impl FnOnce(BTreeMap<Arc<str>, i32>) -> F,
+    ) -> Result<bool, ClusterError> {
+        let listed = listed.iter().map(|(broker, group)| (*broker, &*group.id));
+        let missing = probes(coordinators, listed)?;
+        let has_asked = !missing.is_empty();
+        if !Defence::Barrier.is_removed() {
+            for answer in read_stable(missing).await.into_values() {
+                answer.map_err(|error| error.needing(NeededAcl::Groups("Describe")))?;
+            }
+        }
         self.0.lock().clone_from(coordinators);
+        Ok(has_asked)
     }
 }
 
 impl Routing {
+    /// Reads the commits of these `groups`, each given with its partition, once their coordinators are current.
+    pub async fn read_stable(
+        &self,
+        coordinators: &Coordinators,
+        groups: BTreeMap<Arc<str>, i32>,
+    ) -> Answers<Arc<str>, Commits> {
+        let route = async |names: Vec<Arc<str>>, is_retry: bool| {
+            let mut found = if is_retry {
+                self.coordinators_under(coordinators, &names).await
+            } else {
+                Ok(Answers::new())
+            };
+            let leader = |group: &Arc<str>| coordinators.get(groups.get(group)?).map(|(leader, _)| *leader);
+            let unknown = || ErrorCode::CoordinatorNotAvailable.into();
+            let routed = names.into_iter().map(|group| {
+                let coordinator = match &mut found {
+                    Ok(found) => found
+                        .remove(&group)
+                        .unwrap_or_else(|| leader(&group).ok_or_else(unknown)),
+                    Err(error) => Err(error.clone()),
+                };
+                (group, coordinator)
+            });
+            routed.collect()
+        };
+        let ask = |broker, names| self.commits_at(broker, names, Consistency::Stable);
+        self.by_broker(groups.keys().cloned().collect(), route, ask).await
+    }
+
     /// The coordinator of each group, from a broker that knows of these `coordinators`. One that lags behind would
     /// name the former coordinator, whose response proves nothing about the new one.
-    pub async fn coordinators_under(
+    async fn coordinators_under(
         &self,
         coordinators: &Coordinators,
         groups: &[Arc<str>],
@@ -71,7 +120,7 @@ impl Routing {
 
 /// The partitions of which their leader has `listed` no group, each by the name of a group that would be in
 /// it.
-pub(super) fn probes<'a>(
+fn probes<'a>(
     coordinators: &Coordinators,
     listed: impl IntoIterator<Item = (i32, &'a str)>,
 ) -> Result<BTreeMap<Arc<str>, i32>, ClusterError> {

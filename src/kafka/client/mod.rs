@@ -50,7 +50,7 @@ pub use deadline::check_deadline;
 pub use error::ClusterError;
 pub use groups::{GroupDescription, GroupListing, GroupMember, GroupType, Positions};
 pub use kafka_client::KafkaClient;
-pub use loaded::Coordinators;
+pub use loaded::{Coordinators, Loaded};
 pub use login::{
     AwsCredentials, AwsIdentity, ClientCredentials, Extensions, Login, MskSigner, TokenEndpoint, TokenSource,
     msk_region,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::groups::{OFFSETS_TOPIC, coordinators};
@@ -52,7 +53,7 @@ impl Reported<'_> {
         silent: Option<i32>,
     ) -> Unconfirmed {
         let mut all = Unconfirmed::default();
-        if cluster.brokers.len() < 2 {
+        if cluster.brokers.len() < 2 || Defence::Agreement.is_removed() {
             return all;
         }
         let mut names: BTreeSet<Arc<str>> = self.topics.keys().cloned().collect();

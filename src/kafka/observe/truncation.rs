@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
@@ -57,7 +58,7 @@ pub(super) async fn doubt_truncated(
     let ends = read_ends(client, wanted).await;
     for (commit, past) in commits {
         match ends.get(&(commit.partition.clone(), past)) {
-            Some(Ok(Some(end))) if *end < commit.offset => {
+            Some(Ok(Some(end))) if *end < commit.offset && !Defence::Epochs.is_removed() => {
                 let doubted = ((commit.group, past.partition), commit.offset);
                 groups.doubt(&commit.partition.topic, &[doubted]);
             }

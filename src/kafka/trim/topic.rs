@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{PartitionTrim, ReaderKind, ReadersPolicy, TrimPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CLOCK_TOLERANCE_MS, CountedReader, PositionState, Reader, counted_readers};
+use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text;
 use tidemark_core::trim::{self, PartitionFinding, ReaderFinding, TrimObstacle, recall_expired};
 use tidemark_log::fs::checkpoints::format_id;
@@ -60,15 +61,23 @@ impl TrimmedTopic {
     /// With the groups that have vanished, unless the memory of them cannot be relied on.
     #[must_use]
     pub(crate) fn remembering(self, memory: &TopicMemory) -> Self {
+        let full = memory
+            .obstacle(&self.readers)
+            .filter(|_| !Defence::MemoryLimit.is_removed());
         Self {
-            obstacle: self.obstacle.or_else(|| memory.obstacle(&self.readers)),
+            obstacle: self.obstacle.or(full),
             corrections: memory.corrections(),
             ..self
         }
     }
 
     pub(super) fn headroom_ms(&self, settings: &LifetimeSettings) -> i64 {
-        self.readers.headroom_ms.unwrap_or(settings.headroom_ms).max(0)
+        let headroom_ms = self.readers.headroom_ms.unwrap_or(settings.headroom_ms);
+        if Defence::Margin.is_removed() {
+            0
+        } else {
+            headroom_ms.max(0)
+        }
     }
 
     pub(super) fn limits(&self, settings: &LifetimeSettings, now_ms: i64) -> TrimLimits {

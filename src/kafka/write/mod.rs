@@ -1,10 +1,11 @@
 //! The only code that changes a Kafka cluster; clippy forbids the calls elsewhere.
 //!
 //! [`permit`] says why each write is allowed. A [`Sender`] checks at the last moment what can have changed since:
-//! the cluster's id, the topic's id and leaders, the mode, a pause, a rival, the lease and the deadline. A process
-//! that only reads has no [`Writer`], and so no sender.
+//! the cluster's id, the topic's id and leaders, the values that are replaced, the mode, a pause, a rival, the lease
+//! and the deadline. A process that only reads has no [`Writer`], and so no sender.
 #![allow(clippy::disallowed_methods, reason = "this is where writes are sent")]
 pub(crate) mod permit;
+mod replaced;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,15 +15,19 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
 use self::permit::{Permit, Standing, Write};
+use self::replaced::ReplacedValues;
 use crate::apply::batcher::Batcher;
 use crate::apply::change::{ChangeError, confirm_cluster};
 use crate::apply::managed::ManagedTopics;
-use crate::client::deadline::send_by;
-use crate::client::{Answers, ClusterClient, ClusterError, NeededAcl, TopicMetadata, TopicPartition};
+use crate::client::deadline::{has_passed, send_by};
+use crate::client::{
+    Answers, ClusterClient, ClusterDescription, ClusterError, NeededAcl, TopicMetadata, TopicPartition,
+};
 use crate::leadership::Leadership;
 use crate::memory::sent::SentWrites;
 use crate::observe::state::leader_changed;
@@ -101,14 +106,18 @@ impl<C: ClusterClient> Sender<'_, C> {
     /// The last check, with no await after it but that of the write. Returns by when that has to be sent.
     fn admit(&self, permit: &Permit) -> Result<Instant, WriteError> {
         let (topic, grounds) = (permit.topic(), permit.grounds());
-        let lease = self.writer.leadership.as_ref();
+        let lease = self
+            .writer
+            .leadership
+            .as_ref()
+            .filter(|_| !Defence::Lease.is_removed());
         let Some(leads_until) = lease.map_or(Some(permit.deadline()), Leadership::held_until) else {
             let why = "this process no longer holds the lease";
             return Err(WriteError::Refused(NotApplied::new(Reason::Progressing, why)));
         };
         let standing = self.authority.standing(topic);
         permit.admit(&standing).map_err(WriteError::Refused)?;
-        if permit.deadline() < Instant::now() {
+        if has_passed(permit.deadline()) {
             return Err(changed("what it rests on was read more than a minute ago").into());
         }
         tracing::debug!(%topic, write = ?permit.write(), grounds, "writing");
@@ -116,36 +125,44 @@ impl<C: ClusterClient> Sender<'_, C> {
     }
 
     async fn confirm(&self, permit: &Permit) -> Result<Instant, WriteError> {
-        let present = self.look_up(std::slice::from_ref(permit)).await?;
+        let (_, present) = self.look_up(std::slice::from_ref(permit)).await?;
         find_seen(permit, &present)?;
         self.admit(permit)
     }
 
     /// Checks that the address still leads to the same cluster, and looks up the topics whose ids matter.
-    async fn look_up(&self, permits: &[Permit]) -> Result<Lookup, WriteError> {
+    async fn look_up(&self, permits: &[Permit]) -> Result<(ClusterDescription, Lookup), WriteError> {
         let cluster = self.client.describe_cluster().await?;
         let confirmed = confirm_cluster(self.topics, &cluster.id).await;
         confirmed.map_err(WriteError::Failed)?;
         let with_ids = permits.iter().filter(|permit| permit.seen().is_some());
         let names: BTreeSet<Arc<str>> = with_ids.map(|permit| Arc::clone(permit.topic())).collect();
-        Ok(match names.is_empty() {
+        let present = match names.is_empty() {
             true => Ok(Answers::new()),
             false => self.client.metadata(Some(&names)).await,
-        })
+        };
+        Ok((cluster, present))
     }
 
     /// One request for all that are admitted. A topic has one change at a time.
     async fn alter(&self, permits: Vec<Permit>) -> Vec<Result<(), WriteError>> {
-        let present = match self.look_up(&permits).await {
-            Ok(present) => present,
+        let (cluster, present) = match self.look_up(&permits).await {
+            Ok(found) => found,
             Err(error) => return vec![Err(error); permits.len()],
         };
-        let admit = |permit| find_seen(permit, &present).and_then(|_| self.admit(permit));
-        let admitted: Vec<_> = permits.iter().map(admit).collect();
-        let sent = permits.iter().zip(&admitted).filter(|(_, one)| one.is_ok());
-        let edits: BTreeMap<_, _> = sent
-            .map(|(permit, _)| (Arc::clone(permit.topic()), permit.edits().to_vec()))
-            .collect();
+        let replaced = ReplacedValues::read(self.client, &cluster, &permits).await;
+        let mut edits = BTreeMap::new();
+        let admit = |permit: &Permit| {
+            find_seen(permit, &present)?;
+            let deadline = self.admit(permit)?;
+            let outdated = || changed("another client has changed the settings since they were read");
+            edits.insert(
+                Arc::clone(permit.topic()),
+                replaced.edits(permit).ok_or_else(outdated)?,
+            );
+            Ok(deadline.min(replaced.deadline.unwrap_or(deadline)))
+        };
+        let admitted: Vec<Result<Instant, WriteError>> = permits.iter().map(admit).collect();
         let mut altered = match admitted.iter().flatten().min() {
             Some(deadline) => send_by(*deadline, self.client.alter_topics(&edits, false)).await,
             None => Answers::new(),

@@ -11,6 +11,7 @@ use tidemark_core::keys::effects::only_raises;
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
+use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tokio::time::Instant;
 
@@ -57,6 +58,8 @@ pub struct Permit {
     grounds: &'static str,
     /// The topic that the grounds are about, where the write could harm another one of its name.
     seen: Option<TopicMetadata>,
+    /// The overrides that an alteration expects to find.
+    replaces: Option<Overrides>,
     deadline: Instant,
 }
 
@@ -124,8 +127,14 @@ impl Permit {
             write,
             grounds,
             seen: None,
+            replaces: None,
             deadline: read_at + EVIDENCE_LASTS,
         }
+    }
+
+    fn replacing(self, present: &Overrides) -> Self {
+        let replaces = Some(present.clone());
+        Self { replaces, ..self }
     }
 
     fn about(self, seen: &TopicMetadata) -> Self {
@@ -150,7 +159,8 @@ impl Permit {
     pub fn raise(topic: &Arc<str>, change: &Note, read_at: Instant) -> Option<Self> {
         let write = Write::Alter(Alteration::Raise, edits(&change.before, &change.after));
         let grounds = "each value keeps at least as much as the one before";
-        only_raises(&change.before, &change.after).then(|| Self::new(topic, write, grounds, read_at))
+        only_raises(&change.before, &change.after)
+            .then(|| Self::new(topic, write, grounds, read_at).replacing(&change.before))
     }
 
     /// The same by what the change makes of the `settings` on each broker with a replica.
@@ -165,7 +175,10 @@ impl Permit {
     ) -> Result<Option<Self>, PlanError> {
         let write = Write::Alter(Alteration::Raise, edits(&change.before, &change.after));
         let permit = Self::new(topic, write, "it deletes nothing sooner on any broker", read_at);
-        Ok(settings.lowering()?.is_none().then_some(permit))
+        Ok(settings
+            .lowering()?
+            .is_none()
+            .then(|| permit.replacing(&change.before)))
     }
 
     /// For that part of a change which keeps records longer, if any, with the overrides after it.
@@ -181,13 +194,13 @@ impl Permit {
         let after = with_raises(settings, &change.before, &edits(&change.before, &change.after))?;
         let write = Write::Alter(Alteration::Raise, edits(&change.before, &after));
         let permit = Self::new(topic, write, "it has only the values that keep more", read_at);
-        Ok((after != change.before).then_some((permit, after)))
+        Ok((after != change.before).then(|| (permit.replacing(&change.before), after)))
     }
 
     /// `None` unless the `verdict` on `state` allows it. The caller stores a [`Note`] first, and verifies afterwards.
     pub fn lower(
         topic: &Arc<str>,
-        edits: Vec<ConfigEdit>,
+        change: &Note,
         (verdict, state): (&Verdict, &ClusterState),
         checked_at: Instant,
     ) -> Option<Self> {
@@ -196,23 +209,25 @@ impl Permit {
             (_, Reason::LossAccepted) => "its Topic accepts the loss",
             _ => "a new poll proves that no counted reader loses a record",
         };
-        let write = Write::Alter(Alteration::Lower, edits);
-        Some(Self::new(topic, write, grounds, checked_at).about(state.metadata(topic)?))
+        let write = Write::Alter(Alteration::Lower, edits(&change.before, &change.after));
+        let permit = Self::new(topic, write, grounds, checked_at).replacing(&change.before);
+        Some(permit.about(state.metadata(topic)?))
     }
 
     /// Sets back what another client has changed, and what the guard blocks or cannot check.
     pub fn repair(topic: &Arc<str>, present: &Overrides, restored: &Overrides, read_at: Instant) -> Self {
         let write = Write::Alter(Alteration::Repair, edits(present, restored));
         let grounds = "another client has lowered it, and no proof allows that";
-        Self::new(topic, write, grounds, read_at)
+        Self::new(topic, write, grounds, read_at).replacing(present)
     }
 
     /// `None` unless each edit gives a key the value from before the change of `note`.
     pub fn restore(topic: &Arc<str>, note: &Note, edits: Vec<ConfigEdit>, now: Instant) -> Option<Self> {
         let grounds = "our own change is not verified, and these are the values from before it";
         let is_former = |edit: &ConfigEdit| note.before.get(&edit.name) == edit.value.as_ref();
-        (edits.iter().all(is_former))
-            .then(|| Self::new(topic, Write::Alter(Alteration::Restore, edits), grounds, now))
+        (edits.iter().all(is_former)).then(|| {
+            Self::new(topic, Write::Alter(Alteration::Restore, edits), grounds, now).replacing(&note.after)
+        })
     }
 
     /// For `Changing::alter`, which release 0.1.0 offered to programs that answer for their own edits.
@@ -235,7 +250,7 @@ impl Permit {
         if !state.groups.incomplete.is_empty() {
             return Err(refusal(Reason::ReadersIncomplete, "readers may be missing"));
         }
-        if !evidence.excludes_changes || !evidence.has_polled_settings {
+        if !(evidence.excludes_changes && evidence.has_polled_settings || Defence::TrimLock.is_removed()) {
             return Err(refusal(Reason::Progressing, "its settings are being changed"));
         }
         let seen = state.metadata(topic).filter(|seen| !seen.id.is_nil());
@@ -294,7 +309,7 @@ impl Permit {
             Write::DeleteTopic => (true, true, false),
             Write::Alter(Alteration::Lower, _) | Write::Trim(..) => (true, true, true),
         };
-        if let Some(why) = &standing.observes {
+        if let Some(why) = standing.observes.as_ref().filter(|_| !Defence::Mode.is_removed()) {
             return Err(refusal(Reason::ObserveOnly, why));
         }
         if pauses && standing.is_paused {
@@ -340,6 +355,10 @@ impl Permit {
 
     pub fn seen(&self) -> Option<&TopicMetadata> {
         self.seen.as_ref()
+    }
+
+    pub fn replaces(&self) -> Option<&Overrides> {
+        self.replaces.as_ref()
     }
 
     pub fn deadline(&self) -> Instant {

@@ -1,0 +1,100 @@
+//! The values that an alteration replaces, read once more just before it is sent.
+//!
+//! Kafka has no compare-and-set. A raise that overwrites the higher value of another client would be a lowering that
+//! nobody has checked.
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tidemark_core::keys::effects::{is_deciding, keeps_as_long};
+use tidemark_core::telemetry::defences::Defence;
+use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource, ConfigSource};
+use tokio::time::{Instant, timeout};
+
+use super::permit::{Alteration, Permit, Write};
+use crate::client::{ClusterClient, ClusterDescription, Setting};
+
+/// How long a broker may take to report the values. A raise or a rollback is most needed when brokers are in trouble,
+/// so it goes on without the word of a slower one.
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the values count, from when they began to be read.
+const VALUES_LAST: Duration = Duration::from_secs(15);
+
+/// What the brokers report of the settings that some alterations are about to replace.
+#[derive(Debug, Default)]
+pub(super) struct ReplacedValues {
+    /// By topic, the settings from all brokers. A broker that lags reports former values.
+    settings: BTreeMap<Arc<str>, Vec<Setting>>,
+    /// By when the alterations have to be sent, if any value was asked for.
+    pub deadline: Option<Instant>,
+}
+
+impl ReplacedValues {
+    /// Asks every broker, with one request each.
+    pub async fn read(client: &impl ClusterClient, cluster: &ClusterDescription, permits: &[Permit]) -> Self {
+        let (mut topics, mut keys) = (BTreeSet::new(), BTreeSet::new());
+        for permit in permits.iter().filter(|permit| permit.replaces().is_some()) {
+            for edit in permit.edits().iter().filter(|edit| is_deciding(&edit.name)) {
+                topics.insert(permit.topic());
+                keys.insert(edit.name.as_str());
+            }
+        }
+        let mut values = Self::default();
+        if topics.is_empty() || Defence::LastRead.is_removed() {
+            return values;
+        }
+        values.deadline = Some(Instant::now() + VALUES_LAST);
+        let keys = Vec::from_iter(keys);
+        let resources = Vec::from_iter(
+            topics
+                .iter()
+                .map(|topic| ConfigResource::Topic(topic.to_string())),
+        );
+        let mut requests = Vec::new();
+        for broker in &cluster.brokers {
+            requests.push(timeout(
+                READ_TIMEOUT,
+                client.settings(broker.id, &resources, &keys),
+            ));
+        }
+        for response in join_all(requests).await.into_iter().flatten().flatten() {
+            for (topic, settings) in topics.iter().zip(response) {
+                let known = values.settings.entry(Arc::clone(topic)).or_default();
+                known.extend(settings.into_iter().flatten());
+            }
+        }
+        values
+    }
+
+    /// The edits to send for a permit; `None` if another client has changed a value so that it must be decided again.
+    pub fn edits(&self, permit: &Permit) -> Option<Vec<ConfigEdit>> {
+        let mut edits = permit.edits().to_vec();
+        let (Write::Alter(alteration, _), Some(expected)) = (permit.write(), permit.replaces()) else {
+            return Some(edits);
+        };
+        for present in self.settings.get(permit.topic()).into_iter().flatten() {
+            let own = (present.value.clone()).filter(|_| present.source == Some(ConfigSource::DynamicTopic));
+            let edit = edits.iter_mut().find(|edit| edit.name == present.name);
+            let Some(edit) = edit.filter(|edit| expected.get(&edit.name) != own.as_ref()) else {
+                continue;
+            };
+            let after = edit.value.as_ref().or(present.inherited.as_ref());
+            let lowers = !keeps_as_long(&edit.name, present.value.as_deref(), after.map(String::as_str));
+            match alteration {
+                // Its rollback would restore a value that is no longer the former one.
+                Alteration::Lower => return None,
+                Alteration::Raise | Alteration::Repair if lowers => return None,
+                // The broker may lag, so the unverified lowering may still have to be overwritten.
+                Alteration::Restore if lowers => {
+                    edit.operation = own
+                        .as_ref()
+                        .map_or(ConfigOperation::Delete, |_| ConfigOperation::Set);
+                    edit.value = own;
+                }
+                Alteration::Raise | Alteration::Repair | Alteration::Restore => {}
+            }
+        }
+        Some(edits)
+    }
+}
