@@ -6,6 +6,7 @@ pub mod ages;
 pub mod apply;
 mod check;
 pub mod client;
+mod event_facts;
 pub mod exporter;
 #[cfg(any(test, feature = "test-support"))]
 pub mod fake_client;
@@ -30,6 +31,7 @@ pub use check::error::PlanError;
 pub use check::lowering::{Lowering, ReplicaSettings};
 pub use check::plan::{CheckedChange, can_clamp, check, plan};
 pub use check::support::check_support;
+pub use event_facts::{EventFacts, EventListener};
 pub use leadership::Leadership;
 pub use observe::assumptions::{Assumption, assumptions};
 pub use observe::declared::DeclaredByTopic;

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ReaderSurvey, RetentionLimits, Survey, UnknownCause};
+use super::{ReaderSurvey, RetentionLimits, Survey, TopicSurvey, UnknownCause};
 use crate::contract::ReaderKind;
 use crate::retention::is_lower;
 use crate::telemetry::text;
@@ -88,7 +88,11 @@ impl fmt::Display for ReaderLoss {
 struct TrackedPosition {
     /// The first offset that it has neither read nor lost.
     next: i64,
+    /// The position itself, which may lie below the log start.
+    position: i64,
     log_start: i64,
+    /// The log start of the survey before.
+    former_start: i64,
     /// The largest timestamp in the batch of that record, ms; `None` with nothing unread.
     next_ms: Option<i64>,
     /// The limits then. Whoever lowers them waits for the reader first, or is reported for that.
@@ -96,6 +100,15 @@ struct TrackedPosition {
     headroom_bytes: Option<i64>,
     /// The bytes above the log start when they were last known.
     size_bytes: Option<i64>,
+}
+
+/// The records that were deleted between two surveys, and that counted readers had not read at the first.
+#[derive(Debug, Default)]
+pub struct Deletions {
+    /// The offsets that a reader has lost, or may well have lost.
+    pub lost: Vec<ReaderLoss>,
+    /// The offsets that a reader is past now, with no sign that it has skipped them.
+    pub passed: Vec<ReaderLoss>,
 }
 
 /// Reports each lost record once, in whatever order a change, a retention pass and a survey come. A position
@@ -120,8 +133,13 @@ impl LossTracker {
 
     /// The losses of counted readers in `survey` that were not reported before.
     pub fn observe(&mut self, survey: &Survey) -> Vec<ReaderLoss> {
+        self.observe_deletions(survey).lost
+    }
+
+    /// The same, with the deleted records that readers have probably read in time.
+    pub fn observe_deletions(&mut self, survey: &Survey) -> Deletions {
         let mut before = std::mem::take(&mut self.readers);
-        let mut losses = Vec::new();
+        let mut deletions = Deletions::default();
         for topic in &survey.topics {
             for reader in topic.counted() {
                 let key = (topic.name.clone(), reader.kind, reader.name.clone());
@@ -143,9 +161,13 @@ impl LossTracker {
                     let last = last.filter(|last| last.log_start <= offsets.log_start);
                     // A broker that stops during a poll leaves limits and sizes unknown.
                     let size_bytes = log.size_bytes.map(|size| log.above_start(size));
+                    // Records may have gone between the log start and a position that was read after it.
+                    let first_read = one.first_read.filter(|first| *first >= offsets.log_start);
                     let now = TrackedPosition {
-                        next: position.max(offsets.log_start),
+                        next: first_read.unwrap_or(position).max(offsets.log_start),
+                        position,
                         log_start: offsets.log_start,
+                        former_start: last.map_or(0, |last| last.log_start),
                         next_ms: one
                             .expiring_age_ms()
                             .map(|age_ms| survey.at_ms.saturating_sub(age_ms)),
@@ -166,27 +188,49 @@ impl LossTracker {
                         && last.is_some_and(|last| {
                             last.has_leapt_to(now, survey.at_ms) && !last.is_lowered_in(now)
                         });
-                    let ranges = lost_ranges(last, position, now.log_start, may_expire || may_have_skipped);
-                    losses.extend(ranges.map(|(offsets, certain)| ReaderLoss {
+                    let loss = |offsets, certain| ReaderLoss {
                         topic: topic.name.clone(),
                         partition: one.partition,
                         kind: reader.kind,
                         reader: reader.name.clone(),
                         offsets,
                         certain,
-                    }));
+                    };
+                    let (passed, lost) = deleted_ranges(last, position, now.log_start);
+                    let passed = passed.map(|offsets| loss(offsets, false));
+                    if may_expire || may_have_skipped {
+                        deletions.lost.extend(passed);
+                    } else if !purges {
+                        deletions.passed.extend(passed);
+                    }
+                    let missed = last.filter(|_| reader.kind == ReaderKind::Group);
+                    let missed = missed.and_then(|last| last.missed_by(position));
+                    deletions
+                        .lost
+                        .extend(missed.into_iter().chain(lost).map(|offsets| loss(offsets, true)));
                 }
                 self.readers.insert(key, tracked);
             }
         }
-        // A reader that is only hidden for a moment must not lose the same records again.
-        before.retain(|(topic, ..), _| survey.may_hide_readers_of(topic));
+        // A reader that is only hidden for a moment must not lose the same records again. What one has lost that is gone
+        // is unknown while a log is.
+        let has_unknown_log = |topic: &TopicSurvey| topic.partitions.iter().any(|log| log.offsets.is_err());
+        before.retain(|(topic, ..), _| {
+            survey.may_hide_readers_of(topic) || survey.topic(topic).is_some_and(has_unknown_log)
+        });
         self.readers.extend(before);
-        losses
+        deletions
     }
 }
 
 impl TrackedPosition {
+    /// The offsets that this survey found deleted and took as read, although the reader has moved back to `position`
+    /// since. A survey reads positions before logs, so that may have happened before they were deleted.
+    fn missed_by(self, position: i64) -> Option<Range<i64>> {
+        let missed = position.max(self.former_start)..self.position.min(self.log_start);
+        (!missed.is_empty()).then_some(missed)
+    }
+
     /// Whether retention can have deleted its next record by `now`, if that is known. Otherwise a client did, as Kafka
     /// Streams does behind its own commits.
     fn may_expire(self, now: Self, now_ms: i64) -> Option<bool> {
@@ -218,16 +262,16 @@ impl TrackedPosition {
     }
 }
 
-/// The offsets that were lost since `last`, each range with whether that is certain.
-fn lost_ranges(
+/// The offsets that were deleted since `last`: those that the reader has passed meanwhile, and those that it has lost.
+fn deleted_ranges(
     last: Option<TrackedPosition>,
     position: i64,
     log_start: i64,
-    may_expire: bool,
-) -> impl Iterator<Item = (Range<i64>, bool)> {
-    let certain = position.max(last.map_or(0, |last| last.log_start))..log_start;
-    let passed = last.filter(|_| may_expire && position >= log_start);
-    let passed = passed.map(|last| (last.next..log_start, false));
-    let ranges = passed.into_iter().chain([(certain, true)]);
-    ranges.filter(|(range, _)| !range.is_empty())
+) -> (Option<Range<i64>>, Option<Range<i64>>) {
+    let passed = last
+        .filter(|_| position >= log_start)
+        .map(|last| last.next..log_start);
+    let lost = position.max(last.map_or(0, |last| last.log_start))..log_start;
+    let has_any = |offsets: &Range<i64>| !offsets.is_empty();
+    (passed.filter(has_any), Some(lost).filter(has_any))
 }

@@ -14,7 +14,7 @@ mod trim_advice;
 pub(crate) use advice::looks_like_state;
 pub use advice::{DEFAULT_OUTAGE_MS, RetentionAdvice, restores_table};
 pub use findings::{FindingKind, TopicFinding};
-pub use losses::{LossTracker, ReaderLoss, after_a_loss};
+pub use losses::{Deletions, LossTracker, ReaderLoss, after_a_loss};
 pub use query::{SurveyPage, SurveyQuery};
 pub use readers::{Backlog, PositionSurvey, ReaderSurvey, UnknownCause, Urgency};
 pub use safe_value::NoSafeValue;

@@ -68,6 +68,9 @@ pub struct PositionSurvey {
     pub partition: i32,
     /// The next offset it will read; `None` where that is not known.
     pub position: Option<i64>,
+    /// The position that was read before the log start, where a later one has replaced it.
+    #[serde(skip)]
+    pub first_read: Option<i64>,
     /// Records that it has not read and can still get; `None` where that is not known.
     pub lag: Option<i64>,
     /// Records that the guard counts as unread: the lag, or the whole log without a position.

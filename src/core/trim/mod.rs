@@ -10,7 +10,7 @@ mod state;
 mod window;
 
 pub use readers::recall_expired;
-pub use record::{TrimRecord, TrimSums, list_readers, record_of_deletion};
+pub use record::{TrimRecord, TrimSums, list_offsets, list_readers, record_of_deletion};
 pub use segments::{SegmentTrim, TrimRule};
 pub use stall::TrimStall;
 pub use state::{PartitionFinding, ReaderFinding, TrimObstacle, trim_state};

@@ -116,8 +116,8 @@ pub fn list_readers<'a>(mut readers: impl Iterator<Item = (ReaderKind, &'a str)>
     format!("{}{others}", named.join(", "))
 }
 
-/// Deleted offsets for the record of a deletion: `partition 0 offsets 0-19, partition 1 offsets 0-9`.
-fn list_offsets(partitions: &BTreeMap<i32, Range<i64>>) -> String {
+/// Deleted offsets for an event: `partition 0 offsets 0-19, partition 1 offsets 0-9`.
+pub fn list_offsets(partitions: &BTreeMap<i32, Range<i64>>) -> String {
     let listed = partitions.iter().map(|(partition, offsets)| {
         let last = offsets.end.saturating_sub(1);
         format!("partition {partition} offsets {}-{last}", offsets.start)

@@ -28,6 +28,7 @@ use crate::apply::rollback::describe_losses;
 use crate::apply::steps::{Apply, ApplyOutcome, edits};
 use crate::check::tightening::Tightening;
 use crate::client::ClusterClient;
+use crate::event_facts::{EventFacts, TopicEvent};
 use crate::trim::compacted::{TableEdit, guard_compacted_data};
 use crate::write::Sender;
 use crate::write::permit::Permit;
@@ -458,8 +459,12 @@ impl<C: ClusterClient> Changes<'_, C> {
             Some([]) => "no unread record was deleted".to_owned(),
             Some(lost) => {
                 let cost = describe_losses(lost);
-                self.cluster
-                    .emit(EventKind::DeletedBehindReader, topic, managed, cost.clone());
+                let event = TopicEvent {
+                    kind: EventKind::DeletedBehindReader,
+                    message: cost.clone(),
+                    facts: EventFacts::Readers(lost.iter().map(|lost| lost.reader.to_string()).collect()),
+                };
+                self.cluster.report(topic, managed, event);
                 cost
             }
         };

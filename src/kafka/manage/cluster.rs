@@ -14,6 +14,7 @@ use crate::apply::batching_client::BatchingClient;
 use crate::apply::change::{Changing, SharedPolls};
 use crate::apply::managed::{ManagedTopic, ManagedTopics};
 use crate::client::ClusterClient;
+use crate::event_facts::{EventFacts, EventListener, TopicEvent};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::Observer;
 use crate::survey::Surveyor;
@@ -31,6 +32,7 @@ pub(super) struct Cluster<C> {
     pub locks: TopicLocks,
     pub writers: OtherWriters,
     pub events: ClusterEvents,
+    pub listener: Option<Arc<dyn EventListener>>,
     pub metrics: Arc<ClusterMetrics>,
     /// Whether the metrics are served. Only then are readers and ages measured with each poll.
     pub is_measured: bool,
@@ -48,6 +50,7 @@ impl<C: ClusterClient> Cluster<C> {
             locks: TopicLocks::default(),
             writers: OtherWriters::default(),
             events: ClusterEvents::default(),
+            listener: None,
             metrics: Arc::default(),
             is_measured: false,
             writer: Some(Writer::default()),
@@ -113,7 +116,17 @@ impl<C: ClusterClient> Cluster<C> {
     }
 
     pub fn emit(&self, kind: EventKind, topic: &str, managed: &ManagedTopic, message: String) {
-        self.events.emit(self.event(kind, topic, managed, message));
+        let facts = EventFacts::Topic;
+        self.report(topic, managed, TopicEvent { kind, message, facts });
+    }
+
+    /// Emits an event about certain readers or records.
+    pub fn report(&self, topic: &str, managed: &ManagedTopic, event: TopicEvent) {
+        let emitted = self.event(event.kind, topic, managed, event.message);
+        if let Some(listener) = &self.listener {
+            listener.emitted(&emitted, &event.facts);
+        }
+        self.events.emit(emitted);
     }
 
     /// Has the Topic of a topic reconciled.

@@ -94,8 +94,8 @@ impl PositionMemory {
             let message = format!("{topic}: another client deleted the topic with all its records");
             cluster.emit(EventKind::DeletedOutside, topic, managed, message);
         }
-        for (kind, message) in news.events {
-            cluster.emit(kind, topic, managed, message);
+        for event in news.events {
+            cluster.report(topic, managed, event);
         }
         let mut unsurveyed = self.unsurveyed.lock();
         unsurveyed.of_vanished.extend(news.of_vanished);

@@ -15,6 +15,7 @@
 //! | a round of trim | `trimming` |
 //! | what the cluster forgets: groups, topics, arrivals | `forgotten` |
 //! | metrics and events of readers | `reader_events` |
+//! | records that others have deleted | `purges` |
 //! | the steps of a poll | `poller` |
 //! | the console and the read-only API | `inspect` |
 //! | one change or one trim, for `tidemark apply` | `once` |
@@ -36,6 +37,7 @@ mod objections;
 pub mod once;
 mod other_writers;
 mod poller;
+mod purges;
 mod queue;
 mod reader_events;
 mod storage;
@@ -73,7 +75,7 @@ use self::topics::Topics;
 use crate::apply::managed::{ManagedTopics, NoRecords};
 use crate::client::{ClusterClient, ClusterError, TopicMetadata};
 use crate::exporter::metrics::ClusterMetrics;
-use crate::{ClusterState, Leadership};
+use crate::{ClusterState, EventListener, Leadership};
 
 /// The managed topics of one cluster: what all jobs share, and what each remembers.
 #[derive(Debug)]
@@ -140,6 +142,13 @@ impl<C: ClusterClient> ClusterStorage<C> {
     #[must_use]
     pub fn with_event_history(mut self, history: EventHistory) -> Self {
         self.cluster.events = ClusterEvents::new(history);
+        self
+    }
+
+    /// The same, which passes each event to `listener` too.
+    #[must_use]
+    pub fn with_event_listener(mut self, listener: Arc<dyn EventListener>) -> Self {
+        self.cluster.listener = Some(listener);
         self
     }
 

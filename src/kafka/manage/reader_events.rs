@@ -16,7 +16,9 @@ use tidemark_core::units::about_duration_ms;
 
 use super::declarations::PolledTopics;
 use super::lifetimes::Lifetimes;
+use super::purges::Purges;
 use crate::client::ClusterClient;
+use crate::event_facts::{EventFacts, TopicEvent};
 use crate::exporter::metrics::MOST_FETCHES;
 use crate::observe::snapshot::Snapshot;
 use crate::survey::{SurveyDepth, SurveyRequest};
@@ -65,6 +67,7 @@ pub(super) struct ReaderEvents {
     /// The headroom below which a reader is reported.
     pub headroom_alert: Duration,
     losses: Mutex<LossTracker>,
+    purges: Purges,
     /// Those that were reported as close to a loss, until they are not.
     close: Mutex<BTreeSet<Warning>>,
     /// The topics whose limits were reported to cut into `minAge`, until they do not.
@@ -76,6 +79,7 @@ impl Default for ReaderEvents {
         Self {
             headroom_alert: Duration::from_secs(3_600),
             losses: Mutex::default(),
+            purges: Purges::default(),
             close: Mutex::default(),
             cut: Mutex::default(),
         }
@@ -120,8 +124,15 @@ impl ReaderEvents {
         let after_losses = after_losses(&survey, &self.losses.lock());
         let cuts = self.new_cuts(lifetimes, &mut survey);
         // A stale position would hide a loss for good, or invent one.
+        let mut purges = Vec::new();
         if !now.state.groups.is_unconfirmed() {
-            survey.losses = self.losses.lock().observe(&survey);
+            let deleted = self.losses.lock().observe_deletions(&survey);
+            survey.losses = deleted.lost;
+            purges = Box::pin(
+                self.purges
+                    .observe(cluster.client(), &now.state, &survey, deleted.passed),
+            )
+            .await;
         }
         let alert_ms = millis(self.headroom_alert);
         let mut close = expiring(&survey);
@@ -134,20 +145,29 @@ impl ReaderEvents {
         let losses = survey.losses.clone();
         survey.losses.extend(unsurveyed.with_topics);
         cluster.metrics.surveyed(survey, &unsurveyed.vanished);
-        let emit = |kind, topic: &str, message| {
+        let emit = |topic: &str, kind, message, facts| {
             if let Some(managed) = topics.get(topic) {
-                cluster.emit(kind, topic, managed, message);
+                cluster.report(topic, managed, TopicEvent { kind, message, facts });
             }
         };
-        for (topic, message) in loss_messages(&losses, &after_losses) {
-            emit(EventKind::RecordsLost, topic, message);
+        for (topic, message, losses) in loss_messages(&losses, &after_losses) {
+            emit(topic, EventKind::RecordsLost, message, EventFacts::Losses(losses));
+        }
+        for (topic, event) in purges {
+            emit(&topic, event.kind, event.message, event.facts);
         }
         for (topic, cut) in cuts {
-            emit(EventKind::MinAgeCut, &topic, format!("{topic}: {cut}"));
+            emit(
+                &topic,
+                EventKind::MinAgeCut,
+                format!("{topic}: {cut}"),
+                EventFacts::Topic,
+            );
         }
         for (warning, message) in close {
             if !reported.contains(&warning) {
-                emit(EventKind::HeadroomLow, &warning.topic, message);
+                let reader = EventFacts::Readers(vec![warning.reader.clone()]);
+                emit(&warning.topic, EventKind::HeadroomLow, message, reader);
                 reported.insert(warning);
             }
         }
@@ -207,11 +227,11 @@ fn after_losses(survey: &Survey, tracker: &LossTracker) -> BTreeMap<(String, Rea
     words
 }
 
-/// One message for each topic and reader: its worst loss, and how many partitions have one.
+/// One message for each topic and reader: its worst loss, and how many partitions have one. All its losses come with it.
 fn loss_messages<'a>(
     losses: &'a [ReaderLoss],
     after: &BTreeMap<(String, ReaderKind, String), String>,
-) -> Vec<(&'a str, String)> {
+) -> Vec<(&'a str, String, Vec<ReaderLoss>)> {
     let mut by_reader: BTreeMap<_, Vec<&ReaderLoss>> = BTreeMap::new();
     for loss in losses {
         by_reader
@@ -230,7 +250,8 @@ fn loss_messages<'a>(
             partitions => format!("{worst}; up to {records} records on {partitions} partitions in all"),
         };
         let after = after.get(&(topic.clone(), kind, reader.clone()));
-        messages.push((topic.as_str(), message + after.map_or("", String::as_str)));
+        let message = message + after.map_or("", String::as_str);
+        messages.push((topic.as_str(), message, losses.into_iter().cloned().collect()));
     }
     messages
 }

@@ -10,6 +10,7 @@ use super::declarations::PolledTopics;
 use super::lifetimes::{Lifetimes, PollStart};
 use crate::ClusterState;
 use crate::client::ClusterClient;
+use crate::event_facts::{EventFacts, TopicEvent};
 use crate::observe::snapshot::Snapshot;
 use crate::write::permit::{Permit, Standing, TrimEvidence};
 use crate::write::{Authority, Sender, Trimmed};
@@ -89,9 +90,13 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
                 "{topic}: partition {partition}: up to {offset} records (offsets 0-{last}) may have been deleted \
                  unread: the topic was created again while a DeleteRecords of trim for the former one was under way"
             );
-            let managed = self.cluster.declared().get(topic);
+            let event = TopicEvent {
+                kind: EventKind::RecordsLost,
+                message,
+                facts: EventFacts::Records([(partition, 0..offset)].into()),
+            };
             self.cluster
-                .emit(EventKind::RecordsLost, topic, &managed, message);
+                .report(topic, &self.cluster.declared().get(topic), event);
         }
     }
 }

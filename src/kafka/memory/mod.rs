@@ -19,6 +19,7 @@ use tidemark_log::fs::checkpoints::format_id;
 use self::arrivals::Arrivals;
 use self::positions::{GroupPartition, LastPositions, PolledPositions};
 use crate::ClusterState;
+use crate::event_facts::{EventFacts, TopicEvent};
 use crate::observe::memory::NotedTopic;
 
 /// How often positions that have only moved are stored, ms. An old one keeps more.
@@ -56,7 +57,7 @@ pub struct PolledTopic<'a> {
 /// What has gone since the poll before.
 #[derive(Debug, Default)]
 pub struct TopicNews {
-    pub events: Vec<(EventKind, String)>,
+    pub events: Vec<TopicEvent>,
     /// What groups that have vanished have lost.
     pub of_vanished: Vec<ReaderLoss>,
     /// What went with the topic. It is among the events.
@@ -108,7 +109,7 @@ impl TopicMemory {
                     "{topic}: another client deleted the topic and created it anew while Tidemark was not running; \
                      whether it had unread records is unknown"
                 );
-                news.events.push((EventKind::RecordsLost, message));
+                news.events.push(lost_with_topic(message, &[]));
             }
             self.recall(stored);
         }
@@ -162,8 +163,11 @@ impl TopicMemory {
                 cause,
                 positions,
             };
-            news.events
-                .push((EventKind::ReaderVanished, vanished.to_string()));
+            news.events.push(TopicEvent {
+                kind: EventKind::ReaderVanished,
+                message: vanished.to_string(),
+                facts: EventFacts::Readers(vec![group.to_string()]),
+            });
         }
         news.of_vanished = losses(topic, found.possibly_lost, false);
         news.of_vanished.extend(losses(topic, found.lost, true));
@@ -177,7 +181,7 @@ impl TopicMemory {
             let message = format!(
                 "{topic}: another client deleted the topic; when it was last polled, it had {unread}"
             );
-            news.events.push((EventKind::RecordsLost, message));
+            news.events.push(lost_with_topic(message, &news.with_topic));
         }
     }
 
@@ -187,7 +191,7 @@ impl TopicMemory {
         let with_topic = self.take_unread(topic, policy);
         let event = describe_unread(&with_topic).map(|unread| {
             let message = format!("{topic}: the topic was deleted with {unread} before it vanished");
-            (EventKind::RecordsLost, message)
+            lost_with_topic(message, &with_topic)
         });
         TopicNews {
             events: Vec::from_iter(event),
@@ -311,6 +315,14 @@ impl TopicMemory {
             log_ends,
             ..stored.clone()
         }
+    }
+}
+
+fn lost_with_topic(message: String, losses: &[ReaderLoss]) -> TopicEvent {
+    TopicEvent {
+        kind: EventKind::RecordsLost,
+        message,
+        facts: EventFacts::LossesWithTopic(losses.to_vec()),
     }
 }
 

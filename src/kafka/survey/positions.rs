@@ -214,6 +214,7 @@ pub(super) async fn read_again(
                     && is_doubted(&name, one)
                     && Some(reading.next_offset(*offset)) > one.position
                 {
+                    one.first_read = one.first_read.or(one.position);
                     one.move_to(offsets.high_watermark.min(reading.next_offset(*offset)), *offsets);
                 }
             }

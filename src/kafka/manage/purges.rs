@@ -1,0 +1,241 @@
+//! Records that another client has deleted, where no position shows a loss: a reader has moved past them by the next
+//! poll, or they were younger than `minAge`.
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidemark_core::contract::{EventKind, ReaderKind};
+use tidemark_core::survey::{ReaderLoss, Survey, TopicSurvey};
+use tidemark_core::trim::{list_offsets, list_readers};
+use tidemark_core::units::{MINUTE_MS, show_duration_ms};
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use crate::ClusterState;
+use crate::client::{ClusterClient, OffsetAt, Term, TopicPartition};
+use crate::event_facts::{EventFacts, TopicEvent};
+
+/// Some applications delete what they have read all the time. After an event, the next purges of the topic are summed
+/// up for this long.
+const REPORT_INTERVAL: Duration = Duration::from_secs(600);
+/// A record is watched only while it stays younger than `minAge` for this long, ms. Retention may take an older one
+/// before the next poll.
+const STAYS_YOUNG_MS: i64 = 4 * MINUTE_MS;
+
+/// The purges of the guarded topics of one cluster.
+#[derive(Debug, Default)]
+pub(super) struct Purges(Mutex<BTreeMap<String, TopicPurges>>);
+
+#[derive(Debug, Default)]
+struct TopicPurges {
+    topic_id: Option<Uuid>,
+    min_age_ms: i64,
+    /// By partition, the first record that is watched for `minAge`.
+    first_young: BTreeMap<i32, YoungRecord>,
+    /// By reader and partition, the offsets that the reader has either read or skipped.
+    passed: Unreported<(ReaderKind, String, i32)>,
+    /// By partition, the deleted offsets from a young record on.
+    young: Unreported<i32>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct YoungRecord {
+    offset: i64,
+    timestamp_ms: i64,
+    /// The term in which it was found. A later leader may have another record at its offset.
+    term: Option<Term>,
+}
+
+/// Deleted offsets that wait for their event.
+#[derive(Debug)]
+struct Unreported<K> {
+    offsets: BTreeMap<K, Range<i64>>,
+    reported_at: Option<Instant>,
+}
+
+impl<K> Default for Unreported<K> {
+    fn default() -> Self {
+        Self {
+            offsets: BTreeMap::new(),
+            reported_at: None,
+        }
+    }
+}
+
+impl<K: Ord> Unreported<K> {
+    fn add(&mut self, key: K, offsets: Range<i64>) {
+        let known = self.offsets.entry(key).or_insert_with(|| offsets.clone());
+        *known = known.start.min(offsets.start)..known.end.max(offsets.end);
+    }
+
+    /// Takes the offsets if their event is due, or if this is the last chance for it.
+    fn take_due(&mut self, is_last: bool) -> Option<BTreeMap<K, Range<i64>>> {
+        let is_due = is_last || self.reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL);
+        (is_due && !self.offsets.is_empty()).then(|| {
+            self.reported_at = Some(Instant::now());
+            std::mem::take(&mut self.offsets)
+        })
+    }
+}
+
+impl Purges {
+    /// Takes in the survey of a poll that all brokers have confirmed, and the offsets that readers have `passed`.
+    /// Returns the events that are due, each with its topic.
+    pub async fn observe(
+        &self,
+        client: &impl ClusterClient,
+        state: &ClusterState,
+        survey: &Survey,
+        passed: Vec<ReaderLoss>,
+    ) -> Vec<(String, TopicEvent)> {
+        let mut events = Vec::new();
+        let mut wanted = BTreeMap::new();
+        {
+            let mut topics = self.0.lock();
+            topics.retain(|name, known| {
+                let id = state.metadata(name).map(|metadata| metadata.id);
+                let has_ended = state.lacks(name) || id.is_some_and(|id| known.topic_id != Some(id));
+                events.extend(
+                    has_ended
+                        .then(|| known.take_events(name, true))
+                        .into_iter()
+                        .flatten(),
+                );
+                !has_ended
+            });
+            let new = |name: &str| TopicPurges {
+                topic_id: state.metadata(name).map(|metadata| metadata.id),
+                ..TopicPurges::default()
+            };
+            for loss in passed {
+                let known = topics.entry(loss.topic).or_insert_with_key(|name| new(name));
+                known
+                    .passed
+                    .add((loss.kind, loss.reader, loss.partition), loss.offsets);
+            }
+            for topic in &survey.topics {
+                if let Some(min_age_ms) = topic.min_age_ms {
+                    let known = topics
+                        .entry(topic.name.clone())
+                        .or_insert_with_key(|name| new(name));
+                    known.min_age_ms = min_age_ms;
+                    wanted.extend(known.follow_young(state, topic, survey.at_ms));
+                }
+            }
+            events.extend(
+                topics
+                    .iter_mut()
+                    .flat_map(|(name, known)| known.take_events(name, false)),
+            );
+        }
+        for (key, listed) in client.list_offsets(&wanted).await {
+            if let (Some(known), Ok(Some(listed))) = (self.0.lock().get_mut(&*key.topic), listed)
+                && let Some(timestamp_ms) = listed.timestamp_ms
+            {
+                let record = YoungRecord {
+                    offset: listed.offset,
+                    timestamp_ms,
+                    term: term(state, &key.topic, key.partition),
+                };
+                known.first_young.insert(key.partition, record);
+            }
+        }
+        events
+    }
+}
+
+impl TopicPurges {
+    /// Notes the watched records that are gone. Returns what to ask of the partitions that need another one.
+    fn follow_young(
+        &mut self,
+        state: &ClusterState,
+        topic: &TopicSurvey,
+        now_ms: i64,
+    ) -> Vec<(TopicPartition, OffsetAt)> {
+        let young_from_ms = now_ms.saturating_sub(self.min_age_ms);
+        let watched_from_ms = young_from_ms.saturating_add(STAYS_YOUNG_MS.min(self.min_age_ms / 2));
+        let limits = topic.limits.unwrap_or_default();
+        let mut wanted = Vec::new();
+        for log in &topic.partitions {
+            let Ok(offsets) = &log.offsets else { continue };
+            let watched = self.first_young.get(&log.partition).copied();
+            let is_gone = |record: &YoungRecord| record.offset < offsets.log_start;
+            if let Some(record) = watched.filter(is_gone) {
+                // A limit that cuts into `minAge` has an event of its own.
+                let by_age = limits.age_ms.is_some_and(|limit_ms| limit_ms < self.min_age_ms);
+                let by_size = (limits.size_bytes.zip(log.size_bytes))
+                    .is_some_and(|(limit, size)| log.above_start(size) >= limit);
+                if record.timestamp_ms >= young_from_ms && !by_age && !by_size {
+                    self.young.add(log.partition, record.offset..offsets.log_start);
+                }
+            }
+            let term = term(state, &topic.name, log.partition);
+            if watched
+                .is_some_and(|one| !is_gone(&one) && one.timestamp_ms >= watched_from_ms && one.term == term)
+            {
+                continue;
+            }
+            self.first_young.remove(&log.partition);
+            if offsets.count() > 0 {
+                // The record that is found lasts for a quarter more, so that not every poll has to ask.
+                let from_ms = watched_from_ms.saturating_add((watched_from_ms - young_from_ms) / 4);
+                let key = TopicPartition::new(&Arc::from(topic.name.as_str()), log.partition);
+                wanted.push((key, OffsetAt::Time(from_ms.max(0))));
+            }
+        }
+        wanted
+    }
+
+    fn take_events(&mut self, topic: &str, is_last: bool) -> Vec<(String, TopicEvent)> {
+        let passed = self
+            .passed
+            .take_due(is_last)
+            .map(|offsets| passed_event(topic, offsets));
+        let young = self.young.take_due(is_last).map(|offsets| TopicEvent {
+            kind: EventKind::MinAgeCut,
+            message: format!(
+                "{topic}: records that were younger than minAge {} have been deleted, from these: {}. Another client \
+                 has deleted them, or had lowered a limit; revoke its permission to do so",
+                show_duration_ms(self.min_age_ms),
+                list_offsets(&offsets)
+            ),
+            facts: EventFacts::Records(offsets),
+        });
+        let events = passed.into_iter().chain(young);
+        events.map(|event| (topic.to_owned(), event)).collect()
+    }
+}
+
+fn term(state: &ClusterState, topic: &str, partition: i32) -> Option<Term> {
+    state.metadata(topic)?.term(partition)
+}
+
+fn passed_event(topic: &str, offsets: BTreeMap<(ReaderKind, String, i32), Range<i64>>) -> TopicEvent {
+    let mut deleted = Unreported::default();
+    let mut losses = Vec::new();
+    for ((kind, reader, partition), offsets) in offsets {
+        deleted.add(partition, offsets.clone());
+        losses.push(ReaderLoss {
+            topic: topic.to_owned(),
+            partition,
+            kind,
+            reader,
+            offsets,
+            certain: false,
+        });
+    }
+    let mut readers = Vec::from_iter(losses.iter().map(|loss| (loss.kind, loss.reader.as_str())));
+    readers.dedup();
+    TopicEvent {
+        kind: EventKind::TopicChanged,
+        message: format!(
+            "{topic}: records were deleted that {} had not read at the poll before, and has either read or skipped \
+             since: {}",
+            list_readers(readers.into_iter()),
+            list_offsets(&deleted.offsets)
+        ),
+        facts: EventFacts::Losses(losses),
+    }
+}
