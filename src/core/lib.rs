@@ -13,6 +13,8 @@ pub mod min_age;
 pub mod names;
 pub mod newtypes;
 pub mod note;
+#[cfg(feature = "test-support")]
+pub mod random;
 pub mod reason;
 pub mod remembered;
 pub mod retention;

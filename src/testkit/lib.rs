@@ -44,7 +44,6 @@ pub mod releases;
 pub mod schemas;
 pub mod secured;
 pub mod shell;
-pub mod simulation;
 pub mod stand_in;
 pub mod temp;
 pub mod terminal;

@@ -46,7 +46,7 @@ fn shipped() -> Vec<(String, String)> {
         (name(&file), code.to_owned())
     });
     let is_test = |name: &str| {
-        ["tests.rs", "/tests/", "testkit/"]
+        ["tests.rs", "/tests/", "testkit/", "simulation/"]
             .iter()
             .any(|part| name.contains(part))
     };

@@ -10,16 +10,11 @@ use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_core::telemetry::manual_clock::ManualClock;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::Exporter;
-use tidemark_testkit::simulation::cluster::{TAIL, TOPIC};
-use tidemark_testkit::simulation::hidden::{Copied, MIRROR};
-use tidemark_testkit::simulation::{Moment, Simulation, Spec};
+use tidemark_simulation::cluster::{ORDERS, TAIL, TOPICS};
+use tidemark_simulation::hidden::{Copied, MIRROR};
+use tidemark_simulation::{Moment, Simulation, Spec};
 
-const SPEC: Spec = Spec {
-    retention_days: 50,
-    older_than_days: None,
-    required: None,
-    headroom_s: 0,
-};
+const SPEC: Spec = Spec::days(50);
 
 const TRIMMED: Spec = Spec {
     older_than_days: Some(5),
@@ -33,13 +28,12 @@ const MIRRORED: Spec = Spec {
 /// Plays a scene on brokers with a default size limit.
 #[track_caller]
 fn play(scene: impl AsyncFnOnce(&mut Simulation)) {
-    let outcome = Simulation::play(1, None, async |simulation| {
+    Simulation::scene(async |simulation| {
         simulation.world().cluster.limit_size();
         simulation.declare(SPEC);
         simulation.wait(1).await;
         scene(simulation).await;
     });
-    outcome.assert_sound("the scene");
 }
 
 fn commit(simulation: &Simulation, group: &str, partition: usize, offset: i64) {
@@ -59,7 +53,7 @@ fn refusing(refused: i64) -> impl Fn(i64) -> Copied {
 }
 
 async fn survey(simulation: &Simulation) -> Survey {
-    let (storage, query) = (&simulation.process().unwrap().storage, SurveyQuery::default());
+    let (storage, query) = (&simulation.manager().unwrap().storage, SurveyQuery::default());
     storage.survey_page(&query).await.unwrap().unwrap().survey
 }
 
@@ -108,7 +102,7 @@ fn a_purge_at_any_moment_of_a_poll_leaves_no_figure_unknown() {
             commit(simulation, "streams", 0, read + 5);
             simulation.world().purge(0, read + 5);
             simulation.wait(3).await;
-            let page = simulation.process().unwrap().metrics.encode(Exposition::Text);
+            let page = simulation.metrics();
             assert!(!page.contains("tidemark_reader_unknown{"), "{requests}: {page}");
         }
         assert_none(simulation, EventKind::RecordsLost);
@@ -138,7 +132,7 @@ fn somebody_who_tails_the_topic_blocks_a_lowering_and_is_in_no_danger() {
             (survey.findings(""), survey.topics[0].slowest()),
             (Vec::new(), None)
         );
-        let page = simulation.process().unwrap().metrics.encode(Exposition::Text);
+        let page = simulation.metrics();
         let of_tail = |name| {
             page.lines()
                 .any(|line| line.starts_with(name) && line.contains(TAIL))
@@ -260,9 +254,9 @@ fn the_slowest_reader_of_a_status_is_that_of_the_survey() {
         commit(simulation, "audit", 0, 0);
         commit(simulation, "billing", 1, 0);
         simulation.wait(30).await;
-        let storage = &simulation.process().unwrap().storage;
+        let storage = &simulation.manager().unwrap().storage;
         let slowest = storage
-            .observe(TOPIC)
+            .observe(TOPICS[ORDERS])
             .await
             .unwrap()
             .unwrap()

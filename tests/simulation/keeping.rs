@@ -1,31 +1,31 @@
 //! What stays although no reader is behind.
 use tidemark_core::contract::EventKind;
-use tidemark_core::telemetry::exposition::Exposition;
+use tidemark_simulation::cluster::{ORDERS, PARTITIONS};
+use tidemark_simulation::{Rule, Simulation, Spec};
 use tidemark_testkit::random::{Random, is_long};
-use tidemark_testkit::simulation::cluster::PARTITIONS;
-use tidemark_testkit::simulation::{Simulation, Spec};
+
+use crate::common::commit;
 
 fn days(retention_days: i64) -> Spec {
     Spec {
-        retention_days,
-        older_than_days: None,
-        required: None,
-        headroom_s: 0,
+        needs_reader: true,
+        ..Spec::days(retention_days)
     }
 }
 
 /// Plays a scene under `whenNone: Refuse` in which each partition has ten records of 20 days, and no reader.
 #[track_caller]
 fn play(spec: Spec, min_age_days: Option<i64>, scene: impl AsyncFnOnce(&mut Simulation)) {
-    let outcome = Simulation::play(1, None, async |simulation| {
-        simulation.world().ledger.keeping.min_age_days = min_age_days;
-        simulation.world().ledger.keeping.needs_reader = true;
+    Simulation::scene(async |simulation| {
+        simulation.set_rule(Some(Rule {
+            min_age_days,
+            ..Rule::default()
+        }));
         declare(simulation, spec).await;
         (0..PARTITIONS).for_each(|partition| simulation.world().produce(partition, 10, 20));
         simulation.wait(70).await;
         scene(simulation).await;
     });
-    outcome.assert_sound("the scene");
 }
 
 async fn declare(simulation: &mut Simulation, spec: Spec) {
@@ -34,17 +34,8 @@ async fn declare(simulation: &mut Simulation, spec: Spec) {
 }
 
 async fn restart(simulation: &mut Simulation) {
-    simulation.kill();
-    simulation.start();
+    simulation.restart();
     simulation.wait(40).await;
-}
-
-fn commit(simulation: &Simulation, group: &str, offset: i64) {
-    for partition in 0..PARTITIONS {
-        simulation
-            .world()
-            .commit(&[group.into()], partition, offset, true);
-    }
 }
 
 #[track_caller]
@@ -54,7 +45,7 @@ fn assert_ready(simulation: &Simulation, reason: &str, words: &str) {
 }
 
 fn metric(simulation: &Simulation, name: &str) -> String {
-    let page = simulation.process().unwrap().metrics.encode(Exposition::Text);
+    let page = simulation.metrics();
     let series = page.lines().find(|line| line.starts_with(name));
     series.unwrap().rsplit(' ').next().unwrap().to_owned()
 }
@@ -78,7 +69,7 @@ fn min_age_blocks_a_lowering_and_the_deletion_of_what_all_have_read() {
         .await;
         assert_ready(simulation, "Invalid", "at least minAge");
         declare(simulation, days(30)).await;
-        simulation.delete();
+        simulation.delete(ORDERS);
         simulation.wait(200).await;
         assert_ready(simulation, "BelowMinAge", "younger than minAge 30d");
         assert_eq!(
@@ -92,7 +83,7 @@ fn min_age_blocks_a_lowering_and_the_deletion_of_what_all_have_read() {
 fn records_that_are_older_than_min_age_may_be_deleted() {
     play(days(50), Some(10), async |simulation| {
         commit(simulation, "billing", 10);
-        simulation.delete();
+        simulation.delete(ORDERS);
         simulation.wait(200).await;
         assert_eq!(simulation.retention_days(), None);
         assert_eq!(simulation.events(EventKind::DeletedOutside), [""; 0]);
@@ -104,7 +95,7 @@ fn a_limit_in_force_below_min_age_is_reported() {
     play(days(50), Some(30), async |simulation| {
         assert_eq!(metric(simulation, "tidemark_min_age_cut{"), "0.0");
         simulation.set_observes_only(true);
-        simulation.world().alter(25);
+        simulation.world().alter(ORDERS, 25);
         simulation.wait(60).await;
         assert_eq!(metric(simulation, "tidemark_min_age_cut{"), "1.0");
         assert_eq!(simulation.events(EventKind::MinAgeCut).len(), 1);
@@ -116,7 +107,7 @@ fn a_look_does_not_end_a_block_for_want_of_a_reader() {
     play(days(365), None, async |simulation| {
         declare(simulation, days(1)).await;
         assert_ready(simulation, "NoReadersKnown", "");
-        simulation.world().look("debug");
+        simulation.world().look("debug", ORDERS);
         simulation.wait(60).await;
         restart(simulation).await;
         assert_ready(simulation, "NoReadersKnown", "may only have had a look");
@@ -137,9 +128,9 @@ fn a_look_does_not_end_a_block_for_want_of_a_reader() {
 #[test]
 fn a_look_does_not_release_a_deletion() {
     play(days(365), None, async |simulation| {
-        simulation.delete();
+        simulation.delete(ORDERS);
         simulation.wait(40).await;
-        simulation.world().look("debug");
+        simulation.world().look("debug", ORDERS);
         simulation.wait(200).await;
         restart(simulation).await;
         simulation.wait(200).await;
@@ -157,7 +148,7 @@ fn a_throw_away_group_starts_no_trim_and_holds_it_back() {
         },
         None,
         async |simulation| {
-            simulation.world().look("console-consumer-2");
+            simulation.world().look("console-consumer-2", ORDERS);
             simulation.wait(60).await;
             assert_eq!(simulation.log_start(0), 0);
             commit(simulation, "console-consumer-2", 4);
@@ -173,7 +164,7 @@ fn a_rescue_stays_until_its_reader_has_caught_up() {
     play(days(21), None, async |simulation| {
         commit(simulation, "billing", 4);
         simulation.wait(70).await;
-        simulation.world().rescue(40);
+        simulation.world().raise_by_hand(ORDERS, 40);
         simulation.wait(60).await;
         assert_ready(
             simulation,
@@ -186,7 +177,7 @@ fn a_rescue_stays_until_its_reader_has_caught_up() {
         commit(simulation, "billing", 10);
         simulation.wait(60).await;
         assert_eq!(simulation.retention_days(), Some(21));
-        let trace = simulation.world().trace.join("\n");
+        let trace = simulation.trace();
         assert!(trace.contains("sets back a change by another client"), "{trace}");
     });
 }
@@ -196,7 +187,7 @@ fn a_deletion_by_another_client_is_reported_with_no_reader_behind() {
     play(days(50), None, async |simulation| {
         commit(simulation, "billing", 10);
         simulation.wait(20).await;
-        simulation.world().delete_topic(false);
+        simulation.world().delete_topic(ORDERS);
         simulation.wait(60).await;
         assert_eq!(simulation.events(EventKind::DeletedOutside).len(), 1);
         assert_eq!(metric(simulation, "tidemark_topics_deleted_outside_total{"), "1");
@@ -246,7 +237,7 @@ fn trim_leaves_new_records_without_a_timestamp() {
 }
 
 #[test]
-fn no_history_of_edits_looks_and_rescues_takes_what_was_meant_to_be_kept() {
+fn no_history_of_edits_looks_and_raises_takes_what_was_meant_to_be_kept() {
     for seed in 0..if is_long() { 1_000 } else { 20 } {
         let mut random = Random::seeded(seed);
         play(
@@ -255,17 +246,17 @@ fn no_history_of_edits_looks_and_rescues_takes_what_was_meant_to_be_kept() {
             async |simulation| {
                 simulation.world().note(format_args!("seed {seed}"));
                 for _ in 0..15 {
-                    let end = simulation.world().cluster.logs[0].end();
+                    let end = simulation.world().cluster.logs[ORDERS][0].end();
                     match random.below(8) {
                         0 | 1 => simulation.declare(Spec {
                             older_than_days: random.pick(&[None, None, Some(5), Some(15)]),
                             ..days(random.pick(&[18, 21, 21, 50]))
                         }),
-                        2 => simulation.world().look("console-consumer-1"),
-                        3 => simulation.world().rescue(70),
+                        2 => simulation.world().look("console-consumer-1", ORDERS),
+                        3 => simulation.world().raise_by_hand(ORDERS, 70),
                         4 => commit(simulation, "billing", random.pick(&[end / 2, end])),
                         5 => restart(simulation).await,
-                        6 if random.one_in(4) => simulation.delete(),
+                        6 if random.one_in(4) => simulation.delete(ORDERS),
                         _ => simulation.world().pass(),
                     }
                     simulation.wait(random.pick(&[11, 70])).await;

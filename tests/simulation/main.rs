@@ -6,9 +6,13 @@
     reason = "what a test needs it takes, or fails; it prints what it found"
 )]
 
+mod common;
+mod defences;
 mod deletion_delay;
 mod faults;
 mod habits;
 mod histories;
 mod keeping;
 mod once;
+mod purges;
+mod races;

@@ -1,133 +1,41 @@
 //! What `tidemark apply` does on a Kafka cluster: one change, or one trim.
-use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::{DesiredTopic, Outcome, ReadersPolicy, TrimPolicy, Verdict, WhenNone};
+use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_core::telemetry::clock::{Clock, Uptime, millis};
-use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, OneChange, TrimEnd};
-use tidemark_log::fs::checkpoints::format_id;
-use tidemark_testkit::simulation::cluster::{DAY_MS, Health, PARTITIONS, TOPIC};
-use tidemark_testkit::simulation::{Fault, Moment, SimulatedClient, Simulation, Spec};
-use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
+use tidemark_kafka::manage::once::ChangeEnd;
+use tidemark_simulation::cluster::{Health, ORDERS, PARTITIONS};
+use tidemark_simulation::{Command, Fault, Moment, Simulation, Spec};
+
+use crate::common::commit;
 
 const MARGIN_S: u64 = 120;
 
-#[derive(Debug)]
-struct PausedClock {
-    began: Instant,
-    began_ms: i64,
-}
-
-impl Clock for PausedClock {
-    fn wall_ms(&self) -> i64 {
-        self.began_ms + millis(self.monotonic())
-    }
-
-    fn monotonic(&self) -> Duration {
-        self.began.elapsed()
-    }
-
-    fn uptime(&self) -> Option<Uptime> {
-        None
-    }
-}
-
-/// The command, after its plan.
-struct Command {
-    manager: OnceManager<SimulatedClient>,
-    topic_id: String,
-    former: Overrides,
-    stop: CancellationToken,
-}
-
 fn retention(days: i64) -> Overrides {
-    [("retention.ms".to_owned(), (days * DAY_MS).to_string())].into()
-}
-
-impl Command {
-    fn desired(config: Overrides) -> DesiredTopic {
-        let readers = ReadersPolicy {
-            when_none: WhenNone::Refuse,
-            headroom_ms: Some(MARGIN_S as i64 * 1_000),
-            ..ReadersPolicy::default()
-        };
-        DesiredTopic {
-            config,
-            readers,
-            ..DesiredTopic::default()
-        }
-    }
-
-    fn one<'a>(&'a self, desired: &'a DesiredTopic) -> OneChange<'a> {
-        OneChange {
-            topic: TOPIC,
-            topic_id: &self.topic_id,
-            former: &self.former,
-            desired,
-        }
-    }
-
-    async fn change(&self, config: Overrides) -> ChangeEnd {
-        self.manager.change(self.one(&Self::desired(config))).await
-    }
-
-    async fn trim(&self) -> Vec<TrimEnd> {
-        let desired = DesiredTopic {
-            trim: Some(TrimPolicy {
-                older_than_ms: 5 * DAY_MS,
-            }),
-            ..Self::desired(self.former.clone())
-        };
-        self.manager
-            .trim(&[self.one(&desired)], &self.stop, &|_| {})
-            .await
-    }
+    Spec::days(days).config()
 }
 
 /// No Tidemark runs. The topic keeps 50 days; each partition has ten records of 20 days, which `billing` has read, and
 /// ten young ones.
 #[track_caller]
 fn play(scene: impl AsyncFnOnce(&Simulation, &Command)) {
-    let outcome = Simulation::play(1, None, async |simulation| {
+    Simulation::scene(async |simulation| {
         simulation.kill();
-        let id = simulation.world().cluster.create_topic(retention(50));
-        // The ledger judges a trim by this.
-        simulation.world().processes[0].spec = Some(Spec {
-            retention_days: 50,
-            older_than_days: Some(5),
-            required: None,
-            headroom_s: MARGIN_S,
-        });
+        simulation.world().create_topic(ORDERS, retention(50));
         for partition in 0..PARTITIONS {
             simulation.world().produce(partition, 10, 20);
             simulation.world().produce(partition, 10, 0);
         }
-        commit(simulation, 10);
+        commit(simulation, "billing", 10);
         simulation.wait(40).await;
-        let clock = PausedClock {
-            began: Instant::now(),
-            began_ms: simulation.world().now_ms(),
+        let flags = Spec {
+            headroom_s: Some(MARGIN_S as i64),
+            needs_reader: true,
+            ..Spec::days(50).trimmed_after(5)
         };
-        let command = Command {
-            manager: OnceManager::new(simulation.client(), Arc::new(clock), false),
-            topic_id: format_id(id),
-            former: retention(50),
-            stop: CancellationToken::new(),
-        };
-        scene(simulation, &command).await;
+        scene(simulation, &simulation.command(ORDERS, flags).unwrap()).await;
     });
-    outcome.assert_sound("the scene");
-}
-
-fn commit(simulation: &Simulation, offset: i64) {
-    for partition in 0..PARTITIONS {
-        simulation
-            .world()
-            .commit(&["billing".into()], partition, offset, true);
-    }
 }
 
 #[track_caller]
@@ -155,10 +63,10 @@ fn a_lowering_is_applied_and_an_override_removed() {
 #[test]
 fn a_blocked_change_is_not_tried_again_by_the_polls_of_a_trim() {
     play(async |simulation, command| {
-        commit(simulation, 4);
+        commit(simulation, "billing", 4);
         let verdict = verdict(command.change(retention(10)).await);
         assert_eq!((verdict.reason, verdict.pending), (Reason::SlowReader, false));
-        commit(simulation, 10);
+        commit(simulation, "billing", 10);
         assert_eq!(command.trim().await[0].records, 20);
         assert_eq!(simulation.retention_days(), Some(50));
     });
@@ -169,7 +77,7 @@ fn a_reader_that_moves_back_during_the_write_has_it_rolled_back() {
     play(async |simulation, command| {
         let (end, ()) = tokio::join!(command.change(retention(10)), async {
             until_write(simulation).await;
-            commit(simulation, 4);
+            commit(simulation, "billing", 4);
         });
         let verdict = verdict(end);
         assert_eq!(
@@ -205,7 +113,7 @@ fn a_change_that_cannot_be_rolled_back_is_reported_as_unverified() {
     play(async |simulation, command| {
         let refusing = async {
             until_write(simulation).await;
-            commit(simulation, 4);
+            commit(simulation, "billing", 4);
             loop {
                 simulation.world().network.next_write = Some(Fault::Lost);
                 simulation.until(Moment::Write, Duration::from_secs(60)).await;
@@ -223,7 +131,7 @@ fn a_change_that_cannot_be_rolled_back_is_reported_as_unverified() {
 #[test]
 fn what_another_client_has_changed_since_the_plan_is_left_alone() {
     play(async |simulation, command| {
-        simulation.world().alter(60);
+        simulation.world().alter(ORDERS, 60);
         let verdict = verdict(command.change(retention(10)).await);
         assert!(
             verdict
@@ -233,8 +141,7 @@ fn what_another_client_has_changed_since_the_plan_is_left_alone() {
         assert_eq!(simulation.retention_days(), Some(60));
     });
     play(async |simulation, command| {
-        let overrides = simulation.world().delete_topic(false).unwrap();
-        simulation.world().cluster.create_topic(overrides);
+        simulation.world().replace_topic(ORDERS);
         let verdict = verdict(command.change(retention(60)).await);
         assert_eq!(verdict.reason, Reason::IdentityMismatch);
         let obstacle = command.trim().await.remove(0).obstacle;
@@ -248,9 +155,9 @@ fn a_trim_waits_for_the_margin_and_goes_by_the_least_position_in_it() {
     play(async |simulation, command| {
         let (ends, ()) = tokio::join!(command.trim(), async {
             simulation.wait(30).await;
-            commit(simulation, 4);
+            commit(simulation, "billing", 4);
             simulation.wait(30).await;
-            commit(simulation, 20);
+            commit(simulation, "billing", 20);
             simulation.wait(MARGIN_S - 61).await;
             assert_eq!(simulation.log_start(0), 0);
         });

@@ -1,4 +1,4 @@
-//! What goes wrong between Tidemark and the brokers, and the defences that a test can take away.
+//! What goes wrong between Tidemark and the brokers.
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,25 +19,6 @@ pub enum Fault {
     Late(Duration),
 }
 
-/// A defence of Tidemark. It is taken away by blinding the simulated peers, so the product has no switch for it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Defence {
-    /// Every broker is asked for its leaders and epochs.
-    Agreement,
-    /// A stable read shows that a coordinator is current.
-    Barrier,
-    /// A position has an epoch.
-    Epochs,
-    /// A permit expires, also while it waits for its connection.
-    Deadline,
-    /// A leader writes only while it holds the lease.
-    Lease,
-    /// `Observe` stops a write at the last moment.
-    Mode,
-    /// A full memory stops trim.
-    MemoryLimit,
-}
-
 /// When the team takes its next step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Moment {
@@ -51,7 +32,6 @@ pub enum Moment {
 pub struct Network {
     pub next_read: Option<Fault>,
     pub next_write: Option<Fault>,
-    pub requests: u64,
     awaited: Option<(Moment, Arc<Notify>)>,
 }
 
@@ -63,9 +43,8 @@ impl Network {
         come
     }
 
-    /// Counts a request, and returns what is to happen to it.
+    /// Returns what is to happen to a request.
     pub fn begin(&mut self, is_write: bool) -> Option<Fault> {
-        self.requests += 1;
         let has_come = match &mut self.awaited {
             Some((Moment::Requests(left @ 2..), _)) => {
                 *left -= 1;

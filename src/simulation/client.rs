@@ -8,20 +8,23 @@ use parking_lot::Mutex;
 use tidemark_kafka::LogMemory;
 use tidemark_kafka::client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, FetchedBatches,
-    GroupDescription, GroupListing, GroupMember, GroupType, ListedOffset, OffsetAt, Positions, ReplicaOnDisk,
-    Setting, ShareProgress, TopicMetadata, TopicPartition, check_deadline,
+    GroupDescription, GroupListing, GroupMember, GroupType, ListedOffset, Loaded, OffsetAt, Positions,
+    ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition, check_deadline,
 };
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use super::answers;
-use super::cluster::{COORDINATORS, Health, Log, PARTITIONS, TAIL, TOPIC, coordinator_of};
-use super::faults::{Defence, Fault};
-use super::hidden::{SHARE_GROUP, SYNCS_TOPIC};
-use super::world::{Shared, World};
-use super::writes::Write;
+use crate::answers;
+use crate::cluster::{
+    COORDINATORS, Health, ORDERS, Partition, TAIL, TOPICS, coordinator_of, partitions, topic_named,
+};
+use crate::faults::Fault;
+use crate::hidden::{SHARE_GROUP, SYNCS_TOPIC};
+use crate::log::{Log, RECORD_BYTES};
+use crate::world::{Shared, World};
+use crate::writes::{Write, arrive};
 
 /// The deadline of a request.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -33,8 +36,8 @@ pub struct SimulatedClient {
     world: Shared,
     process: usize,
     memory: LogMemory,
-    /// The coordinators that have passed the barrier.
-    loaded: Mutex<Coordinators>,
+    loaded: Loaded,
+    names: [Arc<str>; TOPICS.len()],
     /// The broker that has last listed the groups of each partition of `__consumer_offsets`.
     listed_by: Mutex<[Option<i32>; COORDINATORS]>,
 }
@@ -47,21 +50,30 @@ fn timed_out(broker: i32) -> ClusterError {
     }
 }
 
-fn key(partition: usize) -> TopicPartition {
-    TopicPartition {
-        topic: TOPIC.into(),
-        partition: partition as i32,
+/// The syncs of the mirror are with the leader of `orders`.
+fn partition(key: &TopicPartition) -> Partition {
+    Partition {
+        topic: topic_named(&key.topic).unwrap_or(ORDERS),
+        number: key.partition as usize,
     }
 }
 
 impl SimulatedClient {
-    pub fn new(world: Shared, process: usize) -> Self {
+    pub(crate) fn new(world: Shared, process: usize) -> Self {
         Self {
             world,
             process,
             memory: LogMemory::default(),
-            loaded: Mutex::default(),
+            loaded: Loaded::default(),
+            names: TOPICS.map(Arc::from),
             listed_by: Mutex::default(),
+        }
+    }
+
+    fn key(&self, partition: Partition) -> TopicPartition {
+        TopicPartition {
+            topic: Arc::clone(&self.names[partition.topic]),
+            partition: partition.number as i32,
         }
     }
 
@@ -85,7 +97,23 @@ impl SimulatedClient {
         let deadline = Instant::now() + TIMEOUT;
         let (fault, delay_ms) = {
             let mut world = self.world.lock();
-            (world.network.begin(is_write), 1 + world.random.below(4))
+            let fault = world.network.begin(is_write);
+            if let Some(fault) = fault {
+                let time = match fault {
+                    Fault::Refused => Duration::from_millis(5),
+                    Fault::SlowConnection(delay) | Fault::Late(delay) => delay + Duration::from_millis(5),
+                    Fault::Lost | Fault::ResponseLost => TIMEOUT + Duration::from_secs(1),
+                };
+                world.cluster.unsettle(time.as_millis() as i64);
+                world.note(format_args!(
+                    "a request of process {} meets {fault:?}",
+                    self.process
+                ));
+                if !is_write {
+                    world.processes[self.process].spoiled_read_ms = world.now_ms();
+                }
+            }
+            (fault, 1 + world.random.below(4))
         };
         sleep(match fault {
             Some(Fault::SlowConnection(delay)) => delay,
@@ -126,13 +154,11 @@ impl SimulatedClient {
         }
     }
 
-    async fn write(&self, broker: i32, write: Write) -> Result<(), ClusterError> {
-        let spec = self.world.lock().hand_over(self.process, &write);
+    async fn write(&self, broker: i32, topic: usize, write: Write) -> Result<(), ClusterError> {
+        let terms = self.world.lock().hand_over(self.process, topic, &write);
         let fault = self.connect(broker, true).await?;
-        if !self.world.lock().lacks(Defence::Deadline) {
-            check_deadline()?;
-        }
-        let sent = self.world.lock().send(self.process, spec, &write);
+        check_deadline()?;
+        let in_flight = self.world.lock().send(self.process, topic, terms, write);
         let delay = match fault {
             Some(Fault::Late(delay)) => delay,
             _ => Duration::ZERO,
@@ -140,7 +166,7 @@ impl SimulatedClient {
         let world = Arc::clone(&self.world);
         let arrival = tokio::spawn(async move {
             sleep(delay).await;
-            world.lock().arrive(broker, sent, write)
+            arrive(&world, broker, in_flight, delay < TIMEOUT)
         });
         if fault == Some(Fault::ResponseLost) || delay >= TIMEOUT {
             sleep(TIMEOUT).await;
@@ -149,32 +175,60 @@ impl SimulatedClient {
         arrival.await.unwrap()
     }
 
-    fn leader(&self, key: &TopicPartition) -> Result<i32, ClusterError> {
+    fn leader(&self, partition: Partition) -> Result<i32, ClusterError> {
         let (connected, world) = (self.connected(false), self.world.lock());
-        let topic = world.cluster.broker(connected).image.topic.as_ref();
-        let term = topic.and_then(|topic| topic.terms.get(key.partition as usize));
+        let topic = world.cluster.broker(connected).image.topics[partition.topic].as_ref();
+        let term = topic.and_then(|topic| topic.terms.get(partition.number));
         Ok(term.ok_or(ErrorCode::UnknownTopicOrPartition)?.leader)
     }
 
-    /// Asks the leader of each partition, with one request for each.
+    /// Asks the leader of each partition, with one request for each leader.
     async fn by_leader<'a, V>(
         &self,
         keys: impl Iterator<Item = &'a TopicPartition>,
         answer: impl Fn(&TopicPartition, &Log, i32) -> Result<V, ClusterError>,
     ) -> Answers<TopicPartition, V> {
-        let mut answers = Answers::new();
+        let (mut answers, mut led) = (Answers::new(), BTreeMap::<i32, Vec<&TopicPartition>>::new());
         for key in keys {
-            let found = async {
-                let leader = self.leader(key)?;
-                let at_leader = |world: &World| {
-                    let log = world.cluster.log_at(leader, key.partition as usize);
+            match self.leader(partition(key)) {
+                Ok(leader) => led.entry(leader).or_default().push(key),
+                Err(error) => _ = answers.insert(key.clone(), Err(error)),
+            }
+        }
+        for (leader, keys) in led {
+            let at_leader = |world: &World| {
+                let found = keys.iter().map(|key| {
+                    let log = world.cluster.log_at(leader, partition(key));
                     answer(key, log.ok_or(ErrorCode::NotLeaderOrFollower)?, leader)
-                };
-                self.read(leader, at_leader).await?
+                });
+                Vec::from_iter(found)
             };
-            answers.insert(key.clone(), found.await);
+            let found = self.read(leader, at_leader).await;
+            let names = keys.iter().map(|key| (*key).clone());
+            match found {
+                Ok(found) => answers.extend(names.zip(found)),
+                Err(error) => answers.extend(names.map(|key| (key, Err(error.clone())))),
+            }
         }
         answers
+    }
+
+    /// An `OffsetFetch` with `require_stable`, which waits a while for the followers of a new coordinator.
+    async fn read_stable(&self, broker: i32, number: usize) -> Result<(), ClusterError> {
+        let is_stale = |world: &World| {
+            world
+                .cluster
+                .groups_at(broker, number)
+                .ok_or(ErrorCode::NotCoordinator)?;
+            Ok::<_, ClusterError>(world.cluster.has_stable_reads && world.cluster.is_stale(broker, number))
+        };
+        if self.read(broker, is_stale).await?? {
+            sleep(BARRIER_TIMEOUT).await;
+            if is_stale(&self.world.lock())? {
+                return Err(ErrorCode::CoordinatorNotAvailable.into());
+            }
+        }
+        Ok(())
     }
 
     /// The commits of those of `groups` that are in one partition of `__consumer_offsets`.
@@ -183,16 +237,17 @@ impl SimulatedClient {
         let named = self.world.lock().cluster.broker(connected).image.coordinators[number];
         let broker = listed_by.unwrap_or(named.leader);
         let at_coordinator = |world: &World| {
-            let all = world.cluster.groups_at(broker, number, world.now_ms());
+            let all = world.cluster.groups_at(broker, number);
             let all = all.ok_or(ErrorCode::NotCoordinator)?;
             let of_group = |group: &&Arc<str>| {
                 let mut commits = Commits::default();
                 for (partition, commit) in all.get(*group).into_iter().flatten() {
-                    commits.positions.insert(key(*partition), Ok(Some(commit.offset)));
-                    let epoch = commit.epoch.filter(|_| !world.lacks(Defence::Epochs));
+                    commits
+                        .positions
+                        .insert(self.key(*partition), Ok(Some(commit.offset)));
                     commits
                         .leader_epochs
-                        .extend(epoch.map(|epoch| (key(*partition), epoch)));
+                        .extend(commit.epoch.map(|epoch| (self.key(*partition), epoch)));
                 }
                 commits
             };
@@ -231,9 +286,6 @@ impl ClusterClient for SimulatedClient {
         broker: i32,
         topics: &BTreeSet<Arc<str>>,
     ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
-        if self.world.lock().lacks(Defence::Agreement) {
-            return self.metadata(Some(topics)).await;
-        }
         self.read(broker, |world| {
             answers::metadata(
                 &world.cluster.broker(broker).image,
@@ -301,11 +353,12 @@ impl ClusterClient for SimulatedClient {
         _: Option<&BTreeMap<Arc<str>, Vec<i32>>>,
     ) -> Result<Answers<String, Vec<ReplicaOnDisk>>, ClusterError> {
         self.read(broker, |world| {
-            let replicas = (0..PARTITIONS).map(|partition| {
-                let log = &world.cluster.logs[partition];
+            let topics = (0..TOPICS.len()).filter(|topic| world.cluster.image.topics[*topic].is_some());
+            let replicas = topics.flat_map(partitions).map(|partition| {
+                let log = world.cluster.log(partition);
                 ReplicaOnDisk {
-                    partition: key(partition),
-                    bytes: (log.end() - log.on_disk_from) * answers::BATCH_BYTES,
+                    partition: self.key(partition),
+                    bytes: (log.end() - log.on_disk_from) * RECORD_BYTES,
                     future: false,
                 }
             });
@@ -331,7 +384,7 @@ impl ClusterClient for SimulatedClient {
         self.read(broker, |world| {
             let mut listed = Vec::new();
             for number in 0..COORDINATORS {
-                let Some(groups) = world.cluster.groups_at(broker, number, world.now_ms()) else {
+                let Some(groups) = world.cluster.groups_at(broker, number) else {
                     continue;
                 };
                 self.listed_by.lock()[number] = Some(broker);
@@ -364,34 +417,27 @@ impl ClusterClient for SimulatedClient {
     }
 
     fn has_stable_reads(&self) -> bool {
-        !self.world.lock().lacks(Defence::Barrier)
+        self.world.lock().cluster.has_stable_reads
     }
 
     fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool {
-        self.world.lock().lacks(Defence::Barrier) || *self.loaded.lock() == *coordinators
+        self.loaded.are(coordinators)
     }
 
     async fn load_groups(
         &self,
         coordinators: &Coordinators,
-        _: &[(i32, GroupListing)],
+        listed: &[(i32, GroupListing)],
     ) -> Result<bool, ClusterError> {
-        for (number, (broker, _)) in coordinators {
-            let is_stale = |world: &World| {
-                let (number, now_ms) = (*number as usize, world.now_ms());
-                let groups = world.cluster.groups_at(*broker, number, now_ms);
-                groups.ok_or(ErrorCode::NotCoordinator)?;
-                Ok::<_, ClusterError>(world.cluster.is_stale(*broker, number, now_ms))
-            };
-            if self.read(*broker, is_stale).await?? {
-                sleep(BARRIER_TIMEOUT).await;
-                if is_stale(&self.world.lock())? {
-                    return Err(ErrorCode::CoordinatorNotAvailable.into());
-                }
+        let read_stable = |groups: BTreeMap<Arc<str>, i32>| async move {
+            let mut answers = Answers::new();
+            for (group, number) in groups {
+                let (broker, _) = coordinators[&number];
+                answers.insert(group, self.read_stable(broker, number as usize).await);
             }
-        }
-        self.loaded.lock().clone_from(coordinators);
-        Ok(true)
+            answers
+        };
+        self.loaded.pass(coordinators, listed, read_stable).await
     }
 
     async fn describe_groups(
@@ -404,7 +450,7 @@ impl ClusterClient for SimulatedClient {
             members: vec![GroupMember {
                 client_id: "console-consumer".to_owned(),
                 host: "127.0.0.1".to_owned(),
-                assigned: (0..PARTITIONS).map(key).collect(),
+                assigned: partitions(ORDERS).map(|partition| self.key(partition)).into(),
             }],
         };
         groups
@@ -447,30 +493,44 @@ impl ClusterClient for SimulatedClient {
 
     async fn alter_topic(
         &self,
-        _: &str,
+        name: &str,
         edits: &[ConfigEdit],
         validate_only: bool,
     ) -> Result<(), ClusterError> {
-        let broker = self.connected(false);
-        match validate_only {
-            true => self.read(broker, |_| ()).await,
-            false => self.write(broker, Write::Alter(edits.to_vec())).await,
+        let (broker, topic) = (self.connected(false), topic_named(name).unwrap());
+        if !validate_only {
+            return self.write(broker, topic, Write::Alter(edits.to_vec())).await;
         }
+        self.read(broker, |_| ()).await?;
+        let mut world = self.world.lock();
+        world.processes[self.process].topics[topic].validated = Some((world.now_ms(), edits.to_vec()));
+        Ok(())
     }
 
-    async fn create_topic(&self, topic: &NewTopic, _: Option<i16>) -> Result<Uuid, ClusterError> {
-        let config = topic.config.iter().cloned();
+    /// The real client sends all in one request.
+    async fn alter_topics(
+        &self,
+        edits: &BTreeMap<Arc<str>, Vec<ConfigEdit>>,
+        validate_only: bool,
+    ) -> Answers<Arc<str>, ()> {
+        let requests = edits.iter().map(|(topic, edits)| async move {
+            (
+                Arc::clone(topic),
+                self.alter_topic(topic, edits, validate_only).await,
+            )
+        });
+        futures::future::join_all(requests).await.into_iter().collect()
+    }
+
+    async fn create_topic(&self, new: &NewTopic, _: Option<i16>) -> Result<Uuid, ClusterError> {
+        let (topic, config) = (topic_named(&new.name).unwrap(), new.config.iter().cloned());
         let overrides = config.filter_map(|(key, value)| Some((key, value?))).collect();
-        self.write(self.connected(true), Write::Create(overrides)).await?;
-        let created = self
-            .world
-            .lock()
-            .cluster
-            .image
-            .topic
+        self.write(self.connected(true), topic, Write::Create(overrides))
+            .await?;
+        let world = self.world.lock();
+        Ok(world.cluster.image.topics[topic]
             .as_ref()
-            .map(|topic| topic.id);
-        Ok(created.unwrap_or_default())
+            .map_or(Uuid::nil(), |created| created.id))
     }
 
     async fn create_partitions(&self, _: &str, _: i32) -> Result<(), ClusterError> {
@@ -478,14 +538,20 @@ impl ClusterClient for SimulatedClient {
     }
 
     async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
-        self.write(self.connected(true), Write::DeleteTopic(id)).await
+        // The lower half of an id is the number of its topic.
+        let topic = id.as_u64_pair().1 as usize;
+        self.write(self.connected(true), topic, Write::DeleteTopic(id))
+            .await
     }
 
     async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
         let requests = below.iter().map(|(key, offset)| async move {
-            let write = Write::DeleteRecords(key.partition as usize, *offset);
-            let deleted = match self.leader(key) {
-                Ok(leader) => self.write(leader, write).await,
+            let Partition { topic, number } = partition(key);
+            let deleted = match self.leader(partition(key)) {
+                Ok(leader) => {
+                    self.write(leader, topic, Write::DeleteRecords(number, *offset))
+                        .await
+                }
                 Err(error) => Err(error),
             };
             (key.clone(), deleted)

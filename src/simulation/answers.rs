@@ -13,14 +13,14 @@ use tidemark_protocol::admin::{ConfigResource, ConfigSource};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
-use super::cluster::{BROKERS, Image, Log, TOPIC, Term, segment_records};
-use super::hidden::SYNCS_TOPIC;
+use crate::cluster::{BROKERS, Image, TOPICS, Term, topic_named};
+use crate::hidden::SYNCS_TOPIC;
+use crate::log::{Log, RECORD_BYTES, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS};
 
 pub const CLUSTER_ID: &str = "simulated";
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
-/// Each record is a batch of its own.
-pub const BATCH_BYTES: i64 = 100;
 
+/// The defaults of the three limits are those of the image.
 const OF_TOPICS: [(&str, &str); 12] = [
     ("cleanup.policy", "delete"),
     ("delete.retention.ms", "86400000"),
@@ -30,10 +30,10 @@ const OF_TOPICS: [(&str, &str); 12] = [
     ("min.compaction.lag.ms", "0"),
     ("min.insync.replicas", "1"),
     ("remote.storage.enable", "false"),
-    ("retention.bytes", "-1"),
-    ("retention.ms", "7776000000"),
+    (RETENTION_BYTES, ""),
+    (RETENTION_MS, ""),
     ("segment.bytes", "1073741824"),
-    ("segment.ms", "604800000"),
+    (SEGMENT_MS, ""),
 ];
 const OF_BROKERS: [(&str, &str); 2] = [
     ("log.retention.check.interval.ms", "10000"),
@@ -75,16 +75,20 @@ pub fn metadata(
         internal,
         partitions: (0..).zip(terms.iter().map(partition)).collect(),
     };
-    let find = |name: &str| match (name, &image.topic) {
-        (TOPIC, Some(topic)) => Ok(described(topic.id, false, &topic.terms)),
+    let find = |name: &str| match (
+        name,
+        topic_named(name).and_then(|topic| image.topics[topic].as_ref()),
+    ) {
+        (_, Some(topic)) => Ok(described(topic.id, false, &topic.terms)),
         (SYNCS_TOPIC, _) if has_syncs => Ok(described(Uuid::from_u128(1), false, &image.coordinators[..1])),
         (OFFSETS_TOPIC, _) => Ok(described(Uuid::max(), true, &image.coordinators)),
         _ => Err(ErrorCode::UnknownTopicOrPartition.into()),
     };
     match topics {
         Some(names) => names.iter().map(|name| (Arc::clone(name), find(name))).collect(),
-        None => [TOPIC, OFFSETS_TOPIC, SYNCS_TOPIC]
+        None => TOPICS
             .into_iter()
+            .chain([OFFSETS_TOPIC, SYNCS_TOPIC])
             .map(|name| (Arc::from(name), find(name)))
             .filter(|(_, found)| found.is_ok())
             .collect(),
@@ -96,23 +100,33 @@ pub fn settings(
     resource: &ConfigResource,
     keys: &[&str],
 ) -> Result<Vec<Setting>, ClusterError> {
-    let (defaults, topic) = match (resource, &image.topic) {
-        (ConfigResource::Topic(name), Some(topic)) if name == TOPIC => (&OF_TOPICS[..], Some(topic)),
-        (ConfigResource::Topic(_), _) => return Err(ErrorCode::UnknownTopicOrPartition.into()),
-        _ => (&OF_BROKERS[..], None),
+    let (defaults, topic) = match resource {
+        ConfigResource::Topic(name) => {
+            let topic = topic_named(name).and_then(|topic| image.topics[topic].as_ref());
+            (
+                &OF_TOPICS[..],
+                Some(topic.ok_or(ErrorCode::UnknownTopicOrPartition)?),
+            )
+        }
+        ConfigResource::Broker | ConfigResource::BrokerDefaults => (&OF_BROKERS[..], None),
     };
     let asked = defaults
         .iter()
         .filter(|(key, _)| keys.is_empty() || keys.contains(key));
     let setting = |(key, default): &(&str, &str)| {
-        let is_limited = *key == "retention.bytes" && image.has_size_limit;
-        let default = if is_limited { &"1000000000" } else { default };
+        let default = match (*key, image.defaults) {
+            (RETENTION_BYTES, limits) if limits.retention_bytes == i64::MAX => "-1".to_owned(),
+            (RETENTION_BYTES, limits) => limits.retention_bytes.to_string(),
+            (RETENTION_MS, limits) => limits.retention_ms.to_string(),
+            (SEGMENT_MS, limits) => limits.segment_ms.to_string(),
+            _ => (*default).to_owned(),
+        };
         let set = topic.and_then(|topic| topic.overrides.get(*key));
         Setting {
             name: (*key).to_owned(),
-            value: Some(set.map_or(*default, String::as_str).to_owned()),
+            value: Some(set.unwrap_or(&default).clone()),
             source: Some(set.map_or(ConfigSource::Default, |_| ConfigSource::DynamicTopic)),
-            inherited: Some((*default).to_owned()),
+            inherited: Some(default),
         }
     };
     Ok(asked.map(setting).collect())
@@ -147,13 +161,11 @@ pub fn batches(log: &Log, broker: i32, offset: i64) -> Result<FetchedBatches, Cl
     if !(log.start..=log.end()).contains(&offset) {
         return Err(ErrorCode::OffsetOutOfRange.into());
     }
-    let size = segment_records(broker);
-    let records = (offset..).zip(log.between(offset, offset - offset % size + size));
-    let empty = [0; BATCH_BYTES as usize - HEADER_LEN];
-    let batches =
-        records.flat_map(|(offset, record)| batch(offset, record.timestamp_ms, record.epoch, &empty));
+    let records = (offset..).zip(log.between(offset, log.segment_end(broker, offset)));
+    let empty = [0; RECORD_BYTES as usize - HEADER_LEN];
+    let batches = records.map(|(offset, record)| batch(offset, record.timestamp_ms, record.epoch, &empty));
     Ok(FetchedBatches {
-        batches: Bytes::from_iter(batches),
+        batches: Bytes::from(Vec::from_iter(batches).concat()),
         log_start: log.start,
         high_watermark: log.end(),
     })

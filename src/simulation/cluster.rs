@@ -1,20 +1,33 @@
-//! Three brokers with one topic. The controller has the truth, and each broker answers from a view of its own.
+//! Three brokers with some topics. The controller has the truth, and each broker answers from a view of its own.
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
 
 use tidemark_core::settings::Overrides;
+use tokio::time::Instant;
 use uuid::Uuid;
 
-pub const TOPIC: &str = "orders";
-/// The group of somebody who tails the topic: it has a member, and commits nothing.
+use crate::log::{Limits, Log};
+
+/// A topic goes by its place in this list.
+pub const TOPICS: [&str; 3] = ["orders", "payments", "clicks"];
+/// The topic of a scene that needs only one.
+pub const ORDERS: usize = 0;
+/// The group of somebody who tails `orders`: it has a member, and commits nothing.
 pub const TAIL: &str = "console-consumer-1";
 pub const PARTITIONS: usize = 2;
 pub const BROKERS: [i32; 3] = [1, 2, 3];
 /// The partitions of `__consumer_offsets`.
 pub const COORDINATORS: usize = 2;
-pub const DAY_MS: i64 = 86_400_000;
-pub const DEFAULT_RETENTION_MS: i64 = 90 * DAY_MS;
 pub const OFFSETS_RETENTION_MS: i64 = 60_000;
+/// The wall time at which every history begins.
+pub const BEGIN_MS: i64 = 1_800_000_000_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Partition {
+    pub topic: usize,
+    pub number: usize,
+}
 
 /// One leader of a partition, from one election to the next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,29 +46,10 @@ pub struct TopicImage {
 /// The metadata of the cluster, as the controller has it or as a broker has last heard it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Image {
-    pub topic: Option<TopicImage>,
+    pub topics: [Option<TopicImage>; TOPICS.len()],
     pub coordinators: [Term; COORDINATORS],
     pub fenced: BTreeSet<i32>,
-    /// Whether the brokers have a default `retention.bytes`, which no log comes near.
-    pub has_size_limit: bool,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub struct Record {
-    /// Rises with every record of any log, so that it tells two records at one offset apart.
-    pub serial: u64,
-    pub timestamp_ms: i64,
-    pub appended_ms: i64,
-    pub epoch: i32,
-}
-
-#[derive(Debug, Clone, Default)]
-pub struct Log {
-    /// By offset, also below the start.
-    pub records: Vec<Record>,
-    pub start: i64,
-    /// The first record that is still on disk: only a pass frees those below the start.
-    pub on_disk_from: i64,
+    pub defaults: Limits,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -67,7 +61,9 @@ pub struct Commit {
 }
 
 /// Commits by group and partition.
-pub type Groups = BTreeMap<Arc<str>, BTreeMap<usize, Commit>>;
+pub type Groups = BTreeMap<Arc<str>, BTreeMap<Partition, Commit>>;
+
+type Logs = [[Log; PARTITIONS]; TOPICS.len()];
 
 /// A partition of `__consumer_offsets`.
 #[derive(Debug, Default)]
@@ -96,19 +92,24 @@ pub struct Broker {
     pub health: Health,
     pub image: Image,
     /// What it had when it was deposed.
-    logs: [Log; PARTITIONS],
+    logs: Logs,
     groups: [Groups; COORDINATORS],
 }
 
 #[derive(Debug)]
 pub struct Cluster {
+    began: Instant,
     pub image: Image,
-    pub logs: [Log; PARTITIONS],
+    pub logs: Logs,
     coordinators: [Coordinator; COORDINATORS],
     brokers: [Broker; 3],
     pub is_tailed: bool,
+    /// Whether the brokers know `require_stable`.
+    pub has_stable_reads: bool,
     pub next_serial: u64,
-    topics_made: u128,
+    topics_made: u64,
+    /// The last moment of any fault or election so far. That of a fault which lasts may be still to come.
+    unrest_until_ms: i64,
 }
 
 /// The partition of `__consumer_offsets` that has a group.
@@ -116,49 +117,51 @@ pub fn coordinator_of(group: &str) -> usize {
     usize::from(group.as_bytes()[0]) % COORDINATORS
 }
 
-impl TopicImage {
-    pub fn retention_ms(&self) -> i64 {
-        let set = self.overrides.get("retention.ms");
-        set.map_or(DEFAULT_RETENTION_MS, |ms| ms.parse().unwrap())
+pub fn topic_named(name: &str) -> Option<usize> {
+    TOPICS.iter().position(|topic| *topic == name)
+}
+
+pub fn partitions(topic: usize) -> [Partition; PARTITIONS] {
+    std::array::from_fn(|number| Partition { topic, number })
+}
+
+/// A number alone names a partition of [`ORDERS`].
+impl From<usize> for Partition {
+    fn from(number: usize) -> Self {
+        Self {
+            topic: ORDERS,
+            number,
+        }
+    }
+}
+
+impl fmt::Display for Partition {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}-{}", TOPICS[self.topic], self.number)
     }
 }
 
 impl Image {
-    fn term(&self, partition: usize) -> Option<(Uuid, Term)> {
-        self.topic
-            .as_ref()
-            .map(|topic| (topic.id, topic.terms[partition]))
-    }
-}
-
-impl Log {
-    pub fn end(&self) -> i64 {
-        self.records.len() as i64
+    fn term(&self, partition: Partition) -> Option<(Uuid, Term)> {
+        let topic = self.topics[partition.topic].as_ref()?;
+        Some((topic.id, topic.terms[partition.number]))
     }
 
-    /// The records from `from` up to `to` that are left.
-    pub fn between(&self, from: i64, to: i64) -> &[Record] {
-        let to = to.clamp(self.start, self.end());
-        &self.records[from.clamp(self.start, to) as usize..to as usize]
-    }
-
-    /// The first record that is stamped `from_ms` or later, or else the end.
-    pub fn first_since(&self, from_ms: i64) -> i64 {
-        let mut offsets = self.start..self.end();
-        let found = offsets.find(|offset| self.records[*offset as usize].timestamp_ms >= from_ms);
-        found.unwrap_or(self.end())
+    pub fn limits(&self, topic: usize) -> Option<Limits> {
+        Some(self.defaults.with(&self.topics[topic].as_ref()?.overrides))
     }
 }
 
 impl Cluster {
     pub fn new() -> Self {
         let image = Image {
-            topic: None,
+            topics: Default::default(),
             coordinators: [2, 3].map(|leader| Term { leader, epoch: 0 }),
             fenced: BTreeSet::new(),
-            has_size_limit: false,
+            defaults: Limits::DEFAULT,
         };
         Self {
+            began: Instant::now(),
             brokers: BROKERS.map(|_| Broker {
                 health: Health::Up,
                 image: image.clone(),
@@ -169,21 +172,47 @@ impl Cluster {
             logs: Default::default(),
             coordinators: Default::default(),
             is_tailed: false,
+            has_stable_reads: true,
             next_serial: 0,
             topics_made: 0,
+            unrest_until_ms: 0,
         }
+    }
+
+    /// The true time.
+    pub fn now_ms(&self) -> i64 {
+        BEGIN_MS + self.began.elapsed().as_millis() as i64
     }
 
     pub fn broker(&self, id: i32) -> &Broker {
         &self.brokers[id as usize - 1]
     }
 
+    pub fn log(&self, partition: Partition) -> &Log {
+        &self.logs[partition.topic][partition.number]
+    }
+
+    pub fn log_mut(&mut self, partition: Partition) -> &mut Log {
+        &mut self.logs[partition.topic][partition.number]
+    }
+
+    /// Something is out of order from now on, for so many ms.
+    pub fn unsettle(&mut self, for_ms: i64) {
+        self.unrest_until_ms = self.unrest_until_ms.max(self.now_ms() + for_ms);
+    }
+
+    /// Whether there has been no fault and no election since this time.
+    pub fn is_calm_since(&self, since_ms: i64) -> bool {
+        self.unrest_until_ms < since_ms && self.brokers.iter().all(|broker| broker.health == Health::Up)
+    }
+
     /// Changes the metadata. Only healthy brokers hear of it.
     fn publish(&mut self, change: impl FnOnce(&mut Image)) {
         for broker in self.brokers.iter_mut().filter(|one| one.health != Health::Up) {
-            for partition in 0..PARTITIONS {
+            for partition in (0..TOPICS.len()).flat_map(partitions) {
                 if broker.image.term(partition) == self.image.term(partition) {
-                    broker.logs[partition] = self.logs[partition].clone();
+                    let Partition { topic, number } = partition;
+                    broker.logs[topic][number].clone_from(&self.logs[topic][number]);
                 }
             }
             for (number, coordinator) in self.coordinators.iter().enumerate() {
@@ -220,18 +249,22 @@ impl Cluster {
 
     /// A broker that is down or cut off is fenced, and others lead in its place.
     pub fn set_health(&mut self, id: i32, health: Health) {
+        self.unsettle(0);
         self.brokers[id as usize - 1].health = health;
         let is_fenced = matches!(health, Health::CutOff | Health::Down);
         self.publish(|image| match is_fenced {
             true => _ = image.fenced.insert(id),
             false => _ = image.fenced.remove(&id),
         });
-        for number in (0..COORDINATORS).filter(|_| is_fenced) {
+        if !is_fenced {
+            return;
+        }
+        for number in 0..COORDINATORS {
             if self.image.coordinators[number].leader == id {
                 self.elect_coordinator(number, 0);
             }
         }
-        for partition in (0..PARTITIONS).filter(|_| is_fenced) {
+        for partition in (0..TOPICS.len()).flat_map(partitions) {
             if self
                 .image
                 .term(partition)
@@ -247,45 +280,66 @@ impl Cluster {
         let term = self.successor(self.image.coordinators[number]);
         self.publish(|image| image.coordinators[number] = term);
         self.coordinators[number].stale_until_ms = stale_until_ms;
+        self.unsettle((stale_until_ms - self.now_ms()).max(0));
     }
 
-    pub fn elect_leader(&mut self, partition: usize) {
+    pub fn elect_leader(&mut self, partition: Partition) {
         if let Some((_, term)) = self.image.term(partition) {
             let term = self.successor(term);
-            self.publish(|image| image.topic.as_mut().unwrap().terms[partition] = term);
+            self.publish(|image| {
+                image.topics[partition.topic].as_mut().unwrap().terms[partition.number] = term
+            });
+            self.unsettle(0);
         }
     }
 
     /// Elects a replica that has only the records below `end`.
-    pub fn elect_unclean(&mut self, partition: usize, end: i64) {
+    pub(crate) fn elect_unclean(&mut self, partition: Partition, end: i64) {
         self.elect_leader(partition);
-        self.logs[partition].records.truncate(end as usize);
+        self.log_mut(partition).records.truncate(end as usize);
     }
 
-    pub fn create_topic(&mut self, overrides: Overrides) -> Uuid {
+    pub(crate) fn create_topic(&mut self, topic: usize, overrides: Overrides) -> Uuid {
         self.topics_made += 1;
-        let (id, electable) = (Uuid::from_u128(self.topics_made << 64), self.electable());
-        let terms = std::array::from_fn(|partition| Term {
-            leader: electable[partition % electable.len()],
+        let (id, electable) = (
+            Uuid::from_u64_pair(self.topics_made, topic as u64),
+            self.electable(),
+        );
+        let terms = std::array::from_fn(|number| Term {
+            leader: electable[(topic + number) % electable.len()],
             epoch: 0,
         });
-        self.publish(|image| image.topic = Some(TopicImage { id, terms, overrides }));
+        self.publish(|image| image.topics[topic] = Some(TopicImage { id, terms, overrides }));
+        self.unsettle(0);
         id
     }
 
     /// The commits on it go with it.
-    pub fn delete_topic(&mut self) {
-        self.publish(|image| image.topic = None);
-        self.logs = Default::default();
-        self.coordinators = Default::default();
+    pub(crate) fn delete_topic(&mut self, topic: usize) {
+        self.publish(|image| image.topics[topic] = None);
+        self.logs[topic] = Default::default();
+        for coordinator in &mut self.coordinators {
+            for groups in coordinator
+                .before_last
+                .iter_mut()
+                .chain([&mut coordinator.groups])
+            {
+                groups.retain(|_, commits| {
+                    commits.retain(|partition, _| partition.topic != topic);
+                    !commits.is_empty()
+                });
+            }
+        }
+        self.unsettle(0);
     }
 
+    /// Gives the brokers a default `retention.bytes`, which no log comes near.
     pub fn limit_size(&mut self) {
-        self.publish(|image| image.has_size_limit = true);
+        self.publish(|image| image.defaults.retention_bytes = 1_000_000_000);
     }
 
-    pub fn set_overrides(&mut self, overrides: Overrides) {
-        self.publish(|image| image.topic.as_mut().unwrap().overrides = overrides);
+    pub(crate) fn set_overrides(&mut self, topic: usize, overrides: Overrides) {
+        self.publish(|image| image.topics[topic].as_mut().unwrap().overrides = overrides);
     }
 
     fn serves(&self, id: i32) -> bool {
@@ -293,48 +347,48 @@ impl Cluster {
     }
 
     /// The leader of a partition, if it runs and knows that it leads.
-    pub fn acting_leader(&self, partition: usize) -> Option<Term> {
+    pub fn acting_leader(&self, partition: Partition) -> Option<Term> {
         let (id, term) = self.image.term(partition)?;
         let knows = self.broker(term.leader).image.term(partition) == Some((id, term));
         (knows && self.serves(term.leader)).then_some(term)
     }
 
     /// The log that a broker serves, if it believes that it leads the partition.
-    pub fn log_at(&self, id: i32, partition: usize) -> Option<&Log> {
+    pub fn log_at(&self, id: i32, partition: Partition) -> Option<&Log> {
         let broker = self.broker(id);
         let believed = broker
             .image
             .term(partition)
             .filter(|(_, term)| term.leader == id)?;
         Some(match self.image.term(partition) == Some(believed) {
-            true => &self.logs[partition],
-            false => &broker.logs[partition],
+            true => self.log(partition),
+            false => &broker.logs[partition.topic][partition.number],
         })
     }
 
     /// The groups that a broker serves, if it believes that it coordinates them.
-    pub fn groups_at(&self, id: i32, number: usize, now_ms: i64) -> Option<&Groups> {
+    pub fn groups_at(&self, id: i32, number: usize) -> Option<&Groups> {
         let (broker, coordinator) = (self.broker(id), &self.coordinators[number]);
         let believed = Some(broker.image.coordinators[number]).filter(|term| term.leader == id)?;
         Some(match &coordinator.before_last {
             _ if believed != self.image.coordinators[number] => &broker.groups[number],
-            Some(before) if self.is_stale(id, number, now_ms) => before,
+            Some(before) if self.is_stale(id, number) => before,
             _ => &coordinator.groups,
         })
     }
 
     /// Whether a broker waits for its followers. One that was deposed does not know of any to wait for.
-    pub fn is_stale(&self, id: i32, number: usize, now_ms: i64) -> bool {
+    pub fn is_stale(&self, id: i32, number: usize) -> bool {
         self.broker(id).image.coordinators[number] == self.image.coordinators[number]
-            && now_ms < self.coordinators[number].stale_until_ms
+            && self.now_ms() < self.coordinators[number].stale_until_ms
     }
 
-    pub fn commits_of(&self, group: &str) -> Option<&BTreeMap<usize, Commit>> {
+    pub fn commits_of(&self, group: &str) -> Option<&BTreeMap<Partition, Commit>> {
         self.coordinators[coordinator_of(group)].groups.get(group)
     }
 
     /// Changes the groups of one coordinator; `false` if none acts.
-    pub fn write_groups(&mut self, number: usize, change: impl FnOnce(&mut Groups)) -> bool {
+    pub(crate) fn write_groups(&mut self, number: usize, change: impl FnOnce(&mut Groups)) -> bool {
         let term = self.image.coordinators[number];
         if !self.serves(term.leader) || self.broker(term.leader).image.coordinators[number] != term {
             return false;
@@ -345,37 +399,30 @@ impl Cluster {
         true
     }
 
-    pub fn produce(&mut self, partition: usize, count: usize, timestamp_ms: i64, now_ms: i64) {
-        let Some(term) = self.acting_leader(partition) else {
+    /// The acting leader of a partition, and the limits that it has heard of.
+    fn leader_with_limits(&self, partition: Partition) -> Option<(Term, Limits)> {
+        let term = self.acting_leader(partition)?;
+        Some((term, self.broker(term.leader).image.limits(partition.topic)?))
+    }
+
+    pub(crate) fn produce(&mut self, partition: Partition, count: usize, timestamp_ms: i64) {
+        let Some((term, limits)) = self.leader_with_limits(partition) else {
             return;
         };
         for _ in 0..count {
-            self.logs[partition].records.push(Record {
-                serial: self.next_serial,
-                timestamp_ms,
-                appended_ms: now_ms,
-                epoch: term.epoch,
-            });
+            let (id, now_ms) = ((self.next_serial, term.epoch), self.now_ms());
+            self.log_mut(partition)
+                .append(id, timestamp_ms, now_ms, limits.segment_ms);
             self.next_serial += 1;
         }
     }
 
-    /// The log start after a retention pass of the leader, by the settings that it has heard of. Each replica
-    /// has segments of another size.
-    pub fn start_after_pass(&self, partition: usize, now_ms: i64) -> Option<i64> {
-        let leader = self.acting_leader(partition)?.leader;
-        let retention_ms = self.broker(leader).image.topic.as_ref()?.retention_ms();
-        let log = &self.logs[partition];
-        let young = log.first_since(now_ms - retention_ms);
-        let start = match young == log.end() {
-            true => young,
-            false => young - young % segment_records(leader),
-        };
-        Some(start.max(log.start))
+    /// The first record that a retention pass of the leader leaves on disk.
+    pub(crate) fn kept_by_pass(&self, partition: Partition) -> Option<i64> {
+        let (term, limits) = self.leader_with_limits(partition)?;
+        Some(
+            self.log(partition)
+                .kept_by_pass(term.leader, limits, self.now_ms()),
+        )
     }
-}
-
-/// The records in each segment of a broker.
-pub fn segment_records(broker: i32) -> i64 {
-    i64::from(2 * broker - 1)
 }

@@ -1,12 +1,14 @@
-//! Readers of partition 0 that commit no offsets: a mirror and a share group. The ledger has their true positions.
+//! Readers of partition 0 of `orders` that commit no offsets: a mirror and a share group. The ledger has their true positions.
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tidemark_kafka::client::{FetchedBatches, ShareProgress, TopicPartition};
 
-use super::answers::batch;
-use super::cluster::TOPIC;
-use super::world::World;
+use crate::answers::batch;
+use crate::cluster::{ORDERS, TOPICS};
+use crate::world::World;
+
+const TOPIC: &str = TOPICS[ORDERS];
 
 pub const MIRROR: &str = "dr";
 pub const SYNCS_TOPIC: &str = "mm2-offset-syncs_dr_internal";
@@ -37,7 +39,7 @@ impl World {
     /// The mirror runs to the end of the log. It writes a sync for its first and last record, and after each that
     /// it skips.
     pub fn mirror(&mut self, copy: impl Fn(i64) -> Copied) {
-        let ((from, mut target), end) = (self.hidden.mirror, self.cluster.logs[0].end());
+        let ((from, mut target), end) = (self.hidden.mirror, self.cluster.logs[ORDERS][0].end());
         let mut previous = None;
         for source in (from..end).filter(|offset| copy(*offset) == Copied::Done) {
             if previous.replace(source) != Some(source - 1) || source == end - 1 {
@@ -47,7 +49,7 @@ impl World {
         }
         let resumes = (from..end).find(|offset| copy(*offset) == Copied::Refused);
         self.hidden.mirror = (resumes.unwrap_or(end), target);
-        self.has_read(MIRROR, resumes.unwrap_or(end));
+        self.has_read(&MIRROR.into(), 0.into(), resumes.unwrap_or(end));
     }
 
     /// The cleaner leaves the last sync.
@@ -59,19 +61,10 @@ impl World {
     pub fn accept_all(&mut self) {
         let (start, end) = (
             self.hidden.share.map_or(0, |(_, accepted)| accepted),
-            self.cluster.logs[0].end(),
+            self.cluster.logs[ORDERS][0].end(),
         );
         self.hidden.share = Some((start, end));
-        self.has_read(SHARE_GROUP, end);
-    }
-
-    fn has_read(&mut self, reader: &str, offset: i64) {
-        let next = self.cluster.logs[0].records.get(offset as usize);
-        let (next, now_ms) = (
-            next.map_or(self.cluster.next_serial, |next| next.serial),
-            self.now_ms(),
-        );
-        self.ledger.commit(&reader.into(), 0, next, now_ms);
+        self.has_read(&SHARE_GROUP.into(), 0.into(), end);
     }
 
     fn write_sync(&mut self, source: i64, target: i64) {
@@ -84,11 +77,11 @@ impl World {
         self.hidden.syncs.push(sync);
     }
 
-    pub(super) fn has_syncs(&self) -> bool {
+    pub(crate) fn has_syncs(&self) -> bool {
         !self.hidden.syncs.is_empty()
     }
 
-    pub(super) fn syncs_from(&self, offset: i64) -> FetchedBatches {
+    pub(crate) fn syncs_from(&self, offset: i64) -> FetchedBatches {
         FetchedBatches {
             batches: Bytes::from(self.hidden.syncs[self.hidden.compacted.max(offset as usize)..].concat()),
             log_start: 0,
@@ -96,7 +89,7 @@ impl World {
         }
     }
 
-    pub(super) fn share_progress(&self) -> Option<ShareProgress> {
+    pub(crate) fn share_progress(&self) -> Option<ShareProgress> {
         let (start, accepted) = self.hidden.share?;
         let key = TopicPartition {
             topic: TOPIC.into(),
@@ -104,7 +97,7 @@ impl World {
         };
         Some(ShareProgress {
             positions: BTreeMap::from([(key.clone(), Ok(Some(start)))]),
-            lags: BTreeMap::from([(key, self.cluster.logs[0].end() - accepted)]),
+            lags: BTreeMap::from([(key, self.cluster.logs[ORDERS][0].end() - accepted)]),
         })
     }
 }

@@ -1,0 +1,86 @@
+//! `tidemark apply --kafka` after its plan: one change of settings, or one trim.
+use std::sync::Arc;
+
+use tidemark_core::contract::{DesiredTopic, TrimPolicy};
+use tidemark_core::settings::Overrides;
+use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, OneChange, TrimEnd};
+use tidemark_log::fs::checkpoints::format_id;
+use tokio_util::sync::CancellationToken;
+
+use crate::client::SimulatedClient;
+use crate::cluster::TOPICS;
+use crate::log::DAY_MS;
+use crate::process::Host;
+use crate::spec::{Spec, Terms};
+use crate::world::Shared;
+
+/// It is killed, at whatever await it stands, when this is dropped.
+pub struct Command {
+    host: Host,
+    manager: OnceManager<SimulatedClient>,
+    topic: usize,
+    topic_id: String,
+    /// The overrides at the time of the plan.
+    pub former: Overrides,
+    terms: Terms,
+    /// Ctrl-C.
+    pub stop: CancellationToken,
+}
+
+impl Command {
+    /// Plans on a topic as it is now, if it exists. The flags are those of `spec`, and the rules are read too.
+    pub(crate) fn plan(world: &Shared, topic: usize, spec: Spec) -> Option<Self> {
+        let present = world.lock().cluster.image.topics[topic].clone()?;
+        let host = Host::new(world, true);
+        let terms = spec.under(world.lock().rule, topic);
+        world.lock().processes[host.number].topics[topic].read(Some(terms), 0);
+        Some(Self {
+            manager: OnceManager::new(host.client(), Arc::new(host.clone()), false),
+            host,
+            topic,
+            topic_id: format_id(present.id),
+            former: present.overrides,
+            terms,
+            stop: CancellationToken::new(),
+        })
+    }
+
+    fn desired(&self, config: Overrides) -> DesiredTopic {
+        DesiredTopic {
+            config,
+            readers: self.terms.policy(),
+            ..DesiredTopic::default()
+        }
+    }
+
+    fn one<'a>(&'a self, desired: &'a DesiredTopic) -> OneChange<'a> {
+        OneChange {
+            topic: TOPICS[self.topic],
+            topic_id: &self.topic_id,
+            former: &self.former,
+            desired,
+        }
+    }
+
+    /// Gives the topic these overrides.
+    pub async fn change(&self, config: Overrides) -> ChangeEnd {
+        self.manager.change(self.one(&self.desired(config))).await
+    }
+
+    pub async fn trim(&self) -> Vec<TrimEnd> {
+        let older_than_ms = self.terms.spec.older_than_days.unwrap() * DAY_MS;
+        let desired = DesiredTopic {
+            trim: Some(TrimPolicy { older_than_ms }),
+            ..self.desired(self.former.clone())
+        };
+        self.manager
+            .trim(&[self.one(&desired)], &self.stop, &|_| {})
+            .await
+    }
+}
+
+impl Drop for Command {
+    fn drop(&mut self) {
+        self.host.end();
+    }
+}

@@ -1,0 +1,185 @@
+//! Random histories: a careless team, its producers and readers, and a troubled cluster.
+mod settling;
+mod steps;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidemark_core::random::Random;
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+
+pub use self::steps::Step;
+use crate::cluster::{Partition, partitions};
+use crate::{Moment, Outcome, Setup, Simulation, Spec};
+
+/// They have different coordinators.
+const GROUPS: [&str; 2] = ["billing", "audit"];
+const STEPS: usize = 30;
+
+/// What every history has, each as often as it is named.
+const DAILY: [Step; 10] = {
+    use Step::*;
+    [
+        Produce,
+        Produce,
+        ProduceNearLimit,
+        CatchUp,
+        CatchUp,
+        Read,
+        Reset,
+        Edit,
+        Pass,
+        Heal,
+    ]
+};
+
+/// A history has only some of these, so that each meets the others in every mix, and also alone.
+const TROUBLES: &[Step] = {
+    use Step::*;
+    &[
+        DeleteGroup,
+        ExpireGroup,
+        EditSize,
+        EditSegments,
+        EditClamp,
+        EditMinAge,
+        EditRules,
+        LowerNearLimit,
+        LowerAndReset,
+        LowerBehindShield,
+        RaiseAndAlter,
+        Pause,
+        Spoil,
+        DeleteResource,
+        DeleteWithDelay,
+        ToggleObserve,
+        ApplyChange,
+        ApplyTrim,
+        Alter,
+        AlterSize,
+        Purge,
+        ReadAndPurge,
+        PurgeAndSkip,
+        Tail,
+        Replace,
+        Kill,
+        Freeze,
+        TakeOver,
+        JumpClock,
+        Lag,
+        CutOff,
+        FreezeBroker,
+        KillBroker,
+        ElectCoordinator,
+        ElectLeader,
+        ElectUnclean,
+        Reconnect,
+        SpoilRead,
+        SpoilWrite,
+    ]
+};
+
+/// Plays the history of a seed.
+pub fn play(setup: Setup) -> Outcome {
+    let mut random = Random::seeded(setup.seed);
+    let share = random.pick(&[2, 4, 8]);
+    let mut troubles: Vec<Step> = TROUBLES
+        .iter()
+        .copied()
+        .filter(|_| random.one_in(share))
+        .collect();
+    // It makes every poll slow.
+    troubles.extend(random.one_in(500).then_some(Step::Crowd));
+    play_with(setup, random.pick(&[1, 1, 1, 1, 1, 2, 2, 3]), &troubles)
+}
+
+/// Plays a history on so many topics with these troubles.
+pub fn play_with(setup: Setup, topics: usize, troubles: &[Step]) -> Outcome {
+    Simulation::play(setup, async |simulation| {
+        simulation.world().has_election = troubles.contains(&Step::TakeOver);
+        if troubles.contains(&Step::ReadAndPurge) {
+            simulation.world().cluster.limit_size();
+        }
+        let mut team = Team {
+            simulation,
+            random: Random::seeded(setup.seed).fork(),
+            specs: vec![Spec::days(50).trimmed_after(5); topics],
+            taken: Vec::new(),
+            cut_ends: Vec::new(),
+            command: None,
+            calm_at: Instant::now(),
+        };
+        team.begin().await;
+        for _ in 0..STEPS {
+            let is_daily = troubles.is_empty() || team.random.one_in(2);
+            let step = team.random.pick(if is_daily { &DAILY } else { troubles });
+            team.take(step).await;
+            team.linger().await;
+            if team.simulation.world().violation.is_some() {
+                return;
+            }
+        }
+        team.settle().await;
+    })
+}
+
+struct Team<'a> {
+    simulation: &'a mut Simulation,
+    random: Random,
+    /// The manifest of each topic that the history has.
+    specs: Vec<Spec>,
+    taken: Vec<Step>,
+    /// The end that a log had before each unclean election.
+    cut_ends: Vec<(Partition, i64)>,
+    /// The last `tidemark apply`.
+    command: Option<AbortOnDropHandle<()>>,
+    /// When the last process that was frozen runs again.
+    calm_at: Instant,
+}
+
+fn seconds(count: u64) -> Duration {
+    Duration::from_secs(count)
+}
+
+impl Team<'_> {
+    async fn begin(&mut self) {
+        for (topic, spec) in self.specs.iter().enumerate() {
+            self.simulation.declare_topic(topic, *spec);
+        }
+        self.simulation.wait(1).await;
+        let mut world = self.simulation.world();
+        for partition in (0..self.specs.len()).flat_map(partitions) {
+            world.produce(partition, 6, 40);
+            world.produce(partition, 6, 20);
+            for group in GROUPS {
+                world.commit(&[group.into()], partition, self.random.between(0, 8), true);
+            }
+        }
+    }
+
+    /// Most steps fall into the middle of what Tidemark does.
+    async fn linger(&mut self) {
+        if self.random.one_in(3) {
+            self.simulation.start();
+        }
+        match self.random.below(8) {
+            0..=2 => {}
+            3 | 4 => self.until_some_requests(30).await,
+            5 => self.simulation.until(Moment::Write, seconds(11)).await,
+            _ => self.simulation.wait(self.random.pick(&[1, 6, 11, 21])).await,
+        }
+    }
+
+    async fn until_some_requests(&mut self, most: u64) {
+        let moment = Moment::Requests(1 + self.random.below(most));
+        self.simulation.until(moment, seconds(11)).await;
+    }
+}
+
+/// A thousand groups of one coordinator.
+pub fn crowd() -> Vec<Arc<str>> {
+    (0..1_000)
+        .map(|number| format!("crowd-{number}").into())
+        .collect()
+}

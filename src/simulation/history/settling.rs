@@ -1,0 +1,115 @@
+//! The end of a history: the faults end, every reader catches up, and what is declared has to come about.
+use tokio::time::sleep_until;
+
+use super::{Step, Team, crowd};
+use crate::log::DAY_MS;
+use crate::{Breach, Spec};
+
+/// The polls within which all that is allowed has happened, once the faults have ended.
+const POLLS_TO_SETTLE: u64 = 8;
+const OLDER_THAN_DAYS: i64 = 5;
+
+impl Team<'_> {
+    pub(super) async fn settle(&mut self) {
+        self.simulation.world().note("the faults end");
+        self.heal();
+        self.command = None;
+        {
+            let mut world = self.simulation.world();
+            (world.network.next_read, world.network.next_write) = (None, None);
+            world.set_clock_ahead(0);
+            if self.taken.contains(&Step::Crowd) {
+                world.remove_groups(&crowd(), false);
+            }
+        }
+        self.simulation.start();
+        self.simulation.set_observes_only(false);
+        self.simulation.manager().unwrap().storage.confirm_clock();
+        for spec in &mut self.specs {
+            *spec = Spec {
+                headroom_s: Some(0),
+                min_age_days: None,
+                ..spec.trimmed_after(OLDER_THAN_DAYS)
+            };
+        }
+        self.simulation.set_rule(None);
+        // A position that is in doubt becomes known with the commit of another offset.
+        for (partition, cut_end) in std::mem::take(&mut self.cut_ends) {
+            let mut world = self.simulation.world();
+            let missing = cut_end + 1 - world.cluster.log(partition).end();
+            world.produce(partition, missing.max(0) as usize, 0);
+        }
+        sleep_until(self.calm_at).await;
+        let old_before_ms = self.simulation.world().now_ms() - OLDER_THAN_DAYS * DAY_MS;
+        for polls in 1.. {
+            let missing = Vec::from_iter(
+                (0..self.specs.len()).filter_map(|topic| Some((topic, self.missing(topic, old_before_ms)?))),
+            );
+            let Some(&(topic, what)) = missing.first() else {
+                return;
+            };
+            if polls > POLLS_TO_SETTLE + self.polls_owed() {
+                let conditions =
+                    ["Ready", "TrimActive"].map(|kind| self.simulation.condition_of(topic, kind));
+                let violation =
+                    Breach::NeverSettled.because(format_args!("{what} after {polls} polls: {conditions:?}"));
+                return self.simulation.world().check(topic, Err(violation));
+            }
+            self.simulation.wait(10).await;
+        }
+    }
+
+    /// The polls of what has a documented time of its own: a request that hangs or comes late, the minute before a
+    /// deletion, and the ten minutes after which a competing writer is forgotten.
+    fn polls_owed(&self) -> u64 {
+        use Step::*;
+        let count = |steps: &[Step]| self.taken.iter().filter(|step| steps.contains(step)).count();
+        let owed = [
+            (count(&[SpoilRead, SpoilWrite]) > 0, 7),
+            (count(&[DeleteResource, DeleteWithDelay]) > 0, 9),
+            (
+                count(&[Alter, AlterSize, RaiseAndAlter, ApplyChange, SpoilWrite, Replace]) > 1,
+                60,
+            ),
+        ];
+        owed.into_iter()
+            .map(|(is_owed, polls)| u64::from(is_owed) * polls)
+            .sum()
+    }
+
+    /// Has the readers catch up and the Topic declared. Returns what has not come about yet.
+    fn missing(&mut self, topic: usize, old_before_ms: i64) -> Option<&'static str> {
+        self.catch_up(topic);
+        let spec = self.specs[topic];
+        let declared = self.simulation.world().resources[topic]
+            .as_ref()
+            .and_then(|resource| resource.spec);
+        if declared != Some(spec) {
+            // The way out of a deletion that `minAge` blocks.
+            let has_min_age = |world: &crate::World| {
+                world.stored[topic]
+                    .as_ref()
+                    .is_some_and(|one| one.readers.min_age_ms.is_some())
+            };
+            if has_min_age(&self.simulation.world()) {
+                self.simulation.retain(topic);
+            }
+            self.simulation.declare_topic(topic, spec);
+            return Some("the former Topic is not deleted");
+        }
+        let world = self.simulation.world();
+        let overrides = world.cluster.image.topics[topic]
+            .as_ref()
+            .map(|present| &present.overrides);
+        if !overrides.is_some_and(|present| {
+            spec.config()
+                .iter()
+                .all(|(key, value)| present.get(key) == Some(value))
+        }) {
+            return Some("the declared settings are not in force");
+        }
+        let mut logs = world.cluster.logs[topic].iter();
+        (!self.taken.contains(&Step::Crowd) && logs.any(|log| log.start < log.first_since(old_before_ms)))
+            .then_some("old records that all have read are not trimmed")
+    }
+}

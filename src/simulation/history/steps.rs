@@ -1,0 +1,433 @@
+//! The steps of a history.
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{GROUPS, Team, crowd, seconds};
+use crate::cluster::{
+    BROKERS, COORDINATORS, Health, OFFSETS_RETENTION_MS, PARTITIONS, Partition, partitions,
+};
+use crate::log::{DAY_MS, RETENTION_BYTES};
+use crate::{Fault, Moment, Rule, Spec};
+
+const RETENTION_DAYS: [i64; 3] = [18, 30, 50];
+/// Logs have some dozens of records, of 100 bytes each.
+const SIZES: [i64; 4] = [450, 1_000, 2_000, 1 << 20];
+const MIN_AGE_DAYS: [Option<i64>; 4] = [None, Some(5), Some(15), Some(25)];
+const MARGINS_S: [Option<i64>; 6] = [Some(0), Some(0), Some(0), Some(20), Some(20), None];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Step {
+    Produce,
+    /// Records come that are seconds or minutes from a limit of the topic.
+    ProduceNearLimit,
+    CatchUp,
+    Read,
+    Reset,
+    /// `retention.ms`, `trim`, the required group and the safety margin are chosen anew.
+    Edit,
+    Pass,
+    Heal,
+    DeleteGroup,
+    ExpireGroup,
+    /// A thousand groups commit on one partition.
+    Crowd,
+    EditSize,
+    EditSegments,
+    EditClamp,
+    EditMinAge,
+    EditRules,
+    /// Retention is lowered to within seconds or minutes of the only unread records.
+    LowerNearLimit,
+    /// A group is reset while a lowering is on its way.
+    LowerAndReset,
+    /// Retention is lowered while only a record that trim is about to delete keeps it from unread ones.
+    LowerBehindShield,
+    /// Another client raises retention further while Tidemark raises it.
+    RaiseAndAlter,
+    Pause,
+    Spoil,
+    DeleteResource,
+    /// The Topic gets a `deletionDelay` and is deleted, and some time passes.
+    DeleteWithDelay,
+    ToggleObserve,
+    /// Somebody runs `tidemark apply`, which kills the one before.
+    ApplyChange,
+    ApplyTrim,
+    Alter,
+    AlterSize,
+    Purge,
+    /// All groups catch up, and their application deletes what they have read. The brokers have a size limit.
+    ReadAndPurge,
+    /// Another client deletes records, and a group goes on at the end, as with `auto.offset.reset=latest`.
+    PurgeAndSkip,
+    /// Somebody tails `orders` until the next `Heal`.
+    Tail,
+    /// Another client deletes the topic, and may create it again.
+    Replace,
+    Kill,
+    Freeze,
+    TakeOver,
+    JumpClock,
+    Lag,
+    CutOff,
+    FreezeBroker,
+    KillBroker,
+    ElectCoordinator,
+    ElectLeader,
+    ElectUnclean,
+    Reconnect,
+    SpoilRead,
+    SpoilWrite,
+}
+
+/// What a step is about. It uses what it needs.
+#[derive(Debug, Clone, Copy)]
+struct Target {
+    group: &'static str,
+    partition: Partition,
+    /// Within the log, or its end.
+    offset: i64,
+    broker: i32,
+}
+
+impl Team<'_> {
+    pub(super) async fn take(&mut self, step: Step) {
+        let partition = Partition {
+            topic: self.random.index(self.specs.len()),
+            number: self.random.index(PARTITIONS),
+        };
+        let target = {
+            let mut world = self.simulation.world();
+            let (start, end) = (
+                world.cluster.log(partition).start,
+                world.cluster.log(partition).end(),
+            );
+            let (group, broker) = (self.random.pick(&GROUPS), self.random.pick(&BROKERS));
+            let offset = self.random.between(start, end + 1);
+            world.note(format_args!(
+                "{step:?} ({group}, {partition} {start}..{end}, offset {offset}, broker {broker})"
+            ));
+            Target {
+                group,
+                partition,
+                offset,
+                broker,
+            }
+        };
+        self.taken.push(step);
+        let (topic, simulation) = (partition.topic, &mut *self.simulation);
+        match step {
+            Step::Edit | Step::EditSize | Step::EditSegments | Step::EditClamp | Step::EditMinAge => {
+                self.edit(step, target);
+            }
+            Step::EditRules => self.edit_rules(target),
+            Step::LowerNearLimit | Step::LowerAndReset | Step::LowerBehindShield => {
+                self.lower(step, target).await
+            }
+            Step::RaiseAndAlter => {
+                self.declare(topic, |spec| spec.retention_days = 60);
+                self.until_some_requests(15).await;
+                self.simulation.world().alter(topic, 70);
+            }
+            Step::Pause => simulation.pause(topic),
+            Step::Spoil => simulation.spoil(topic),
+            Step::DeleteResource => self.delete(topic),
+            Step::DeleteWithDelay => self.delete_with_delay(topic).await,
+            Step::ToggleObserve => {
+                let observes_only = simulation.world().observes_only;
+                simulation.set_observes_only(!observes_only);
+            }
+            Step::ApplyChange | Step::ApplyTrim => self.apply(step, topic),
+            Step::Kill => simulation.kill(),
+            Step::Freeze => {
+                let time = seconds(self.random.pick(&[3, 20, 70]));
+                simulation.manager().inspect(|manager| manager.freeze(time));
+                self.calm_at = self.calm_at.max(Instant::now() + time);
+            }
+            Step::TakeOver => simulation.take_over(seconds(self.random.pick(&[1, 25]))).await,
+            Step::ExpireGroup => self.expire(target.group).await,
+            Step::Heal => self.heal(),
+            Step::Lag => self.trouble(target.broker, Health::Lagging),
+            Step::CutOff => self.trouble(target.broker, Health::CutOff),
+            Step::FreezeBroker => self.trouble(target.broker, Health::Frozen),
+            Step::KillBroker => self.trouble(target.broker, Health::Down),
+            Step::SpoilRead | Step::SpoilWrite => self.spoil(step),
+            _ => self.act(step, target),
+        }
+    }
+
+    fn declare(&mut self, topic: usize, edit: impl FnOnce(&mut Spec)) {
+        edit(&mut self.specs[topic]);
+        self.simulation
+            .world()
+            .note(format_args!("{:?}", self.specs[topic]));
+        self.simulation.declare_topic(topic, self.specs[topic]);
+    }
+
+    fn edit(&mut self, step: Step, target: Target) {
+        let mut random = self.random.fork();
+        self.declare(target.partition.topic, |spec| match step {
+            Step::EditSize => spec.retention_bytes = Some(random.pick(&SIZES)).filter(|_| !random.one_in(4)),
+            Step::EditSegments => spec.segment_s = random.pick(&[None, Some(1), Some(86_400)]),
+            Step::EditClamp => {
+                (spec.clamps, spec.retention_days) = (!random.one_in(4), random.pick(&RETENTION_DAYS))
+            }
+            Step::EditMinAge => {
+                spec.min_age_days = random.pick(&MIN_AGE_DAYS);
+                // Mostly, trim is kept valid.
+                if spec.older_than_days < spec.min_age_days && !random.one_in(4) {
+                    spec.older_than_days = spec.min_age_days.filter(|days| *days < RETENTION_DAYS[0]);
+                }
+            }
+            _ => {
+                spec.retention_days = random.pick(&RETENTION_DAYS);
+                spec.older_than_days = random.pick(&[None, Some(5), Some(5), Some(5), Some(15)]);
+                spec.required = random.pick(&[None, None, None, Some(target.group)]);
+                spec.headroom_s = random.pick(&MARGINS_S);
+            }
+        });
+    }
+
+    fn edit_rules(&mut self, target: Target) {
+        let rule = Rule {
+            topic: self.random.pick(&[None, Some(target.partition.topic)]),
+            min_age_days: self.random.pick(&MIN_AGE_DAYS),
+            required: self.random.pick(&[None, None, Some(target.group)]),
+        };
+        let rule = Some(rule).filter(|_| !self.random.one_in(4));
+        self.simulation.world().note(format_args!("{rule:?}"));
+        self.simulation.set_rule(rule);
+    }
+
+    /// Lets all groups catch up, and lowers retention to the least of the usual values.
+    async fn lower(&mut self, step: Step, target: Target) {
+        let (partition, days) = (target.partition, RETENTION_DAYS[0]);
+        self.catch_up(partition.topic);
+        let end = self.simulation.world().cluster.log(partition).end();
+        if step == Step::LowerNearLimit {
+            let age_ms = self.near(days);
+            self.simulation.world().produce_aged(partition, 2, age_ms);
+        } else if step == Step::LowerBehindShield {
+            let mut world = self.simulation.world();
+            world.produce(partition, 1, 16);
+            world.produce(partition, 2, 20);
+            let read = world.cluster.log(partition).end().min(end + 1);
+            for group in GROUPS {
+                world.commit(&[group.into()], partition, read, true);
+            }
+        }
+        let headroom_s = self.random.pick(&MARGINS_S);
+        self.declare(partition.topic, |spec| {
+            spec.retention_days = days;
+            spec.headroom_s = if step == Step::LowerNearLimit {
+                headroom_s
+            } else {
+                spec.headroom_s
+            };
+        });
+        if step == Step::LowerAndReset {
+            self.simulation.until(Moment::Write, seconds(11)).await;
+            let mut world = self.simulation.world();
+            let start = world.cluster.log(partition).start;
+            world.commit(&[target.group.into()], partition, start, false);
+        }
+    }
+
+    /// An age that is seconds or minutes more or less than so many days.
+    fn near(&mut self, days: i64) -> i64 {
+        days * DAY_MS - 1_000 * self.random.pick(&[-60, -5, 2, 10, 15, 25, 60, 75, 120, 400])
+    }
+
+    pub(super) fn catch_up(&mut self, topic: usize) {
+        GROUPS
+            .iter()
+            .for_each(|group| self.simulation.world().catch_up(group, topic));
+    }
+
+    /// A deletion goes by the guard's settings that were last applied, so the team waits for its edit of those.
+    fn delete(&mut self, topic: usize) {
+        let is_applied = {
+            let world = self.simulation.world();
+            let declared = world.resources[topic]
+                .as_ref()
+                .map(|one| one.last_valid.under(world.rule, topic));
+            declared
+                .zip(world.stored[topic].as_ref())
+                .is_some_and(|(terms, stored)| {
+                    let is_required =
+                        |group: &str| stored.readers.required.iter().any(|required| required == group);
+                    stored.readers.min_age_ms >= terms.min_age_ms && terms.required().all(is_required)
+                })
+        };
+        if is_applied {
+            self.simulation.delete(topic);
+        }
+    }
+
+    async fn delete_with_delay(&mut self, topic: usize) {
+        let delay_s = self.random.pick(&[1, 90]);
+        self.declare(topic, |spec| spec.deletion_delay_s = Some(delay_s));
+        self.simulation.wait(1).await;
+        self.delete(topic);
+        if !self.random.one_in(3) {
+            self.catch_up(topic);
+        }
+        self.simulation.wait(self.random.pick(&[0, 0, 20, 80, 170])).await;
+    }
+
+    fn apply(&mut self, step: Step, topic: usize) {
+        let spec = Spec {
+            retention_bytes: Some(self.random.pick(&SIZES)).filter(|_| self.random.one_in(4)),
+            headroom_s: self.random.pick(&MARGINS_S),
+            ..Spec::days(self.random.pick(&[8, 18, 35, 70])).trimmed_after(self.random.pick(&[5, 15]))
+        };
+        self.simulation.world().note(format_args!("{spec:?}"));
+        let Some(command) = self.simulation.command(topic, spec) else {
+            return;
+        };
+        self.command = Some(AbortOnDropHandle::new(tokio::spawn(async move {
+            if step == Step::ApplyTrim {
+                command.trim().await;
+            } else {
+                let mut config = command.former.clone();
+                config.extend(spec.config());
+                command.change(config).await;
+            }
+        })));
+    }
+
+    /// Waits until the offsets of a group expire.
+    async fn expire(&mut self, group: &str) {
+        let left_ms = {
+            let world = self.simulation.world();
+            let commits = world.cluster.commits_of(group).into_iter().flatten();
+            let last_ms = commits.map(|(_, commit)| commit.at_ms).max();
+            last_ms.map_or(0, |last_ms| last_ms + OFFSETS_RETENTION_MS - world.now_ms())
+        };
+        tokio::time::sleep(Duration::from_millis(left_ms.max(0) as u64)).await;
+        self.simulation.world().remove_groups(&[group.into()], true);
+    }
+
+    pub(super) fn heal(&mut self) {
+        let cluster = &mut self.simulation.world().cluster;
+        cluster.is_tailed = false;
+        cluster
+            .troubled()
+            .into_iter()
+            .for_each(|id| cluster.set_health(id, Health::Up));
+    }
+
+    fn trouble(&mut self, broker: i32, health: Health) {
+        let cluster = &mut self.simulation.world().cluster;
+        let troubled = cluster.troubled();
+        // The guarantee needs one broker that is current.
+        if troubled.len() < 2 && !troubled.contains(&broker) {
+            cluster.set_health(broker, health);
+        }
+    }
+
+    fn spoil(&mut self, step: Step) {
+        let slow = Fault::SlowConnection(seconds(self.random.pick(&[3, 12, 20, 29])));
+        let late = Fault::Late(seconds(self.random.pick(&[3, 20, 45, 65])));
+        let fault = self
+            .random
+            .pick(&[Fault::Lost, Fault::ResponseLost, Fault::Refused, slow, late]);
+        let mut world = self.simulation.world();
+        match step {
+            Step::SpoilRead => world.network.next_read = Some(fault),
+            _ => world.network.next_write = Some(fault),
+        }
+        world.note(format_args!("{fault:?}"));
+    }
+
+    /// A step that takes no time, and that Tidemark is not told of.
+    fn act(
+        &mut self,
+        step: Step,
+        Target {
+            group,
+            partition,
+            offset,
+            broker,
+        }: Target,
+    ) {
+        let (topic, spec) = (partition.topic, self.specs[partition.topic]);
+        let limits = [
+            Some(spec.retention_days),
+            spec.older_than_days,
+            spec.min_age_days,
+            Some(RETENTION_DAYS[0]),
+        ];
+        let limit_days = self.random.pick(&limits).unwrap_or(5);
+        let near_ms = self.near(limit_days);
+        let (random, world) = (&mut self.random, &mut *self.simulation.world());
+        let (groups, end) = ([Arc::from(group)], world.cluster.log(partition).end());
+        match step {
+            Step::Produce => world.produce(
+                partition,
+                1 + random.index(6),
+                random.pick(&[0, 10, 20, 20, 40, 60]),
+            ),
+            Step::ProduceNearLimit => world.produce_aged(partition, 1 + random.index(3), near_ms),
+            Step::CatchUp => (0..self.specs.len()).for_each(|topic| world.catch_up(group, topic)),
+            Step::Read => world.commit(&groups, partition, offset, true),
+            Step::Reset => {
+                world.commit(&groups, partition, end, true);
+                world.commit(&groups, partition, offset, false);
+            }
+            Step::Pass => world.pass(),
+            Step::Tail => world.cluster.is_tailed = true,
+            Step::ReadAndPurge => {
+                GROUPS
+                    .iter()
+                    .for_each(|group| world.commit(&[Arc::from(*group)], partition, end, true));
+                world.purge(partition, end);
+            }
+            Step::PurgeAndSkip => {
+                world.purge(partition, offset);
+                world.commit(&groups, partition, end, true);
+            }
+            Step::DeleteGroup => world.remove_groups(&groups, false),
+            Step::Crowd => world.commit(&crowd(), 0, world.cluster.logs[0][0].start, false),
+            Step::Alter => world.alter(topic, random.pick(&[8, 35, 70])),
+            Step::AlterSize => world.set(topic, RETENTION_BYTES, random.pick(&[-1, 450, 2_000, 1 << 21])),
+            Step::Purge => world.purge(partition, offset),
+            Step::Replace if random.one_in(4) => _ = world.delete_topic(topic),
+            Step::Replace => {
+                world.replace_topic(topic);
+                let age_days = random.pick(&[0, 20]);
+                partitions(topic)
+                    .into_iter()
+                    .for_each(|partition| world.produce(partition, 20, age_days));
+            }
+            Step::JumpClock => world.set_clock_ahead(30 * DAY_MS - world.processes[world.leader].ahead_ms),
+            Step::ElectCoordinator => {
+                let until_ms = world.now_ms() + random.pick(&[0, 1_100, 32_000]);
+                world
+                    .cluster
+                    .elect_coordinator(random.index(COORDINATORS), until_ms);
+            }
+            Step::ElectLeader => world.cluster.elect_leader(partition),
+            Step::ElectUnclean => {
+                let crowd = self
+                    .taken
+                    .contains(&Step::Crowd)
+                    .then(crowd)
+                    .into_iter()
+                    .flatten();
+                self.cut_ends.push((partition, end));
+                world.cut(
+                    partition,
+                    offset,
+                    &Vec::from_iter(GROUPS.into_iter().map(Arc::from).chain(crowd)),
+                );
+                world.produce(partition, random.index(12), 20);
+            }
+            Step::Reconnect => world.connect_to(broker),
+            _ => unreachable!("{step:?} is taken elsewhere"),
+        }
+    }
+}

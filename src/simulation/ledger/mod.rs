@@ -1,0 +1,241 @@
+//! What is true of every record and reader, kept without any of Tidemark's code, and what the guarantee allows by it.
+//!
+//! Check and write are not atomic. So a write is held to what was so when its check began, and what has happened since
+//! is its only excuse. Each excuse here has its row in `docs/explanation/guarantee.md`.
+mod alterations;
+mod deletions;
+mod positions;
+mod reports;
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+
+use tidemark_core::settings::Overrides;
+use tidemark_protocol::admin::ConfigEdit;
+
+pub(crate) use self::alterations::Overtaken;
+pub(crate) use self::deletions::Trim;
+use self::positions::Positions;
+use self::reports::Reports;
+use crate::cluster::{Commit, PARTITIONS};
+use crate::log::Log;
+use crate::spec::{Spec, Terms};
+
+/// The guarantee's limit on the age of the evidence of a write.
+const EVIDENCE_MS: i64 = 60_000;
+
+/// The logs of one topic.
+type TopicLogs = [Log; PARTITIONS];
+
+/// The promise that a history has broken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Breach {
+    TrimmedUnread,
+    TrimmedYoung,
+    TrimmedWithinMargin,
+    TrimmedUndeclared,
+    /// Trim has deleted a young record that kept retention away from older, unread ones.
+    TrimmedShield,
+    LoweredBehindReader,
+    LoweredUnchecked,
+    NotRolledBack,
+    BelowMinAge,
+    WithoutReader,
+    RaiseSetBack,
+    DeletedUnread,
+    DeletedWithinDelay,
+    WroteInObserve,
+    WroteWithoutLease,
+    LossNotReported,
+    FalseReport,
+    /// A poll of a cluster without any fault calls itself incomplete.
+    NeedlessDoubt,
+    /// What is declared and allowed has not come about after the faults have ended.
+    NeverSettled,
+    Panicked,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Violation {
+    pub breach: Breach,
+    pub detail: String,
+}
+
+pub(crate) type Checked = Result<(), Violation>;
+
+/// What a history has done, which shows that it was worth it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Totals {
+    pub trimmed: u64,
+    pub lowered: u64,
+    pub rolled_back: u64,
+    pub topics_deleted: u64,
+    pub losses_reported: u64,
+    /// The trims that arrived at other records than they were meant for, which the guarantee excuses.
+    pub late_trims: u64,
+}
+
+/// A write at the moment when it was sent.
+#[derive(Debug, Clone)]
+pub(crate) struct Sent {
+    pub at_ms: i64,
+    pub process: usize,
+    /// The earliest time at which its evidence may have been read.
+    pub checked_ms: i64,
+    /// The valid declarations that its process knew of since then. It has to meet one of them.
+    pub terms: Vec<Terms>,
+}
+
+/// Who has made a change: a process that has had the response, or `None` for anybody else.
+type Author = Option<usize>;
+
+/// The ledger of the topics with one name.
+#[derive(Debug, Default)]
+pub(crate) struct Ledger {
+    positions: [Positions; PARTITIONS],
+    /// The overrides of the topic, each with when and by whom they were set.
+    settings: Vec<(i64, Author, Overrides)>,
+    /// Each edit that a lowering has had, with the value from before it.
+    checked_edits: Vec<(ConfigEdit, Option<String>)>,
+    /// By partition, the log starts in the same way.
+    starts: [Vec<(i64, Author, i64)>; PARTITIONS],
+    /// When the topic was last deleted, and when each log was last cut.
+    ended_ms: i64,
+    cut_ms: [i64; PARTITIONS],
+    /// The deletions of Topics that may still delete the topic, each with the end of its delay.
+    pub deletions: Vec<(Terms, i64)>,
+    /// The groups that have only had a look.
+    pub looks: BTreeSet<Arc<str>>,
+    /// The `retention.ms` of the last manual raise, and what was declared then.
+    pub manual_raise: Option<(i64, Option<Spec>)>,
+    reports: Reports,
+}
+
+impl Breach {
+    pub(crate) fn because(self, detail: impl fmt::Display) -> Violation {
+        Violation {
+            breach: self,
+            detail: detail.to_string(),
+        }
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{:?}: {}", self.breach, self.detail)
+    }
+}
+
+impl std::ops::AddAssign for Totals {
+    fn add_assign(&mut self, other: Self) {
+        self.trimmed += other.trimmed;
+        self.lowered += other.lowered;
+        self.rolled_back += other.rolled_back;
+        self.topics_deleted += other.topics_deleted;
+        self.losses_reported += other.losses_reported;
+        self.late_trims += other.late_trims;
+    }
+}
+
+impl Sent {
+    pub fn new(at_ms: i64, process: usize, began_ms: i64, terms: Vec<Terms>) -> Self {
+        Self {
+            at_ms,
+            process,
+            checked_ms: began_ms.max(at_ms - EVIDENCE_MS),
+            terms,
+        }
+    }
+
+    /// The entries of a history that the check of this write may have seen. What its own process has changed since is
+    /// no excuse.
+    fn may_have_seen<'a, T>(
+        &self,
+        history: &'a [(i64, Author, T)],
+    ) -> impl Iterator<Item = &'a T> + use<'a, T> {
+        let is_known =
+            |(at_ms, author, _): &(i64, Author, T)| *at_ms < self.checked_ms || *author == Some(self.process);
+        let first = history.iter().rposition(is_known).unwrap_or(0);
+        history[first..].iter().map(|(_, _, value)| value)
+    }
+}
+
+/// Passes if any of these does, or if there is none; otherwise it is the first violation.
+fn any_passes(checks: impl IntoIterator<Item = Checked>) -> Checked {
+    let mut first = None;
+    for check in checks {
+        match check {
+            Ok(()) => return Ok(()),
+            Err(violation) => _ = first.get_or_insert(violation),
+        }
+    }
+    first.map_or(Ok(()), Err)
+}
+
+impl Ledger {
+    pub fn set_overrides(&mut self, overrides: Overrides, author: Author, now_ms: i64) {
+        self.settings.push((now_ms, author, overrides));
+        self.reports.excuse_young();
+    }
+
+    /// The number of times that the settings were set.
+    pub fn alterations(&self) -> usize {
+        self.settings.len()
+    }
+
+    /// The earliest log start of a partition that the check of a write may have seen.
+    fn start_seen_by(&self, sent: &Sent, partition: usize) -> i64 {
+        sent.may_have_seen(&self.starts[partition])
+            .next()
+            .copied()
+            .unwrap_or(0)
+    }
+
+    pub fn create_topic(&mut self, overrides: Overrides, now_ms: i64) {
+        self.set_overrides(overrides, None, now_ms);
+        self.starts = std::array::from_fn(|_| vec![(now_ms, None, 0)]);
+    }
+
+    /// The topic is gone.
+    pub fn end_topic(&mut self, logs: &TopicLogs, is_ours: bool, now_ms: i64) {
+        let positions = std::mem::take(&mut self.positions);
+        self.reports.end_topic(&positions, logs, is_ours, now_ms);
+        self.ended_ms = now_ms;
+    }
+
+    /// `group` commits `offset`, and so has read the records of a partition below the serial number `next`.
+    pub fn commit(&mut self, group: &Arc<str>, partition: usize, (offset, next): (i64, u64), now_ms: i64) {
+        self.positions[partition].commit(group, (offset, next), now_ms);
+        self.reports.commit(group, partition, offset);
+    }
+
+    pub fn remove_group(&mut self, group: &Arc<str>, has_expired: bool, logs: &TopicLogs, now_ms: i64) {
+        for (positions, log) in self.positions.iter_mut().zip(logs) {
+            positions.remove(group, has_expired, log, now_ms);
+        }
+        self.reports.remove_group(group);
+    }
+
+    /// The topic has no `trim`, or no Topic, so its positions are not stored.
+    pub fn forget_positions(&mut self, now_ms: i64) {
+        self.positions
+            .iter_mut()
+            .for_each(|positions| positions.forget(now_ms));
+    }
+
+    /// An unclean election has cut a log below the commits of these groups.
+    pub fn cut(&mut self, partition: usize, beyond: &[(Arc<str>, Commit)], now_ms: i64) {
+        self.positions[partition].cut(beyond, now_ms);
+        self.reports.cut(partition, now_ms);
+        self.cut_ms[partition] = now_ms;
+    }
+
+    /// The start of a log is about to move to `start`.
+    pub fn move_start(&mut self, (partition, log): (usize, &Log), start: i64, author: Author, now_ms: i64) {
+        self.reports
+            .delete(&self.positions[partition], (partition, log), start, now_ms);
+        self.positions[partition].delete(log.between(0, start), now_ms);
+        self.starts[partition].push((now_ms, author, start));
+    }
+}

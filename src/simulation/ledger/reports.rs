@@ -1,0 +1,322 @@
+//! Every loss has to be reported, and every report has to be true. Events count by their facts, not by their words.
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tidemark_core::contract::EventKind;
+use tidemark_core::survey::ReaderLoss;
+use tidemark_kafka::EventFacts;
+
+use super::positions::Positions;
+use super::{Breach, Checked, Ledger, TopicLogs};
+use crate::cluster::{PARTITIONS, TAIL};
+use crate::log::Log;
+
+/// For so long after an event, the next purges of a topic may be summed up.
+const SUMMED_MS: i64 = 600_000;
+/// A purge is reported for `minAge` if a record had this long to go at the poll before.
+const STAYS_YOUNG_MS: i64 = 300_000;
+/// It need not be if the next complete poll comes this much later.
+const WATCHED_MS: i64 = 200_000;
+
+/// What an event has to say.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Owed {
+    /// That a group has lost the record at this offset. A process that had seen it behind is named too.
+    Loss(Arc<str>, i64, Option<usize>),
+    /// That a group which has moved on or vanished since may have lost records.
+    Passed(Arc<str>),
+    /// That a group had unread records when another client deleted the topic.
+    WithTopic(Arc<str>),
+    LateTrim,
+    /// That records below `minAge` are gone.
+    Young,
+}
+
+#[derive(Debug)]
+struct Debt {
+    owed: Owed,
+    partition: usize,
+    at_ms: i64,
+    /// Only this process can know of it.
+    process: Option<usize>,
+}
+
+/// A complete poll of a topic.
+#[derive(Debug, Clone, Copy)]
+struct Poll {
+    began_ms: i64,
+    process: usize,
+    /// The `minAge` of the topic, if the poll met no fault and no limit cuts into it.
+    min_age_ms: Option<i64>,
+}
+
+#[derive(Debug, Default)]
+pub struct Reports {
+    debts: Vec<Debt>,
+    polled: Option<Poll>,
+    /// When a purge was last reported: one that readers had passed, and one below `minAge`.
+    passed_ms: i64,
+    young_ms: i64,
+    /// By partition, the least offset that each group has ever committed, and the highest log start.
+    least_commits: [BTreeMap<Arc<str>, i64>; PARTITIONS],
+    highest_starts: [i64; PARTITIONS],
+    /// By partition, the newest timestamp of a record that is gone.
+    newest_deleted_ms: [i64; PARTITIONS],
+    /// The groups whose commits were ever removed.
+    removed: BTreeSet<Arc<str>>,
+    has_lost_a_topic: bool,
+    cut_ms: [i64; PARTITIONS],
+}
+
+impl Reports {
+    fn owe(&mut self, owed: Owed, partition: usize, process: Option<usize>, at_ms: i64) {
+        self.debts.push(Debt {
+            owed,
+            partition,
+            at_ms,
+            process,
+        });
+    }
+
+    pub(super) fn owe_late_trim(&mut self, partition: usize, process: usize, now_ms: i64) {
+        self.owe(Owed::LateTrim, partition, Some(process), now_ms);
+    }
+
+    /// The limits or `minAge` have changed, which may account for a purge.
+    pub(super) fn excuse_young(&mut self) {
+        self.debts.retain(|debt| debt.owed != Owed::Young);
+        self.polled.iter_mut().for_each(|poll| poll.min_age_ms = None);
+    }
+
+    /// No position shows the loss of a group any more. Only a process that has seen it behind can report it.
+    fn pass(&mut self, group: &Arc<str>, is_on: impl Fn(usize) -> bool) {
+        self.debts.retain_mut(|debt| match &debt.owed {
+            Owed::Loss(loser, _, witness) if loser == group && is_on(debt.partition) => {
+                (debt.process, debt.owed) = (*witness, Owed::Passed(Arc::clone(group)));
+                debt.process.is_some()
+            }
+            _ => true,
+        });
+    }
+
+    pub(super) fn commit(&mut self, group: &Arc<str>, partition: usize, offset: i64) {
+        let least = self.least_commits[partition]
+            .entry(Arc::clone(group))
+            .or_insert(offset);
+        *least = offset.min(*least);
+        self.pass(group, |number| number == partition);
+    }
+
+    pub(super) fn remove_group(&mut self, group: &Arc<str>) {
+        self.pass(group, |_| true);
+        self.removed.insert(Arc::clone(group));
+    }
+
+    /// An unclean election gives the offsets of a log to other records.
+    pub(super) fn cut(&mut self, partition: usize, now_ms: i64) {
+        self.debts.retain(|debt| debt.partition != partition);
+        self.least_commits[partition]
+            .values_mut()
+            .for_each(|least| *least = 0);
+        (self.cut_ms[partition], self.newest_deleted_ms[partition]) = (now_ms, now_ms);
+    }
+
+    /// The last complete poll, unless the log was cut since it began.
+    fn poll_of(&self, partition: usize) -> Option<Poll> {
+        self.polled.filter(|poll| self.cut_ms[partition] < poll.began_ms)
+    }
+
+    /// The records of a log below `start` are about to be deleted.
+    pub(super) fn delete(
+        &mut self,
+        positions: &Positions,
+        (partition, log): (usize, &Log),
+        start: i64,
+        now_ms: i64,
+    ) {
+        let records = log.between(0, start);
+        let Some(last) = records.last() else { return };
+        let poll = self.poll_of(partition);
+        for (group, position) in &positions.0 {
+            if position.now().has_not_read(last) && !position.is_cut {
+                let witness = poll.filter(|poll| position.is_behind_since(poll.began_ms, last));
+                let owed = Owed::Loss(Arc::clone(group), start - 1, witness.map(|poll| poll.process));
+                self.owe(owed, partition, None, now_ms);
+            }
+        }
+        if let Some((poll, min_age_ms)) = poll.zip(poll.and_then(|poll| poll.min_age_ms)) {
+            let mut seen = log.between(0, start.min(log.end_at(poll.began_ms))).iter();
+            if seen.any(|record| record.timestamp_ms > now_ms - min_age_ms + STAYS_YOUNG_MS) {
+                self.owe(Owed::Young, partition, Some(poll.process), now_ms);
+            }
+        }
+        let newest_ms = records
+            .iter()
+            .map(|record| record.timestamp_ms)
+            .max()
+            .unwrap_or(0);
+        self.newest_deleted_ms[partition] = newest_ms.max(self.newest_deleted_ms[partition]);
+        self.highest_starts[partition] = start.max(self.highest_starts[partition]);
+    }
+
+    /// What a process had seen unread at its last complete poll, it has to report.
+    pub(super) fn end_topic(
+        &mut self,
+        positions: &[Positions],
+        logs: &TopicLogs,
+        is_ours: bool,
+        now_ms: i64,
+    ) {
+        self.debts.clear();
+        for (partition, (positions, log)) in positions.iter().zip(logs).enumerate() {
+            let poll = self.poll_of(partition).filter(|_| !is_ours);
+            let seen = poll.and_then(|poll| log.between(0, log.end_at(poll.began_ms)).last());
+            for (group, position) in &positions.0 {
+                if let Some((poll, seen)) = poll.zip(seen)
+                    && position.is_behind_since(poll.began_ms, seen)
+                {
+                    self.owe(
+                        Owed::WithTopic(Arc::clone(group)),
+                        partition,
+                        Some(poll.process),
+                        now_ms,
+                    );
+                }
+                self.removed.insert(Arc::clone(group));
+            }
+        }
+        (self.has_lost_a_topic, self.polled) = (true, None);
+    }
+
+    /// A poll reads positions before logs, so a group may have read on since it was seen behind.
+    fn may_have_lost(&self, loss: &ReaderLoss) -> bool {
+        let partition = loss.partition as usize;
+        let least = self.least_commits[partition].get(loss.reader.as_str());
+        let was_behind = least.is_some_and(|least| *least <= loss.offsets.start);
+        loss.reader != TAIL
+            && loss.offsets.end <= self.highest_starts[partition]
+            && (was_behind || !loss.certain)
+    }
+
+    fn is_true(&self, kind: EventKind, facts: &EventFacts, young_from_ms: i64) -> bool {
+        let has_committed = |group: &String| {
+            self.least_commits
+                .iter()
+                .any(|least| least.contains_key(group.as_str()))
+        };
+        match (kind, facts) {
+            (EventKind::HeadroomLow, EventFacts::Readers(groups)) => groups.iter().all(|group| group != TAIL),
+            (EventKind::ReaderVanished, EventFacts::Readers(groups)) => {
+                groups.iter().all(|group| self.removed.contains(group.as_str()))
+            }
+            (EventKind::DeletedBehindReader, EventFacts::Readers(groups)) => {
+                groups.iter().all(has_committed) && self.highest_starts != [0; PARTITIONS]
+            }
+            (EventKind::RecordsLost | EventKind::TopicChanged, EventFacts::Losses(losses)) => {
+                losses.iter().all(|loss| self.may_have_lost(loss))
+            }
+            (EventKind::RecordsLost, EventFacts::LossesWithTopic(_) | EventFacts::Records(_)) => {
+                self.has_lost_a_topic
+            }
+            (EventKind::DeletedOutside, _) => self.has_lost_a_topic,
+            (EventKind::MinAgeCut, EventFacts::Records(offsets)) => {
+                let mut partitions = offsets.keys();
+                partitions.all(|partition| self.newest_deleted_ms[*partition as usize] >= young_from_ms)
+            }
+            (EventKind::RecordsLost | EventKind::ReaderVanished | EventKind::DeletedBehindReader, _) => false,
+            _ => true,
+        }
+    }
+}
+
+impl Debt {
+    fn is_paid_by(&self, kind: EventKind, facts: &EventFacts) -> bool {
+        let names = |losses: &[ReaderLoss], group: &str, offset: Option<i64>| {
+            losses.iter().any(|loss| {
+                (loss.reader.as_str(), loss.partition as usize) == (group, self.partition)
+                    && offset.is_none_or(|offset| loss.offsets.contains(&offset))
+            })
+        };
+        match (&self.owed, kind, facts) {
+            (Owed::Loss(group, offset, _), EventKind::RecordsLost, EventFacts::Losses(losses)) => {
+                names(losses, group, Some(*offset))
+            }
+            (Owed::Passed(group), _, EventFacts::Losses(losses))
+            | (Owed::WithTopic(group), _, EventFacts::LossesWithTopic(losses)) => names(losses, group, None),
+            (Owed::LateTrim, EventKind::RecordsLost, EventFacts::Records(offsets))
+            | (Owed::Young, EventKind::MinAgeCut, EventFacts::Records(offsets)) => {
+                offsets.contains_key(&(self.partition as i32))
+            }
+            _ => false,
+        }
+    }
+}
+
+impl Ledger {
+    /// Nothing guards the topic for a while.
+    pub fn forgive(&mut self) {
+        self.reports.debts.clear();
+        self.reports.polled = None;
+    }
+
+    /// The declaration has changed, or the clock of a process has jumped.
+    pub fn redeclare(&mut self) {
+        self.reports.excuse_young();
+    }
+
+    /// Tidemark emits an event. Records from `young_from_ms` on may have been younger than a `minAge`. Returns the
+    /// number of debts that this pays.
+    pub fn event(
+        &mut self,
+        kind: EventKind,
+        facts: &EventFacts,
+        young_from_ms: i64,
+        now_ms: i64,
+    ) -> Result<usize, super::Violation> {
+        let reports = &mut self.reports;
+        if !reports.is_true(kind, facts, young_from_ms) {
+            return Err(Breach::FalseReport.because(format_args!("{kind:?} of {facts:?}")));
+        }
+        match (kind, facts) {
+            (EventKind::TopicChanged, EventFacts::Losses(_)) => reports.passed_ms = now_ms,
+            (EventKind::MinAgeCut, EventFacts::Records(_)) => reports.young_ms = now_ms,
+            _ => {}
+        }
+        let before = reports.debts.len();
+        reports.debts.retain(|debt| !debt.is_paid_by(kind, facts));
+        Ok(before - reports.debts.len())
+    }
+
+    /// A complete poll that began at `began_ms` has ended. It has to have reported all that was lost before.
+    pub fn polled(&mut self, process: usize, began_ms: i64, trims: bool, min_age_ms: Option<i64>) -> Checked {
+        if trims {
+            self.positions
+                .iter_mut()
+                .for_each(|positions| positions.polled(began_ms));
+        }
+        let reports = &mut self.reports;
+        let before = reports.polled.replace(Poll {
+            began_ms,
+            process,
+            min_age_ms,
+        });
+        if before.is_none_or(|before| began_ms - before.began_ms > WATCHED_MS) {
+            reports.debts.retain(|debt| debt.owed != Owed::Young);
+        }
+        reports
+            .debts
+            .retain(|debt| debt.process.is_none_or(|only| only == process));
+        let is_due = |debt: &&Debt| {
+            let summed_until_ms = match debt.owed {
+                Owed::Passed(_) => reports.passed_ms + SUMMED_MS,
+                Owed::Young => reports.young_ms + SUMMED_MS,
+                Owed::Loss(..) | Owed::WithTopic(_) | Owed::LateTrim => 0,
+            };
+            debt.at_ms.max(summed_until_ms) < began_ms
+        };
+        match reports.debts.iter().find(is_due) {
+            Some(debt) => Err(Breach::LossNotReported.because(format_args!("{debt:?}"))),
+            None => Ok(()),
+        }
+    }
+}

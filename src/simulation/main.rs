@@ -1,0 +1,56 @@
+//! The command that searches random histories for a violation of the guarantee.
+use std::io::{Write as _, stderr, stdout};
+use std::process::ExitCode;
+use std::time::Instant;
+
+use clap::Parser;
+use tidemark_simulation::Setup;
+use tidemark_simulation::history::play;
+use tidemark_simulation::search::search;
+
+/// A history spends a fifth of its time in the allocator of the system.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// The histories between two lines of progress.
+const PROGRESS_INTERVAL: u64 = 10_000;
+
+/// Plays random histories of Tidemark on a simulated Kafka cluster, and lists by kind the seeds that break the guarantee.
+///
+/// The exit code is 1 if there is any.
+#[derive(Debug, Parser)]
+struct Arguments {
+    /// How many histories to play, on all cores. A single one prints its steps
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=u64::from(u32::MAX)))]
+    histories: u64,
+    /// The seed of the first history, from which the others count on [default: a random one]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(..=u64::MAX / 2))]
+    seed: Option<u64>,
+}
+
+fn main() -> ExitCode {
+    let Arguments { histories, seed } = Arguments::parse();
+    let first = seed.unwrap_or_else(|| fastrand::u64(..1 << 40));
+    // A reader that has gone changes no result.
+    let say = |line: &str| _ = writeln!(stdout(), "{line}");
+    say(&format!("The first seed is {first}."));
+    if histories == 1 {
+        say(&play(Setup::traced(first)).trace.join("\n"));
+    }
+    let began = Instant::now();
+    let findings = search(first..first + histories, |so_far| {
+        if so_far.histories % PROGRESS_INTERVAL == 0 {
+            let (played, failed, seconds) =
+                (so_far.histories, so_far.violations(), began.elapsed().as_secs());
+            _ = writeln!(
+                stderr(),
+                "{played} of {histories} after {seconds} s, {failed} with a violation"
+            );
+        }
+    });
+    say(&findings.to_string());
+    if findings.violations() > 0 && histories > 1 {
+        say("To replay a seed, give the arguments `1 --seed SEED`.");
+    }
+    ExitCode::from(u8::from(!findings.is_sound()))
+}

@@ -1,0 +1,112 @@
+//! Plays many histories on all cores, and goes on after a violation.
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Range;
+use std::panic::catch_unwind;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+
+use crate::history::play;
+use crate::{Breach, Setup, Totals};
+
+/// The guarantee excuses a trim that is held up on its way. At most one in so many histories may have one, so that the
+/// excuse cannot hide a fault.
+const HISTORIES_PER_LATE_TRIM: u64 = 100;
+/// The seeds of one kind that are listed.
+const MAX_LISTED: usize = 12;
+
+/// What some histories have come to.
+#[derive(Debug, Clone, Default)]
+pub struct Findings {
+    pub histories: u64,
+    pub totals: Totals,
+    /// By kind, the seeds that end in a violation, each with its detail.
+    pub failures: BTreeMap<Breach, BTreeMap<u64, String>>,
+}
+
+/// Plays the history of each seed. `progress` hears of the findings so far after each one.
+pub fn search(seeds: Range<u64>, progress: impl Fn(&Findings) + Sync) -> Findings {
+    let (next, findings) = (AtomicU64::new(seeds.start), Mutex::new(Findings::default()));
+    let play_some = || {
+        for seed in std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed))
+            .take_while(|seed| *seed < seeds.end)
+        {
+            let (violation, totals) = match catch_unwind(|| {
+                play(Setup {
+                    seed,
+                    ..Setup::default()
+                })
+            }) {
+                Ok(outcome) => (outcome.violation, outcome.totals),
+                Err(_) => (
+                    Some(Breach::Panicked.because("the history has panicked")),
+                    Totals::default(),
+                ),
+            };
+            let mut findings = findings.lock();
+            findings.histories += 1;
+            findings.totals += totals;
+            if let Some(violation) = violation {
+                findings
+                    .failures
+                    .entry(violation.breach)
+                    .or_default()
+                    .insert(seed, violation.detail);
+            }
+            progress(&findings);
+        }
+    };
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    std::thread::scope(|scope| (0..cores).for_each(|_| _ = scope.spawn(play_some)));
+    findings.into_inner()
+}
+
+impl Findings {
+    pub fn violations(&self) -> usize {
+        self.failures.values().map(BTreeMap::len).sum()
+    }
+
+    fn has_too_many_late_trims(&self) -> bool {
+        // A short search may meet a few by chance.
+        self.totals.late_trims > 5 + self.histories / HISTORIES_PER_LATE_TRIM
+    }
+
+    pub fn is_sound(&self) -> bool {
+        self.failures.is_empty() && !self.has_too_many_late_trims()
+    }
+}
+
+impl fmt::Display for Findings {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (breach, seeds) in &self.failures {
+            let listed = Vec::from_iter(seeds.keys().take(MAX_LISTED).map(u64::to_string));
+            writeln!(formatter, "{breach:?} ({}): {}", seeds.len(), listed.join(" "))?;
+            seeds
+                .values()
+                .take(1)
+                .try_for_each(|detail| writeln!(formatter, "  {detail}"))?;
+        }
+        if self.has_too_many_late_trims() {
+            writeln!(
+                formatter,
+                "More than one history in {HISTORIES_PER_LATE_TRIM} has a late trim."
+            )?;
+        }
+        let Totals {
+            trimmed,
+            lowered,
+            rolled_back,
+            topics_deleted,
+            losses_reported,
+            late_trims,
+        } = self.totals;
+        write!(
+            formatter,
+            "{} histories, {} with a violation: {trimmed} records trimmed, {lowered} lowerings, {rolled_back} rollbacks, \
+             {topics_deleted} topics deleted, {losses_reported} losses reported, {late_trims} late trims",
+            self.histories,
+            self.violations()
+        )
+    }
+}

@@ -1,0 +1,319 @@
+//! All that is outside Tidemark. Whatever changes the cluster goes through here, so that the ledger sees it.
+use std::fmt;
+use std::sync::Arc;
+
+use tidemark_core::contract::EngineEvent;
+use tidemark_core::random::Random;
+use tidemark_core::settings::Overrides;
+use tidemark_kafka::apply::managed::ManagedTopic;
+use tidemark_operator::resource::topic::Topic;
+use uuid::Uuid;
+
+use crate::cluster::{BEGIN_MS, Cluster, Commit, Partition, TOPICS, coordinator_of, partitions};
+use crate::faults::Network;
+use crate::hidden::HiddenReaders;
+use crate::ledger::{Checked, Ledger, Totals, Violation};
+use crate::log::{DAY_MS, RETENTION_MS};
+use crate::process::ProcessFacts;
+use crate::spec::{Rule, Spec};
+
+pub type Shared = Arc<parking_lot::Mutex<World>>;
+
+/// A Topic as the API server has it.
+#[derive(Debug, Clone)]
+pub struct Resource {
+    pub topic: Topic,
+    /// What it declares, if that is valid, and it is neither paused nor deleted.
+    pub spec: Option<Spec>,
+    /// What it declared when it last was so.
+    pub last_valid: Spec,
+}
+
+pub struct World {
+    pub(crate) random: Random,
+    pub cluster: Cluster,
+    pub(crate) hidden: HiddenReaders,
+    pub network: Network,
+    /// These three are by topic.
+    pub(crate) ledgers: [Ledger; TOPICS.len()],
+    pub resources: [Option<Resource>; TOPICS.len()],
+    pub stored: [Option<ManagedTopic>; TOPICS.len()],
+    pub(crate) rule: Option<Rule>,
+    /// The longest `minAge` that was ever declared.
+    pub(crate) longest_min_age_days: i64,
+    pub observes_only: bool,
+    /// Whether managers hold a lease, as operators do.
+    pub has_election: bool,
+    /// Every process that ever ran, and which of them is the last manager.
+    pub(crate) processes: Vec<ProcessFacts>,
+    pub(crate) leader: usize,
+    pub events: Vec<EngineEvent>,
+    /// Steps, writes and events, in their order; `None` where nobody will read them.
+    pub trace: Option<Vec<String>>,
+    pub(crate) violation: Option<Violation>,
+    pub(crate) totals: Totals,
+}
+
+impl fmt::Debug for World {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("World")
+    }
+}
+
+impl World {
+    pub(crate) fn new(seed: u64, is_traced: bool) -> Self {
+        Self {
+            random: Random::seeded(seed),
+            cluster: Cluster::new(),
+            hidden: HiddenReaders::default(),
+            network: Network::default(),
+            ledgers: Default::default(),
+            resources: Default::default(),
+            stored: Default::default(),
+            rule: None,
+            longest_min_age_days: 0,
+            observes_only: false,
+            has_election: false,
+            processes: Vec::new(),
+            leader: 0,
+            events: Vec::new(),
+            trace: is_traced.then(Vec::new),
+            violation: None,
+            totals: Totals::default(),
+        }
+    }
+
+    /// The true time.
+    pub fn now_ms(&self) -> i64 {
+        self.cluster.now_ms()
+    }
+
+    pub fn note(&mut self, what: impl fmt::Display) {
+        if let Some(trace) = &mut self.trace {
+            let seconds = (self.cluster.now_ms() - BEGIN_MS) as f64 / 1e3;
+            trace.push(format!("{seconds:9.3} {what}"));
+        }
+    }
+
+    /// Keeps the first violation.
+    pub(crate) fn check(&mut self, topic: usize, checked: Checked) {
+        if let (Err(mut violation), None) = (checked, &self.violation) {
+            violation.detail = format!("{}: {}", TOPICS[topic], violation.detail);
+            self.note(&violation);
+            self.violation = Some(violation);
+        }
+    }
+
+    pub fn produce(&mut self, partition: impl Into<Partition>, count: usize, age_days: i64) {
+        self.produce_aged(partition, count, age_days * DAY_MS);
+    }
+
+    pub fn produce_aged(&mut self, partition: impl Into<Partition>, count: usize, age_ms: i64) {
+        self.cluster
+            .produce(partition.into(), count, self.now_ms() - age_ms);
+    }
+
+    /// Appends records without a timestamp.
+    pub fn produce_unstamped(&mut self, partition: impl Into<Partition>, count: usize) {
+        self.cluster.produce(partition.into(), count, -1);
+    }
+
+    /// Commits an offset of the log for groups of one coordinator. A consumer commits an epoch, a tool does not.
+    pub fn commit(
+        &mut self,
+        groups: &[Arc<str>],
+        partition: impl Into<Partition>,
+        offset: i64,
+        has_epoch: bool,
+    ) {
+        let partition = partition.into();
+        if self.cluster.acting_leader(partition).is_none() {
+            return;
+        }
+        let last = offset
+            .checked_sub(1)
+            .and_then(|last| self.cluster.log(partition).records.get(last as usize));
+        let commit = Commit {
+            offset,
+            epoch: last.map(|last| last.epoch).filter(|_| has_epoch),
+            at_ms: self.now_ms(),
+        };
+        let is_taken = self.cluster.write_groups(coordinator_of(&groups[0]), |all| {
+            for group in groups {
+                all.entry(Arc::clone(group))
+                    .or_default()
+                    .insert(partition, commit);
+            }
+        });
+        for group in groups.iter().filter(|_| is_taken) {
+            self.has_read(group, partition, offset);
+        }
+    }
+
+    /// A reader has read the records of a partition below `offset`.
+    pub(crate) fn has_read(&mut self, reader: &Arc<str>, partition: Partition, offset: i64) {
+        let next = self.cluster.log(partition).records.get(offset as usize);
+        let (next, now_ms) = (
+            next.map_or(self.cluster.next_serial, |next| next.serial),
+            self.now_ms(),
+        );
+        self.ledgers[partition.topic].commit(reader, partition.number, (offset, next), now_ms);
+    }
+
+    /// A group commits the end of each log of a topic.
+    pub fn catch_up(&mut self, group: &str, topic: usize) {
+        for partition in partitions(topic) {
+            self.commit(
+                &[group.into()],
+                partition,
+                self.cluster.log(partition).end(),
+                true,
+            );
+        }
+    }
+
+    /// A group reads nothing, and commits the end.
+    pub fn look(&mut self, group: &str, topic: usize) {
+        self.ledgers[topic].looks.insert(group.into());
+        self.catch_up(group, topic);
+    }
+
+    /// Removes groups of one coordinator with their commits on all topics.
+    pub fn remove_groups(&mut self, groups: &[Arc<str>], have_expired: bool) {
+        let exists = |group: &&Arc<str>| self.cluster.commits_of(group).is_some();
+        let (groups, now_ms) = (Vec::from_iter(groups.iter().filter(exists)), self.now_ms());
+        let Some(first) = groups.first() else { return };
+        let remove =
+            |all: &mut crate::cluster::Groups| groups.iter().for_each(|group| _ = all.remove(*group));
+        if self.cluster.write_groups(coordinator_of(first), remove) {
+            for (ledger, logs) in self.ledgers.iter_mut().zip(&self.cluster.logs) {
+                groups
+                    .iter()
+                    .for_each(|group| ledger.remove_group(group, have_expired, logs, now_ms));
+            }
+        }
+    }
+
+    /// Another client deletes the records below `offset`.
+    pub fn purge(&mut self, partition: impl Into<Partition>, offset: i64) {
+        let partition = partition.into();
+        if self.cluster.acting_leader(partition).is_some() {
+            self.move_start(partition, offset, None);
+        }
+    }
+
+    /// Every leader makes a retention pass.
+    pub fn pass(&mut self) {
+        for partition in (0..TOPICS.len()).flat_map(partitions) {
+            if let Some(kept) = self.cluster.kept_by_pass(partition) {
+                self.move_start(partition, kept, None);
+                self.cluster.log_mut(partition).on_disk_from = kept;
+            }
+        }
+    }
+
+    pub(crate) fn move_start(&mut self, partition: Partition, offset: i64, author: Option<usize>) {
+        let (log, now_ms) = (self.cluster.log(partition), self.now_ms());
+        if offset > log.start {
+            self.ledgers[partition.topic].move_start((partition.number, log), offset, author, now_ms);
+            self.cluster.log_mut(partition).start = offset;
+            self.note(format_args!("{partition} starts at {offset}"));
+        }
+    }
+
+    /// Another client sets `retention.ms`.
+    pub fn alter(&mut self, topic: usize, days: i64) {
+        self.set(topic, RETENTION_MS, days * DAY_MS);
+    }
+
+    /// Another client sets a limit.
+    pub fn set(&mut self, topic: usize, key: &str, value: i64) {
+        if let Some(present) = &self.cluster.image.topics[topic] {
+            let mut overrides = present.overrides.clone();
+            overrides.insert(key.to_owned(), value.to_string());
+            self.note(format_args!(
+                "another client sets {key} of {} to {value}",
+                TOPICS[topic]
+            ));
+            self.set_overrides(topic, overrides, None);
+        }
+    }
+
+    /// Somebody raises `retention.ms` by hand, to save a reader.
+    pub fn raise_by_hand(&mut self, topic: usize, days: i64) {
+        let declared = self.resources[topic].as_ref().and_then(|resource| resource.spec);
+        self.ledgers[topic].manual_raise = Some((days * DAY_MS, declared));
+        self.alter(topic, days);
+    }
+
+    pub(crate) fn set_overrides(&mut self, topic: usize, overrides: Overrides, author: Option<usize>) {
+        let now_ms = self.now_ms();
+        self.ledgers[topic].set_overrides(overrides.clone(), author, now_ms);
+        self.cluster.set_overrides(topic, overrides);
+    }
+
+    pub fn create_topic(&mut self, topic: usize, overrides: Overrides) -> Uuid {
+        let now_ms = self.now_ms();
+        self.ledgers[topic].create_topic(overrides.clone(), now_ms);
+        self.cluster.create_topic(topic, overrides)
+    }
+
+    /// Another client deletes a topic. Returns its overrides.
+    pub fn delete_topic(&mut self, topic: usize) -> Option<Overrides> {
+        self.end_topic(topic, false)
+    }
+
+    /// Another client deletes a topic and creates it again, empty.
+    pub fn replace_topic(&mut self, topic: usize) {
+        if let Some(overrides) = self.delete_topic(topic) {
+            self.create_topic(topic, overrides);
+        }
+    }
+
+    pub(crate) fn end_topic(&mut self, topic: usize, is_ours: bool) -> Option<Overrides> {
+        let (overrides, now_ms) = (
+            self.cluster.image.topics[topic].as_ref()?.overrides.clone(),
+            self.now_ms(),
+        );
+        self.ledgers[topic].end_topic(&self.cluster.logs[topic], is_ours, now_ms);
+        self.cluster.delete_topic(topic);
+        Some(overrides)
+    }
+
+    /// An unclean election leaves the records below `end`. `groups` are all that may have a commit on the log.
+    pub fn cut(&mut self, partition: impl Into<Partition>, end: i64, groups: &[Arc<str>]) {
+        let (partition, now_ms) = (partition.into(), self.now_ms());
+        let beyond = groups.iter().filter_map(|group| {
+            let commit = self.cluster.commits_of(group)?.get(&partition)?;
+            (commit.offset > end).then(|| (Arc::clone(group), *commit))
+        });
+        let beyond: Vec<_> = beyond.collect();
+        self.ledgers[partition.topic].cut(partition.number, &beyond, now_ms);
+        self.cluster.elect_unclean(partition, end);
+    }
+
+    pub(crate) fn store(&mut self, topic: usize, managed: Option<ManagedTopic>) {
+        // A topic that no Topic declares is not guarded.
+        if managed.as_ref().is_none_or(|managed| managed.owner.is_none()) {
+            let now_ms = self.now_ms();
+            self.ledgers[topic].forgive();
+            self.ledgers[topic].forget_positions(now_ms);
+        }
+        let min_age = |managed: &Option<ManagedTopic>| managed.as_ref().map(|one| one.readers.min_age_ms);
+        if min_age(&managed) != min_age(&self.stored[topic]) {
+            self.ledgers[topic].redeclare();
+        }
+        self.stored[topic] = managed;
+    }
+
+    /// Sets the wall clock of the manager so many ms ahead of the true time.
+    pub fn set_clock_ahead(&mut self, ahead_ms: i64) {
+        self.processes[self.leader].ahead_ms = ahead_ms;
+        self.ledgers.iter_mut().for_each(Ledger::redeclare);
+    }
+
+    /// The manager asks this broker for metadata from now on.
+    pub fn connect_to(&mut self, broker: i32) {
+        self.processes[self.leader].connected = broker;
+    }
+}

@@ -1,0 +1,314 @@
+//! The writes of Tidemark, from the moment when it hands one to its client until a broker carries it out.
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidemark_core::settings::Overrides;
+use tidemark_kafka::client::ClusterError;
+use tidemark_protocol::admin::ConfigEdit;
+use tidemark_protocol::error_code::ErrorCode;
+use uuid::Uuid;
+
+use crate::cluster::{Health, Partition, TOPICS};
+use crate::ledger::{Breach, Overtaken, Sent, Trim};
+use crate::spec::Terms;
+use crate::world::{Shared, World};
+
+/// The guarantee's limit on the time from the last read of a value to the alteration that replaces it.
+const LAST_READ_MS: i64 = 15_000;
+/// The time within which a lowering that has overtaken a reader is rolled back, if nothing else goes wrong.
+const ROLLBACK_MS: i64 = 1_000;
+/// The same from the end of the last fault: the next poll, and the one after it.
+const ROLLBACK_AFTER_FAULT_MS: i64 = 25_000;
+
+#[derive(Debug, Clone)]
+pub enum Write {
+    Create(Overrides),
+    Alter(Vec<ConfigEdit>),
+    /// A partition, and the offset below which its records go.
+    DeleteRecords(usize, i64),
+    DeleteTopic(Uuid),
+}
+
+/// A write that has left its process.
+#[derive(Debug)]
+pub struct InFlight {
+    topic: usize,
+    write: Write,
+    process: usize,
+    sent_ms: i64,
+    trim: Option<Trim>,
+    /// Whether it is a lowering whose readers were checked.
+    is_checked: bool,
+}
+
+pub fn edited(overrides: &Overrides, edits: &[ConfigEdit]) -> Overrides {
+    let mut overrides = overrides.clone();
+    for edit in edits {
+        match &edit.value {
+            Some(value) => overrides.insert(edit.name.clone(), value.clone()),
+            None => overrides.remove(&edit.name),
+        };
+    }
+    overrides
+}
+
+impl World {
+    /// The last moment at which a process can know of its mode and its declaration, which is returned.
+    pub(crate) fn hand_over(&mut self, process: usize, topic: usize, write: &Write) -> Option<Terms> {
+        // An interrupted change is stored with the settings from before it. Only that change may be taken back.
+        let note = self.stored[topic]
+            .as_ref()
+            .and_then(|stored| stored.note.as_ref());
+        let is_restore = match (write, note) {
+            (Write::Alter(edits), Some(note)) => edits
+                .iter()
+                .all(|edit| note.after.get(&edit.name) != edit.value.as_ref()),
+            _ => false,
+        };
+        if self.observes_only && !is_restore && !self.processes[process].is_command {
+            self.check(
+                topic,
+                Err(Breach::WroteInObserve.because(format_args!("{write:?}"))),
+            );
+        }
+        self.processes[process].topics[topic].terms_now()
+    }
+
+    /// A write leaves its process, which had these `terms` when it handed it over.
+    pub(crate) fn send(
+        &mut self,
+        process: usize,
+        topic: usize,
+        terms: Option<Terms>,
+        write: Write,
+    ) -> InFlight {
+        let now_ms = self.now_ms();
+        if !matches!(write, Write::DeleteRecords(_, 0)) {
+            self.note(format_args!(
+                "process {process} sends {write:?} for {}",
+                TOPICS[topic]
+            ));
+        }
+        if process != self.leader && !self.processes[process].is_command {
+            self.check(
+                topic,
+                Err(Breach::WroteWithoutLease.because(format_args!("{write:?}"))),
+            );
+        }
+        let (mut trim, mut is_checked) = (None, false);
+        let present = self.cluster.image.topics[topic]
+            .as_ref()
+            .map(|present| present.id);
+        match &write {
+            Write::DeleteRecords(partition, below @ 1..) => {
+                trim = Some(self.send_trim(
+                    process,
+                    terms,
+                    Partition {
+                        topic,
+                        number: *partition,
+                    },
+                    *below,
+                ));
+            }
+            Write::Alter(edits) if present.is_some() => is_checked = self.send_edits(process, topic, edits),
+            Write::DeleteTopic(id) if present == Some(*id) => {
+                self.totals.topics_deleted += 1;
+                let sent = Sent::new(now_ms, process, 0, Vec::new());
+                self.check(
+                    topic,
+                    self.ledgers[topic].delete_topic(&sent, &self.cluster.logs[topic]),
+                );
+            }
+            _ => {}
+        }
+        InFlight {
+            topic,
+            write,
+            process,
+            sent_ms: now_ms,
+            trim,
+            is_checked,
+        }
+    }
+
+    fn send_trim(&mut self, process: usize, terms: Option<Terms>, partition: Partition, below: i64) -> Trim {
+        let (facts, now_ms) = (&self.processes[process], self.now_ms());
+        let margin_ms = terms.map_or(0, Terms::margin_ms);
+        let trim = Trim {
+            sent: Sent::new(now_ms, process, facts.polled_ms(), Vec::from_iter(terms)),
+            partition: partition.number,
+            below,
+            started_ms: facts.started_ms,
+            polls: facts.complete_polls_since(partition.topic, now_ms - margin_ms),
+            remembers: !facts.is_command,
+        };
+        let (log, defaults) = (self.cluster.log(partition), self.cluster.image.defaults);
+        self.check(
+            partition.topic,
+            self.ledgers[partition.topic].send_trim(&trim, log, defaults),
+        );
+        trim
+    }
+
+    /// Returns whether the readers were checked. A check begins when the brokers have validated the same edits.
+    fn send_edits(&mut self, process: usize, topic: usize, edits: &[ConfigEdit]) -> bool {
+        let (now_ms, defaults) = (self.now_ms(), self.cluster.image.defaults);
+        let (facts, ledger) = (&mut self.processes[process], &mut self.ledgers[topic]);
+        let validated = facts.topics[topic]
+            .validated
+            .take()
+            .filter(|(_, validated)| validated == edits);
+        let checked = match &validated {
+            &Some((began_ms, _)) => {
+                self.totals.lowered += u64::from(ledger.is_lowering(defaults, edits));
+                let sent = Sent::new(
+                    now_ms,
+                    process,
+                    began_ms,
+                    facts.topics[topic].terms_since(began_ms),
+                );
+                ledger.allow_rollback(&sent, edits);
+                ledger.lower(&sent, &self.cluster.logs[topic], defaults, edits)
+            }
+            None => {
+                // Where no current broker has answered the last read in time, the one before it counts.
+                let read_ms = Some(now_ms - LAST_READ_MS).filter(|read_ms| facts.spoiled_read_ms < *read_ms);
+                ledger.raise(
+                    &Sent::new(now_ms, process, read_ms.unwrap_or(0), Vec::new()),
+                    defaults,
+                    edits,
+                )
+            }
+        };
+        self.check(topic, checked);
+        validated.is_some()
+    }
+
+    fn trim(
+        &mut self,
+        broker: i32,
+        topic: usize,
+        trim: Trim,
+        author: Option<usize>,
+    ) -> Result<(), ClusterError> {
+        let partition = Partition {
+            topic,
+            number: trim.partition,
+        };
+        let log = self.cluster.log_at(broker, partition);
+        if trim.below > log.ok_or(ErrorCode::NotLeaderOrFollower)?.end() {
+            return Err(ErrorCode::OffsetOutOfRange.into());
+        }
+        // What a deposed leader does to its replica is undone when it follows again.
+        if self
+            .cluster
+            .acting_leader(partition)
+            .is_some_and(|term| term.leader == broker)
+        {
+            let (log, now_ms) = (self.cluster.log(partition), self.now_ms());
+            self.totals.trimmed += log.between(0, trim.below).len() as u64;
+            if self.ledgers[topic].is_late(&trim, log) {
+                self.totals.late_trims += 1;
+                self.ledgers[topic].trim_late(&trim, now_ms);
+            } else {
+                self.check(topic, self.ledgers[topic].trim(&trim, log));
+            }
+            self.move_start(partition, trim.below, author);
+        }
+        Ok(())
+    }
+
+    /// Whether a lowering is still to be rolled back by the process that has made it, or by its successor.
+    fn owes_rollback(
+        &mut self,
+        topic: usize,
+        process: usize,
+        alterations: usize,
+        overtaken: &Overtaken,
+    ) -> bool {
+        let (ledger, facts) = (&self.ledgers[topic], &self.processes[process]);
+        self.totals.rolled_back += u64::from(ledger.alterations() != alterations);
+        if ledger.alterations() != alterations
+            || !ledger.is_still_overtaken(&self.cluster.logs[topic], overtaken)
+            || (facts.is_command && !self.cluster.is_calm_since(overtaken.at_ms))
+        {
+            return false;
+        }
+        let now_ms = self.now_ms();
+        let is_overdue = |limit_ms: i64, calm_ms: i64| {
+            now_ms - overtaken.at_ms > limit_ms && self.cluster.is_calm_since(calm_ms)
+        };
+        let runs = facts.is_command || self.processes[self.leader].is_running;
+        if runs
+            && (is_overdue(ROLLBACK_MS, overtaken.at_ms)
+                || is_overdue(ROLLBACK_AFTER_FAULT_MS, now_ms - ROLLBACK_AFTER_FAULT_MS))
+        {
+            self.check(
+                topic,
+                Err(Breach::NotRolledBack.because(format_args!("{overtaken:?}"))),
+            );
+            return false;
+        }
+        true
+    }
+}
+
+/// A write reaches a broker. `is_awaited` says whether its sender has not given up on the response yet.
+pub fn arrive(
+    shared: &Shared,
+    broker: i32,
+    in_flight: InFlight,
+    is_awaited: bool,
+) -> Result<(), ClusterError> {
+    let InFlight {
+        topic,
+        write,
+        process,
+        ..
+    } = in_flight;
+    let world = &mut *shared.lock();
+    let (now_ms, author) = (world.now_ms(), is_awaited.then_some(process));
+    if now_ms - in_flight.sent_ms > 1 {
+        world.note(format_args!("{write:?} for {} arrives", TOPICS[topic]));
+    }
+    if let Write::DeleteRecords(number, _) = write {
+        let leads = world
+            .cluster
+            .log_at(broker, Partition { topic, number })
+            .is_some();
+        return match in_flight.trim {
+            Some(trim) => world.trim(broker, topic, trim, author),
+            None if leads => Ok(()),
+            None => Err(ErrorCode::NotLeaderOrFollower.into()),
+        };
+    }
+    match (write, world.cluster.image.topics[topic].clone()) {
+        _ if matches!(world.cluster.broker(broker).health, Health::CutOff | Health::Down) => {
+            return Err(ErrorCode::RequestTimedOut.into());
+        }
+        (Write::Create(overrides), None) => _ = world.create_topic(topic, overrides),
+        (Write::Create(_), Some(_)) => return Err(ErrorCode::TopicAlreadyExists.into()),
+        (Write::Alter(edits), Some(present)) => {
+            let (logs, defaults) = (&world.cluster.logs[topic], world.cluster.image.defaults);
+            // One that arrives after it was withdrawn is like a change by another client.
+            let is_verified = in_flight.is_checked && is_awaited && world.processes[process].is_running;
+            let overtaken = world.ledgers[topic].overtaken(logs, defaults, &edits, now_ms);
+            world.set_overrides(topic, edited(&present.overrides, &edits), author);
+            if let Some(overtaken) = overtaken.filter(|_| is_verified) {
+                let (shared, alterations) = (Arc::clone(shared), world.ledgers[topic].alterations());
+                tokio::spawn(async move {
+                    while shared
+                        .lock()
+                        .owes_rollback(topic, process, alterations, &overtaken)
+                    {
+                        tokio::time::sleep(Duration::from_millis(250)).await;
+                    }
+                });
+            }
+        }
+        (Write::DeleteTopic(id), Some(present)) if present.id == id => _ = world.end_topic(topic, true),
+        _ => return Err(ErrorCode::UnknownTopicOrPartition.into()),
+    }
+    Ok(())
+}

@@ -1,0 +1,132 @@
+//! Each defence is taken out of the product by a failpoint, and then the search has to fail.
+use tidemark_simulation::cluster::PARTITIONS;
+use tidemark_simulation::history::{Step, crowd, play_with};
+use tidemark_simulation::{Breach, Defence, Setup, Simulation};
+
+use crate::common::TRIMMED;
+
+/// Searches histories with these troubles until one has this breach for want of a defence.
+#[track_caller]
+fn is_caught(defence: Defence, troubles: &[Step], breach: Breach) {
+    let has_it = |seed: &u64| {
+        let setup = Setup {
+            seed: *seed,
+            without: Some(defence),
+            is_traced: false,
+        };
+        play_with(setup, 1, troubles)
+            .violation
+            .is_some_and(|found| found.breach == breach)
+    };
+    let seed = (1..=2_000)
+        .find(has_it)
+        .expect("a history that needs the defence");
+    eprintln!("{defence:?}, {breach:?}: seed {seed}");
+    play_with(Setup::traced(seed), 1, troubles).assert_sound("with the defence");
+}
+
+#[test]
+fn without_agreement_a_lagging_broker_hides_a_group() {
+    let troubles = [Step::Lag, Step::ElectCoordinator, Step::Reconnect];
+    is_caught(Defence::Agreement, &troubles, Breach::FalseReport);
+}
+
+#[test]
+fn without_agreement_a_deposed_coordinator_is_believed() {
+    is_caught(
+        Defence::Agreement,
+        &[Step::CutOff, Step::Reconnect],
+        Breach::TrimmedUnread,
+    );
+}
+
+#[test]
+fn without_the_barrier_trim_passes_a_reset() {
+    is_caught(Defence::Barrier, &[Step::ElectCoordinator], Breach::TrimmedUnread);
+}
+
+#[test]
+fn without_epochs_new_records_count_as_read() {
+    is_caught(Defence::Epochs, &[Step::ElectUnclean], Breach::TrimmedUnread);
+}
+
+#[test]
+fn without_the_deadline_trim_deletes_from_a_new_topic() {
+    let troubles = [Step::Freeze, Step::SpoilWrite, Step::Replace];
+    is_caught(Defence::Deadline, &troubles, Breach::TrimmedYoung);
+}
+
+#[test]
+fn without_the_lease_two_leaders_write() {
+    is_caught(Defence::Lease, &[Step::TakeOver], Breach::WroteWithoutLease);
+}
+
+#[test]
+fn without_the_mode_observe_writes() {
+    is_caught(Defence::Mode, &[Step::ToggleObserve], Breach::WroteInObserve);
+}
+
+#[test]
+fn without_the_margin_a_lowering_takes_a_record_a_minute_later() {
+    is_caught(
+        Defence::Margin,
+        &[Step::LowerNearLimit],
+        Breach::LoweredBehindReader,
+    );
+}
+
+#[test]
+fn without_the_margin_trim_follows_a_reader_at_once() {
+    is_caught(Defence::Margin, &[], Breach::TrimmedWithinMargin);
+}
+
+#[test]
+fn without_the_rollback_a_reset_stays_overtaken() {
+    is_caught(Defence::Rollback, &[Step::LowerAndReset], Breach::NotRolledBack);
+}
+
+#[test]
+fn without_the_lock_trim_takes_the_record_that_a_lowering_rests_on() {
+    let troubles = [Step::LowerBehindShield, Step::SpoilWrite];
+    is_caught(Defence::TrimLock, &troubles, Breach::LoweredBehindReader);
+}
+
+#[test]
+fn without_the_last_read_a_raise_overwrites_a_higher_value() {
+    let troubles = [Step::RaiseAndAlter, Step::Freeze, Step::SpoilWrite];
+    is_caught(Defence::LastRead, &troubles, Breach::LoweredUnchecked);
+}
+
+/// Too rare and too slow for a random search.
+#[test]
+fn without_its_limit_the_memory_forgets_a_group() {
+    let play = |without| {
+        Simulation::play(
+            Setup {
+                without,
+                ..Setup::traced(1)
+            },
+            async |simulation| {
+                simulation.declare(TRIMMED);
+                simulation.wait(1).await;
+                for partition in 0..PARTITIONS {
+                    simulation.world().produce(partition, 10, 20);
+                    simulation.world().commit(&["audit".into()], partition, 10, true);
+                }
+                // They have more to lose, so `billing` is not among the positions that are stored.
+                simulation.world().commit(&crowd(), 0, 0, false);
+                simulation.world().commit(&["billing".into()], 1, 4, true);
+                simulation.wait(61).await;
+                simulation.kill();
+                simulation.world().remove_groups(&crowd(), true);
+                simulation.world().remove_groups(&["billing".into()], true);
+                simulation.world().purge(0, 10);
+                simulation.start();
+                simulation.wait(40).await;
+            },
+        )
+    };
+    let violation = play(Some(Defence::MemoryLimit)).violation.unwrap();
+    assert_eq!(violation.breach, Breach::TrimmedUnread, "{violation}");
+    play(None).assert_sound("with the defence");
+}

@@ -1,0 +1,95 @@
+//! Records that another client deletes, where no position shows a loss.
+use tidemark_core::contract::EventKind;
+use tidemark_simulation::{Simulation, Spec};
+
+use crate::common::{UNTRIMMED, commit, play};
+
+const KEPT: Spec = Spec {
+    min_age_days: Some(15),
+    ..UNTRIMMED
+};
+
+fn raises_no_alert(simulation: &Simulation) -> bool {
+    let page = simulation.metrics();
+    let mut counters = page
+        .lines()
+        .filter(|line| line.starts_with("tidemark_reader_") && line.contains("lost_records"));
+    simulation.events(EventKind::RecordsLost).is_empty() && counters.all(|line| line.ends_with(" 0"))
+}
+
+#[test]
+fn a_purge_that_a_group_has_passed_by_the_next_poll_is_reported_without_an_alert() {
+    play(UNTRIMMED, async |simulation| {
+        simulation.world().purge(0, 9);
+        commit(simulation, "billing", 10);
+        simulation.wait(30).await;
+        let expected = "orders: records were deleted that group billing had not read at the poll before, and has either \
+                        read or skipped since: partition 0 offsets 4-8";
+        assert_eq!(simulation.events(EventKind::TopicChanged), [expected]);
+        assert!(raises_no_alert(simulation));
+    });
+}
+
+#[test]
+fn purges_that_follow_each_other_are_summed_up() {
+    play(UNTRIMMED, async |simulation| {
+        for end in 11..=20 {
+            simulation.world().produce(0, 1, 0);
+            simulation.world().commit(&["billing".into()], 0, end, true);
+            simulation.world().purge(0, end);
+            simulation.wait(10).await;
+        }
+        assert_eq!(simulation.events(EventKind::TopicChanged).len(), 1);
+        simulation.wait(600).await;
+        let events = simulation.events(EventKind::TopicChanged);
+        assert!(
+            matches!(&events[..], [_, sum] if sum.ends_with("offsets 11-19")),
+            "{events:?}"
+        );
+    });
+}
+
+#[test]
+fn a_purge_below_min_age_is_reported_although_all_have_read_it() {
+    play(KEPT, async |simulation| {
+        simulation.world().produce(0, 5, 10);
+        simulation.world().commit(&["billing".into()], 0, 15, true);
+        simulation.wait(20).await;
+        simulation.world().purge(0, 10);
+        simulation.wait(20).await;
+        assert_eq!(simulation.events(EventKind::MinAgeCut), [""; 0]);
+
+        simulation.world().purge(0, 13);
+        simulation.wait(30).await;
+        let events = simulation.events(EventKind::MinAgeCut);
+        let is_it = |event: &str| event.contains("minAge 15d") && event.contains("partition 0 offsets 10-12");
+        assert!(matches!(&events[..], [only] if is_it(only)), "{events:?}");
+    });
+}
+
+#[test]
+fn trim_and_retention_at_min_age_are_no_purge() {
+    let specs = [
+        KEPT.trimmed_after(15),
+        Spec {
+            retention_days: 15,
+            ..KEPT
+        },
+    ];
+    for spec in specs {
+        play(spec, async |simulation| {
+            for seconds in (0..600).step_by(7) {
+                simulation
+                    .world()
+                    .produce_aged(0, 1, 15 * 86_400_000 - seconds * 1_000);
+            }
+            simulation.world().catch_up("billing", 0);
+            for _ in 0..70 {
+                simulation.wait(10).await;
+                simulation.world().pass();
+            }
+            assert_eq!(simulation.log_start(0), 96);
+            assert_eq!(simulation.events(EventKind::MinAgeCut), [""; 0]);
+        });
+    }
+}

@@ -1,0 +1,239 @@
+//! Histories that a search has found, written out because seeds change with the model.
+use std::time::Duration;
+
+use tidemark_core::contract::EventKind;
+use tidemark_simulation::cluster::{Health, ORDERS};
+use tidemark_simulation::log::DAY_MS;
+use tidemark_simulation::{Fault, Moment, Simulation, Spec};
+
+use crate::common::{LOWERED, TRIMMED, UNTRIMMED, after_requests, commit, play, spoil_next_write};
+
+#[test]
+fn positions_are_stored_while_a_change_is_pending() {
+    play(TRIMMED, async |simulation| {
+        simulation.declare(LOWERED.trimmed_after(5));
+        commit(simulation, "audit", 6);
+        // Each poll finds that something has moved, and so has the change checked again.
+        for _ in 0..6 {
+            simulation.world().produce(0, 1, 0);
+            simulation.wait(10).await;
+        }
+        simulation.kill();
+        simulation.world().remove_groups(&["audit".into()], true);
+        commit(simulation, "billing", 10);
+        simulation.start();
+        simulation.wait(40).await;
+        assert_eq!([0, 1].map(|partition| simulation.log_start(partition)), [6, 6]);
+    });
+}
+
+#[test]
+fn an_expired_group_stops_counting_with_its_next_record() {
+    play(TRIMMED, async |simulation| {
+        commit(simulation, "audit", 10);
+        simulation.world().purge(0, 10);
+        simulation.wait(30).await;
+        simulation.world().remove_groups(&["billing".into()], true);
+        simulation.wait(20).await;
+        simulation.world().produce(0, 3, 20);
+        simulation.world().catch_up("audit", ORDERS);
+        simulation.wait(30).await;
+        assert_eq!([0, 1].map(|partition| simulation.log_start(partition)), [13, 4]);
+    });
+}
+
+#[test]
+fn a_reset_and_a_purge_at_any_moment_of_a_poll_are_reported() {
+    for requests in 1..20 {
+        play(UNTRIMMED, async |simulation| {
+            after_requests(simulation, requests).await;
+            simulation.world().commit(&["billing".into()], 0, 1, false);
+            simulation.world().purge(0, 3);
+            simulation.wait(40).await;
+            let lost = simulation.events(EventKind::RecordsLost);
+            assert!(
+                matches!(&lost[..], [only] if only.contains("2 unread records (1-2)")),
+                "{requests}: {lost:?}"
+            );
+        });
+    }
+}
+
+#[test]
+fn the_deletion_of_a_topic_that_was_let_go_is_not_reported() {
+    play(UNTRIMMED, async |simulation| {
+        simulation.delete(ORDERS);
+        simulation.wait(20).await;
+        simulation.set_observes_only(true);
+        simulation.wait(20).await;
+        assert!(simulation.world().resources[ORDERS].is_none());
+        simulation.world().delete_topic(ORDERS);
+        simulation.set_observes_only(false);
+        simulation.declare(UNTRIMMED);
+        simulation.wait(30).await;
+        assert_eq!(simulation.events(EventKind::RecordsLost), [""; 0]);
+    });
+}
+
+#[test]
+fn a_trim_just_after_a_purge_is_not_late() {
+    play(TRIMMED, async |simulation| {
+        simulation.wait(8).await;
+        simulation.world().purge(0, 5);
+        simulation.world().produce(0, 5, 20);
+        simulation.world().catch_up("billing", ORDERS);
+        simulation.wait(30).await;
+        assert_eq!(simulation.log_start(0), 15);
+        assert_eq!(simulation.events(EventKind::RecordsLost), [""; 0]);
+    });
+}
+
+#[test]
+fn a_position_beyond_the_end_stays_unknown_until_another_offset_is_committed() {
+    play(UNTRIMMED, async |simulation| {
+        commit(simulation, "billing", 10);
+        simulation.world().cut(0, 8, &["billing".into()]);
+        simulation.declare(LOWERED);
+        simulation.wait(20).await;
+        for (records, reason) in [(2, "ReaderUnknown"), (1, "Applied")] {
+            simulation.world().produce(0, records, 0);
+            simulation.world().catch_up("billing", ORDERS);
+            simulation.wait(30).await;
+            assert_eq!(simulation.condition("Ready").unwrap().0, reason);
+        }
+    });
+}
+
+/// `billing` has not read a record that only the higher value keeps.
+fn raise_to_60_days(simulation: &mut Simulation) {
+    simulation.world().produce(0, 1, 65);
+    simulation.world().commit(&["billing".into()], 0, 10, true);
+    simulation.declare(Spec::days(60));
+}
+
+#[test]
+fn a_raise_leaves_a_higher_value_that_is_set_before_it_is_sent() {
+    let (mut requests, mut is_sent) = (0, false);
+    while !is_sent {
+        requests += 1;
+        play(UNTRIMMED, async |simulation| {
+            raise_to_60_days(simulation);
+            // The fault is gone once a write has met it.
+            simulation.world().network.next_write = Some(Fault::Refused);
+            after_requests(simulation, requests).await;
+            is_sent = simulation.world().network.next_write.take().is_none();
+            simulation.world().alter(ORDERS, 70);
+            simulation.wait(60).await;
+            assert_eq!(simulation.retention_days(), Some(70), "{requests}");
+        });
+    }
+}
+
+#[test]
+fn a_raise_that_waits_for_its_connection_is_decided_again() {
+    play(UNTRIMMED, async |simulation| {
+        raise_to_60_days(simulation);
+        spoil_next_write(simulation, Fault::SlowConnection(Duration::from_secs(20))).await;
+        simulation.world().alter(ORDERS, 70);
+        simulation.wait(60).await;
+        assert_eq!(simulation.retention_days(), Some(70));
+    });
+}
+
+#[test]
+fn a_rollback_leaves_a_higher_value_too() {
+    for requests in 1..40 {
+        play(UNTRIMMED, async |simulation| {
+            commit(simulation, "billing", 10);
+            simulation.declare(LOWERED);
+            simulation.until(Moment::Write, Duration::from_secs(60)).await;
+            commit(simulation, "billing", 4);
+            simulation.world().network.next_write = Some(Fault::Refused);
+            after_requests(simulation, requests).await;
+            simulation.world().network.next_write = None;
+            simulation.world().alter(ORDERS, 70);
+            simulation.wait(30).await;
+            assert_eq!(simulation.retention_days(), Some(70), "{requests}");
+        });
+    }
+}
+
+#[test]
+fn a_pending_change_waits_while_its_topic_is_rejected() {
+    play(UNTRIMMED, async |simulation| {
+        simulation.declare(LOWERED);
+        simulation.wait(20).await;
+        // Trim must not go below `minAge`, so none of this edit is applied.
+        simulation.declare(Spec {
+            min_age_days: Some(30),
+            ..LOWERED.trimmed_after(5)
+        });
+        simulation.wait(1).await;
+        commit(simulation, "billing", 10);
+        simulation.wait(60).await;
+        assert_eq!(simulation.condition("Ready").unwrap().0, "Invalid");
+        assert_eq!(simulation.retention_days(), Some(50));
+    });
+}
+
+#[test]
+fn a_clock_that_jumps_ahead_lifts_no_min_age() {
+    let kept = Spec {
+        min_age_days: Some(30),
+        ..UNTRIMMED
+    };
+    for deletes in [false, true] {
+        play(kept, async |simulation| {
+            commit(simulation, "billing", 10);
+            simulation.world().set_clock_ahead(15 * DAY_MS);
+            match deletes {
+                true => simulation.delete(ORDERS),
+                false => simulation.declare(Spec {
+                    retention_bytes: Some(200),
+                    ..kept
+                }),
+            }
+            simulation.wait(200).await;
+            assert_eq!(simulation.condition("Ready").unwrap().0, "ClockInDoubt");
+        });
+    }
+}
+
+#[test]
+fn a_purge_that_a_live_group_skips_at_any_moment_of_a_poll_is_reported() {
+    for requests in 1..30 {
+        play(UNTRIMMED, async |simulation| {
+            simulation.world().produce(0, 20, 0);
+            for offset in 5..9 {
+                commit(simulation, "billing", offset);
+                simulation.wait(10).await;
+            }
+            commit(simulation, "billing", 9);
+            after_requests(simulation, requests).await;
+            simulation.world().purge(0, 20);
+            simulation.world().catch_up("billing", ORDERS);
+            simulation.wait(40).await;
+            let events =
+                [EventKind::TopicChanged, EventKind::RecordsLost].map(|kind| simulation.events(kind));
+            assert_eq!(events.concat().len(), 1, "{requests}: {events:?}");
+        });
+    }
+}
+
+#[test]
+fn a_group_that_is_away_while_the_logs_are_unknown_keeps_its_losses() {
+    play(UNTRIMMED, async |simulation| {
+        // Broker 3 leads nothing of the topic, and misses the election.
+        simulation.world().connect_to(1);
+        simulation.world().cluster.set_health(3, Health::Lagging);
+        simulation.world().cluster.elect_leader(0.into());
+        simulation.world().purge(0, 8);
+        simulation.world().remove_groups(&["billing".into()], false);
+        simulation.wait(20).await;
+        simulation.world().cluster.set_health(3, Health::Up);
+        commit(simulation, "billing", 10);
+        simulation.wait(30).await;
+        let passed = simulation.events(EventKind::TopicChanged).concat();
+        assert!(passed.contains("partition 0 offsets 4-7"), "{passed}");
+    });
+}
