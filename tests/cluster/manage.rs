@@ -1,4 +1,4 @@
-//! `tidemark run --kafka`: a topic of a real cluster is created, lowered, blocked, set back and released as
+//! `tidemark run --kafka`: a topic of a real cluster is created, lowered, blocked, clamped and released as
 //! its manifest says.
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -185,12 +185,6 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
         managed.setting("max.message.bytes").await.as_deref(),
         Some("2000000")
     );
-
-    // What others lower is set back.
-    managed.set("retention.ms", "1000").await;
-    managed
-        .until_setting("retention.ms", Some(&(24 * HOUR).to_string()))
-        .await;
 
     // A process that is killed between a change and its verification ends it at the next start.
     managed.declare("{partitions: 3, config: {retention.ms: 12h}}");

@@ -1,5 +1,5 @@
-//! Three brokers that are killed, by the part they play, between the steps of a lowering. `TIDEMARK_LONG=1`
-//! tries every part at every step.
+//! Three brokers, of which the controller is killed during a lowering. `TIDEMARK_LONG=1` kills every part
+//! at every step; `simulation/interrupted.rs` does so for leaders, followers and coordinators.
 //!
 //! Each divides the log into other segments, and retention passes run all the time.
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -123,7 +123,7 @@ async fn a_broker_that_dies_between_two_steps_costs_no_reader_a_record() {
             .iter()
             .flat_map(|part| STEPS.map(|step| (*part, step)))
             .collect(),
-        None => PARTS.into_iter().zip(STEPS).collect(),
+        None => vec![(Part::Controller, Moment::AfterSettings)],
     };
     let mut retention_ms = 24 * HOUR;
     for (part, step) in cases {

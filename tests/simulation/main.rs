@@ -6,13 +6,19 @@
     reason = "what a test needs it takes, or fails; it prints what it found"
 )]
 
+mod clamps;
 mod common;
 mod defences;
 mod deletion_delay;
 mod faults;
+mod forgotten;
 mod habits;
 mod histories;
+mod interrupted;
 mod keeping;
 mod once;
+mod outside;
 mod purges;
 mod races;
+mod ten_days;
+mod trim;

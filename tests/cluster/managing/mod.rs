@@ -1,6 +1,7 @@
-//! What a process that manages topics does when its records are lost, others change the cluster, or much is to
-//! be done at once. Each case has topics of its own on one broker, which runs no retention pass.
+//! What a process that manages topics does with compaction, changed defaults, errors of a broker, and
+//! much to do at once. The cases share one broker, which runs no retention pass.
 mod clamps;
+mod errors;
 mod outside;
 mod side_by_side;
 
@@ -21,7 +22,7 @@ use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 
-use crate::orders::{HOUR, declared};
+use crate::orders::{HOUR, Orders, declared};
 use crate::support::kafka::{Kafka, NODE_ID};
 use crate::support::manual_clock::ManualClock;
 use crate::support::temp::TempDir;
@@ -33,14 +34,15 @@ pub const AGE: &str = "retention.ms";
 #[tokio::test(flavor = "multi_thread")]
 async fn readers_stay_protected_whatever_happens_around_the_manager() {
     let kafka = Kafka::start(&[("log.initial.task.delay.ms", "86400000")]);
-    Box::pin(crate::clamp::the_settings_from_before_return(&kafka)).await;
+    let orders = Orders::create(vec![kafka.bootstrap().to_owned()], 1, 100).await;
+    errors::a_limit_by_size_needs_the_size(&orders).await;
+    Box::pin(errors::a_pending_change_fetches_nothing_and_yields_to_a_rejected_one(&orders)).await;
+    Box::pin(clamps::the_settings_from_before_return(&orders)).await;
+    errors::a_topic_that_cannot_be_looked_up_is_not_gone(&orders).await;
     let broker = Broker::at(kafka.bootstrap());
-    clamps::a_clamp_whose_record_is_lost_goes_on_protecting(&broker).await;
-    clamps::a_clamp_stays_below_an_inherited_limit(&broker).await;
     clamps::no_clamp_is_tried_against_compaction(&broker).await;
     outside::a_reader_from_the_start_blocks_the_deletion(&broker).await;
     outside::a_limit_is_set_back_with_the_policy(&broker).await;
-    outside::every_loss_is_an_event_and_is_counted(&broker).await;
     side_by_side::repairs_and_raises_do_not_wait_for_lowerings(&broker).await;
     outside::a_lowered_default_is_reported_and_pinned(&broker).await;
 }

@@ -1,7 +1,6 @@
-//! Lowered defaults, lost records, and readers that the cluster does not show.
-use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+//! Lowered defaults, a changed cleanup policy, and readers that the cluster does not show.
+use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use kafka_protocol::messages::{DeleteRecordsRequest, IncrementalAlterConfigsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::{DeclaredReader, DeleteTopic, DeletionPolicy, EventKind, Outcome, WhenNone};
 use tidemark_core::reason::Reason;
@@ -13,7 +12,6 @@ use super::{AGE, Broker, DAY, until};
 use crate::orders::{HOUR, declared};
 
 const LOWERED: &str = "tidemark_retention_lowered_outside_total";
-const LOST: &str = "tidemark_reader_lost_records_total";
 
 impl Broker {
     /// Sets `log.retention.ms` of the cluster, and waits until a topic that inherits it shows it.
@@ -33,17 +31,6 @@ impl Broker {
             settings.find(|setting| setting.name == AGE && setting.value.as_ref() == Some(&value))
         })
         .await;
-    }
-
-    async fn delete_records(&self, topic: &str, below: i64) {
-        let topic = DeleteRecordsTopic::default()
-            .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
-            .with_partitions(vec![DeleteRecordsPartition::default().with_offset(below)]);
-        let request = DeleteRecordsRequest::default()
-            .with_topics(vec![topic])
-            .with_timeout_ms(60_000);
-        let response = self.wire().await.call(2, &request).await.unwrap();
-        assert_eq!(response.topics[0].partitions[0].low_watermark, below);
     }
 }
 
@@ -138,45 +125,6 @@ pub async fn a_limit_is_set_back_with_the_policy(broker: &Broker) {
         verdict.message.contains("no limit deletes records"),
         "{verdict:?}"
     );
-}
-
-pub async fn every_loss_is_an_event_and_is_counted(broker: &Broker) {
-    let (topic, manager) = ("losing", broker.manager());
-    broker.days(topic, &[(AGE, 30 * DAY)], 3).await;
-    manager.apply(topic, &declared(&[(AGE, 30 * DAY)])).await;
-    // The first loss comes before the first poll.
-    for (log_start, events, lost) in [(5, 1, 2), (5, 1, 2), (8, 2, 5)] {
-        broker.delete_records(topic, log_start).await;
-        manager.poll().await;
-        let found = manager.events(EventKind::RecordsLost, topic);
-        assert_eq!(
-            (found.len(), manager.counter(LOST, topic)),
-            (events, lost),
-            "{found:?}"
-        );
-    }
-    let first = &manager.events(EventKind::RecordsLost, topic)[0];
-    assert!(
-        first.contains("group billing") && first.contains("(3-4)"),
-        "{first}"
-    );
-
-    // Its next record is two days old, and its commits stand still.
-    manager.clock.advance_ms(2 * DAY);
-    manager.poll().await;
-    let expiry = manager.events(EventKind::HeadroomLow, topic);
-    assert!(
-        matches!(&expiry[..], [only] if only.contains("its offsets expire")),
-        "{expiry:?}"
-    );
-    manager.clock.advance_ms(26 * DAY - HOUR / 2);
-    manager.poll().await;
-    manager.poll().await;
-    let warnings = manager.events(EventKind::HeadroomLow, topic);
-    let close = warnings
-        .iter()
-        .filter(|warning| warning.contains("may lose records"));
-    assert_eq!(close.count(), 1, "{warnings:?}");
 }
 
 pub async fn a_reader_from_the_start_blocks_the_deletion(broker: &Broker) {

@@ -78,58 +78,6 @@ pub async fn a_plan_shows_the_first_trim(peers: &Peers) {
     }
 }
 
-pub async fn a_wrong_reset_can_be_undone_for_a_headroom(peers: &Peers) {
-    // With a size limit, a log start that passes a position counts as a possible loss.
-    peers.days("reset", &[("retention.bytes", "1000000000")], 2).await;
-    let process = process(peers);
-    process.apply("reset", &desired("reset", FLOOR)).await;
-    process.poll_after(0).await;
-    process.poll_after(HEADROOM_MS - 1).await;
-    assert_eq!(peers.log_start("reset").await, 0);
-    assert!(process.trim("reset").await.waiting_until_ms.is_some());
-    process
-        .expect("reset", Reason::TrimWaiting, "observed for 1m")
-        .await;
-    process.poll_after(1).await;
-    assert_eq!(peers.log_start("reset").await, 2);
-    process.poll_after(1_000).await;
-    process.expect("reset", Reason::KeptForReader, "billing").await;
-    assert!(process.metric("reader_kept_bytes", "reset").unwrap() >= 400.0);
-
-    peers.commit("billing", "reset", 10).await;
-    process.poll_after(1_000).await;
-    process.poll_after(HEADROOM_MS - 1_000).await;
-    peers.commit("billing", "reset", 3).await;
-    process.settle().await;
-    assert_eq!(peers.log_start("reset").await, 3);
-
-    peers.commit("billing", "reset", 10).await;
-    process.settle().await;
-    assert_eq!(peers.log_start("reset").await, 6);
-    process.poll_after(1_000).await;
-    process.expect("reset", Reason::Trimming, "").await;
-    for (name, value) in [
-        ("trimmed_records_total", 6.0),
-        ("reader_kept_bytes", 0.0),
-        ("reader_lost_records_total", 0.0),
-        ("reader_possibly_lost_records_total", 0.0),
-        ("retention_lowered_outside_total", 0.0),
-        ("trim_older_than_seconds", 432_000.0),
-    ] {
-        assert_eq!(process.metric(name, "reset"), Some(value), "{name}");
-    }
-    let success_ms = process.trim("reset").await.last_success_ms.unwrap();
-    let gauge = process.metric("trim_last_success_timestamp_seconds", "reset");
-    assert_eq!(gauge, Some(success_ms as f64 / 1_000.0));
-    assert_eq!(events(&process, EventKind::RecordsLost), [""; 0]);
-    assert!(
-        events(&process, EventKind::TrimChanged)
-            .last()
-            .unwrap()
-            .starts_with("Trimming")
-    );
-}
-
 pub async fn each_obstacle_stops_trim_and_is_named(peers: &Peers) {
     const TOPIC: &str = "obstacles";
     peers.days(TOPIC, &[], 10).await;
@@ -322,19 +270,6 @@ pub async fn declared_readers_count_and_ignored_ones_do_not(peers: &Peers) {
         .insert("retention.ms".to_owned(), (6 * DAY).to_string());
     let verdict = process.storage.apply("declared", &wanted).await.unwrap();
     assert_eq!(verdict.readers_at_risk[0].name, "spark", "{}", verdict.message);
-}
-
-pub async fn trim_goes_on_while_a_change_is_pending(peers: &Peers) {
-    peers.days("pending", &[], 2).await;
-    let (process, mut wanted) = (process(peers), desired("pending", FLOOR));
-    wanted
-        .config
-        .insert("retention.ms".to_owned(), (6 * DAY).to_string());
-    process.apply("pending", &wanted).await;
-    process.settle().await;
-    assert_eq!(peers.log_start("pending").await, 2);
-    let observed = process.storage.observe("pending").await.unwrap().unwrap();
-    assert_eq!(observed.pending.unwrap().verdict.reason, Reason::SlowReader);
 }
 
 pub async fn the_end_of_compaction_is_blocked_beside_trim(peers: &Peers) {

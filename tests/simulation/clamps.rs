@@ -1,0 +1,123 @@
+//! `onLoss: Clamp` beside a lost record and an inherited limit, and what follows a clamp.
+use tidemark_core::contract::EventKind;
+use tidemark_core::settings::Overrides;
+use tidemark_kafka::apply::clamp_mark::is_clamp;
+use tidemark_simulation::cluster::ORDERS;
+use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
+use tidemark_simulation::{Simulation, Spec};
+
+use crate::ten_days::{HOUR_MS, assert_ready, commit, declare, fill, play, setting, settle, skip};
+
+const DAY: Spec = Spec {
+    headroom_s: None,
+    needs_reader: true,
+    ..Spec::days(1)
+};
+const CLAMPED: Spec = Spec { clamps: true, ..DAY };
+
+/// The limit in force is a clamp, just above this age of the reader's next record.
+#[track_caller]
+fn assert_clamped_to(simulation: &Simulation, age_ms: i64) {
+    let in_force = setting(simulation, RETENTION_MS).unwrap();
+    assert!(
+        (age_ms..age_ms + HOUR_MS).contains(&in_force) && is_clamp(in_force),
+        "{in_force} for {age_ms}\n{}",
+        simulation.trace()
+    );
+}
+
+fn lose_record(simulation: &mut Simulation) {
+    simulation.kill();
+    simulation.world().stored[ORDERS] = None;
+    simulation.start();
+}
+
+async fn release(simulation: &Simulation) {
+    simulation.delete(ORDERS);
+    simulation.retain(ORDERS);
+    settle(simulation).await;
+    assert!(simulation.world().resources[ORDERS].is_none());
+}
+
+#[test]
+fn a_clamp_whose_record_is_lost_goes_on_protecting() {
+    play(3, async |simulation| {
+        declare(simulation, CLAMPED).await;
+        assert_ready(simulation, "Clamped");
+
+        lose_record(simulation);
+        settle(simulation).await;
+        assert_ready(simulation, "Clamped");
+        let changed = simulation.events(EventKind::TopicChanged).join("\n");
+        assert!(changed.contains("the record of that is lost"), "{changed}");
+        for hours in 1..=3 {
+            skip(simulation, HOUR_MS).await;
+            assert_clamped_to(simulation, 7 * DAY_MS + (12 + hours) * HOUR_MS);
+        }
+
+        // Where the clamp cannot go on, it does not stay as a limit.
+        lose_record(simulation);
+        declare(simulation, DAY).await;
+        assert_ready(simulation, "SlowReader");
+        assert_eq!(setting(simulation, RETENTION_MS), Some(-1));
+        simulation.world().produce(0, 1, 0);
+        commit(simulation, "billing", 11);
+        settle(simulation).await;
+        assert_eq!(setting(simulation, RETENTION_MS), Some(DAY_MS));
+    });
+}
+
+#[test]
+fn a_clamp_stays_below_an_inherited_limit() {
+    Simulation::scene(async |simulation| {
+        // The default is 90 days, and the records are 93.5 to 84.5 days old.
+        simulation.world().create_topic(ORDERS, Overrides::new());
+        fill(simulation, 83, 0);
+        declare(simulation, CLAMPED).await;
+        assert_ready(simulation, "Clamped");
+        assert_eq!(setting(simulation, RETENTION_MS), None);
+
+        commit(simulation, "billing", 7);
+        settle(simulation).await;
+        assert_clamped_to(simulation, 86 * DAY_MS + 12 * HOUR_MS);
+        skip(simulation, 4 * DAY_MS).await;
+        assert_eq!(setting(simulation, RETENTION_MS), None);
+
+        commit(simulation, "billing", 9);
+        skip(simulation, HOUR_MS / 4).await;
+        assert_clamped_to(simulation, 88 * DAY_MS + 12 * HOUR_MS);
+        release(simulation).await;
+        assert_eq!(setting(simulation, RETENTION_MS), None);
+    });
+}
+
+#[test]
+fn the_limit_from_before_returns_when_the_topic_is_released() {
+    play(0, async |simulation| {
+        declare(simulation, CLAMPED).await;
+        assert_ready(simulation, "Clamped");
+        assert_clamped_to(simulation, 10 * DAY_MS + 12 * HOUR_MS);
+        release(simulation).await;
+        assert_eq!(simulation.retention_days(), Some(30));
+    });
+}
+
+#[test]
+fn the_limit_from_before_returns_when_no_reader_is_known() {
+    play(0, async |simulation| {
+        declare(simulation, CLAMPED).await;
+        assert_clamped_to(simulation, 10 * DAY_MS + 12 * HOUR_MS);
+        simulation.declare(CLAMPED);
+        let readers =
+            serde_json::json!({"onLoss": "Clamp", "whenNone": "Refuse", "ignored": [{"group": "billing"}]});
+        simulation.world().resources[ORDERS]
+            .as_mut()
+            .unwrap()
+            .topic
+            .spec
+            .readers = serde_json::from_value(readers).unwrap();
+        settle(simulation).await;
+        assert_ready(simulation, "NoReadersKnown");
+        assert_eq!(simulation.retention_days(), Some(30));
+    });
+}

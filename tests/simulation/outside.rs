@@ -1,0 +1,102 @@
+//! Settings that other clients change, and records that they delete.
+use tidemark_core::contract::EventKind;
+use tidemark_simulation::cluster::ORDERS;
+use tidemark_simulation::log::{DAY_MS, RETENTION_BYTES, RETENTION_MS};
+use tidemark_simulation::{Simulation, Spec};
+
+use crate::ten_days::{
+    HOUR_MS, MONTH, assert_ready, commit, declare, fill, metric, observe, play, setting, skip,
+};
+
+/// Another client sets a limit. Returns the topic's own value after the next polls.
+async fn set(simulation: &Simulation, key: &str, value: i64) -> Option<i64> {
+    simulation.world().set(ORDERS, key, value);
+    simulation.wait(20).await;
+    setting(simulation, key)
+}
+
+#[test]
+fn making_a_blocked_change_by_hand_is_no_way_past_the_guard() {
+    play(0, async |simulation| {
+        declare(simulation, Spec::days(1)).await;
+        assert_ready(simulation, "SlowReader");
+        assert_eq!(set(simulation, RETENTION_MS, DAY_MS).await, Some(30 * DAY_MS));
+        assert_ready(simulation, "SlowReader");
+    });
+}
+
+#[test]
+fn a_lowering_is_set_back_although_no_reader_is_behind() {
+    play(10, async |simulation| {
+        assert_eq!(set(simulation, RETENTION_MS, 1_000).await, Some(30 * DAY_MS));
+    });
+}
+
+#[test]
+fn a_key_that_is_not_declared_is_guarded_unless_the_topic_is_paused() {
+    play(0, async |simulation| {
+        for (theirs, in_force) in [(1, None), (1 << 30, Some(1 << 30))] {
+            assert_eq!(set(simulation, RETENTION_BYTES, theirs).await, in_force);
+            assert_eq!(observe(simulation).await.pending, None);
+        }
+        simulation.pause(ORDERS);
+        simulation.wait(1).await;
+        assert_eq!(set(simulation, RETENTION_BYTES, 1).await, Some(1));
+        assert_eq!(observe(simulation).await.pending, None);
+    });
+}
+
+#[test]
+fn after_the_third_flip_limits_are_only_raised() {
+    play(0, async |simulation| {
+        let month_ms = MONTH.retention_days * DAY_MS;
+        for reason in ["Applied", "Applied", "Conflict"] {
+            assert_eq!(set(simulation, RETENTION_MS, HOUR_MS).await, Some(month_ms));
+            assert_ready(simulation, reason);
+        }
+        commit(simulation, "billing", 10);
+        for (theirs, in_force) in [(2 * month_ms, 2 * month_ms), (month_ms / 2, month_ms)] {
+            assert_eq!(set(simulation, RETENTION_MS, theirs).await, Some(in_force));
+            assert_ready(simulation, "Conflict");
+        }
+    });
+}
+
+#[test]
+fn every_loss_is_an_event_and_is_counted() {
+    Simulation::scene(async |simulation| {
+        simulation.kill();
+        simulation.world().create_topic(ORDERS, MONTH.config());
+        fill(simulation, 0, 3);
+        simulation.declare(MONTH);
+        simulation.start();
+        // The first loss comes before the first poll of the managed topic.
+        simulation.wait(1).await;
+        for (log_start, events, lost) in [(5, 1, 2.0), (5, 1, 2.0), (8, 2, 5.0)] {
+            simulation.world().purge(0, log_start);
+            simulation.wait(21).await;
+            let found = simulation.events(EventKind::RecordsLost);
+            let counted = metric(simulation, "reader_lost_records_total");
+            assert_eq!((found.len(), counted), (events, Some(lost)), "{found:?}");
+        }
+        let first = &simulation.events(EventKind::RecordsLost)[0];
+        assert!(
+            first.contains("group billing") && first.contains("(3-4)"),
+            "{first}"
+        );
+
+        // The next record of the group is 2.5 days old, and its commits stand still.
+        skip(simulation, 2 * DAY_MS).await;
+        let expiry = simulation.events(EventKind::HeadroomLow);
+        assert!(
+            matches!(&expiry[..], [only] if only.contains("its offsets expire")),
+            "{expiry:?}"
+        );
+        skip(simulation, 25 * DAY_MS + 12 * HOUR_MS - HOUR_MS / 2).await;
+        let warnings = simulation.events(EventKind::HeadroomLow);
+        let close = warnings
+            .iter()
+            .filter(|warning| warning.contains("may lose records"));
+        assert_eq!(close.count(), 1, "{warnings:?}");
+    });
+}
