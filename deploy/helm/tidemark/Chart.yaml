@@ -12,10 +12,10 @@ annotations:
   artifacthub.io/operator: "true"
   artifacthub.io/operatorCapabilities: Seamless Upgrades
   artifacthub.io/changes: |
-    - kind: security
-      description: The operator's files and identities serve only its own namespace and operator.trustedNamespaces
+    - kind: fixed
+      description: Positions of readers on a Kafka cluster are stored while a change is pending
     - kind: added
-      description: Alerts on invalid manifests and on offsets that are about to expire
+      description: Events report purges that a reader has passed, or that cut into minAge
   artifacthub.io/images: |
     - name: tidemark
       image: tidemark:0.5.0
