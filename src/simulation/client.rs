@@ -508,6 +508,7 @@ impl ClusterClient for SimulatedClient {
     }
 
     /// The real client sends all in one request.
+    #[allow(clippy::disallowed_methods, reason = "it passes a call on")]
     async fn alter_topics(
         &self,
         edits: &BTreeMap<Arc<str>, Vec<ConfigEdit>>,

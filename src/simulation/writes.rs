@@ -37,8 +37,8 @@ pub struct InFlight {
     process: usize,
     sent_ms: i64,
     trim: Option<Trim>,
-    /// Whether it is a lowering whose readers were checked.
-    is_checked: bool,
+    /// When the check of its readers began, if it has had one.
+    checked_ms: Option<i64>,
 }
 
 pub fn edited(overrides: &Overrides, edits: &[ConfigEdit]) -> Overrides {
@@ -95,7 +95,7 @@ impl World {
                 Err(Breach::WroteWithoutLease.because(format_args!("{write:?}"))),
             );
         }
-        let (mut trim, mut is_checked) = (None, false);
+        let (mut trim, mut checked_ms) = (None, None);
         let present = self.cluster.image.topics[topic]
             .as_ref()
             .map(|present| present.id);
@@ -111,7 +111,7 @@ impl World {
                     *below,
                 ));
             }
-            Write::Alter(edits) if present.is_some() => is_checked = self.send_edits(process, topic, edits),
+            Write::Alter(edits) if present.is_some() => checked_ms = self.send_edits(process, topic, edits),
             Write::DeleteTopic(id) if present == Some(*id) => {
                 self.totals.topics_deleted += 1;
                 let sent = Sent::new(now_ms, process, 0, Vec::new());
@@ -128,7 +128,7 @@ impl World {
             process,
             sent_ms: now_ms,
             trim,
-            is_checked,
+            checked_ms,
         }
     }
 
@@ -151,8 +151,8 @@ impl World {
         trim
     }
 
-    /// Returns whether the readers were checked. A check begins when the brokers have validated the same edits.
-    fn send_edits(&mut self, process: usize, topic: usize, edits: &[ConfigEdit]) -> bool {
+    /// Returns when the check of the readers began, if there was one. That is when the brokers have validated the same edits.
+    fn send_edits(&mut self, process: usize, topic: usize, edits: &[ConfigEdit]) -> Option<i64> {
         let (now_ms, defaults) = (self.now_ms(), self.cluster.image.defaults);
         let (facts, ledger) = (&mut self.processes[process], &mut self.ledgers[topic]);
         let validated = facts.topics[topic]
@@ -182,7 +182,7 @@ impl World {
             }
         };
         self.check(topic, checked);
-        validated.is_some()
+        validated.map(|(began_ms, _)| began_ms)
     }
 
     fn trim(
@@ -223,7 +223,7 @@ impl World {
     fn owes_rollback(
         &mut self,
         topic: usize,
-        process: usize,
+        (process, checked_ms): (usize, i64),
         alterations: usize,
         overtaken: &Overtaken,
     ) -> bool {
@@ -231,7 +231,7 @@ impl World {
         self.totals.rolled_back += u64::from(ledger.alterations() != alterations);
         if ledger.alterations() != alterations
             || !ledger.is_still_overtaken(&self.cluster.logs[topic], overtaken)
-            || (facts.is_command && !self.cluster.is_calm_since(overtaken.at_ms))
+            || (facts.is_command && !self.cluster.is_calm_since(checked_ms))
         {
             return false;
         }
@@ -241,7 +241,7 @@ impl World {
         };
         let runs = facts.is_command || self.processes[self.leader].is_running;
         if runs
-            && (is_overdue(ROLLBACK_MS, overtaken.at_ms)
+            && (is_overdue(ROLLBACK_MS, checked_ms)
                 || is_overdue(ROLLBACK_AFTER_FAULT_MS, now_ms - ROLLBACK_AFTER_FAULT_MS))
         {
             self.check(
@@ -292,15 +292,17 @@ pub fn arrive(
         (Write::Alter(edits), Some(present)) => {
             let (logs, defaults) = (&world.cluster.logs[topic], world.cluster.image.defaults);
             // One that arrives after it was withdrawn is like a change by another client.
-            let is_verified = in_flight.is_checked && is_awaited && world.processes[process].is_running;
+            let checked_ms = in_flight
+                .checked_ms
+                .filter(|_| is_awaited && world.processes[process].is_running);
             let overtaken = world.ledgers[topic].overtaken(logs, defaults, &edits, now_ms);
             world.set_overrides(topic, edited(&present.overrides, &edits), author);
-            if let Some(overtaken) = overtaken.filter(|_| is_verified) {
+            if let Some((overtaken, checked_ms)) = overtaken.zip(checked_ms) {
                 let (shared, alterations) = (Arc::clone(shared), world.ledgers[topic].alterations());
                 tokio::spawn(async move {
                     while shared
                         .lock()
-                        .owes_rollback(topic, process, alterations, &overtaken)
+                        .owes_rollback(topic, (process, checked_ms), alterations, &overtaken)
                     {
                         tokio::time::sleep(Duration::from_millis(250)).await;
                     }

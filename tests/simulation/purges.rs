@@ -93,3 +93,19 @@ fn trim_and_retention_at_min_age_are_no_purge() {
         });
     }
 }
+
+#[test]
+fn a_longer_min_age_watches_earlier_records() {
+    play(KEPT, async |simulation| {
+        simulation.world().produce(0, 5, 10);
+        simulation.wait(20).await;
+        simulation.declare(Spec {
+            min_age_days: Some(25),
+            ..KEPT
+        });
+        simulation.wait(20).await;
+        simulation.world().purge(0, 2);
+        simulation.wait(20).await;
+        assert_eq!(simulation.events(EventKind::MinAgeCut).len(), 1);
+    });
+}

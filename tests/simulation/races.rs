@@ -20,7 +20,7 @@ fn positions_are_stored_while_a_change_is_pending() {
         }
         simulation.kill();
         simulation.world().remove_groups(&["audit".into()], true);
-        commit(simulation, "billing", 10);
+        commit(simulation, "billing", 8);
         simulation.start();
         simulation.wait(40).await;
         assert_eq!([0, 1].map(|partition| simulation.log_start(partition)), [6, 6]);
@@ -108,6 +108,7 @@ fn a_position_beyond_the_end_stays_unknown_until_another_offset_is_committed() {
 fn raise_to_60_days(simulation: &mut Simulation) {
     simulation.world().produce(0, 1, 65);
     simulation.world().commit(&["billing".into()], 0, 10, true);
+    simulation.world().purge(0, 10);
     simulation.declare(Spec::days(60));
 }
 
@@ -236,4 +237,26 @@ fn a_group_that_is_away_while_the_logs_are_unknown_keeps_its_losses() {
         let passed = simulation.events(EventKind::TopicChanged).concat();
         assert!(passed.contains("partition 0 offsets 4-7"), "{passed}");
     });
+}
+
+#[test]
+fn new_records_at_offsets_that_were_read_get_their_own_margin() {
+    let spec = Spec {
+        headroom_s: Some(60),
+        ..TRIMMED
+    };
+    // A clean election keeps the ten records, and costs trim no time.
+    for (end, first_start) in [(6, 6), (10, 10)] {
+        play(spec, async |simulation| {
+            commit(simulation, "billing", 10);
+            simulation.wait(55).await;
+            simulation.world().cut(0, end, &["billing".into()]);
+            simulation.world().produce(0, 12 - end as usize, 20);
+            simulation.world().catch_up("billing", ORDERS);
+            simulation.wait(30).await;
+            assert_eq!(simulation.log_start(0), first_start);
+            simulation.wait(60).await;
+            assert_eq!(simulation.log_start(0), 12);
+        });
+    }
 }

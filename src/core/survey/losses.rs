@@ -162,9 +162,8 @@ impl LossTracker {
                     // A broker that stops during a poll leaves limits and sizes unknown.
                     let size_bytes = log.size_bytes.map(|size| log.above_start(size));
                     // Records may have gone between the log start and a position that was read after it.
-                    let first_read = one.first_read.filter(|first| *first >= offsets.log_start);
                     let now = TrackedPosition {
-                        next: first_read.unwrap_or(position).max(offsets.log_start),
+                        next: one.first_read.unwrap_or(position).max(offsets.log_start),
                         position,
                         log_start: offsets.log_start,
                         former_start: last.map_or(0, |last| last.log_start),

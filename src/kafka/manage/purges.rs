@@ -32,6 +32,8 @@ pub(super) struct Purges(Mutex<BTreeMap<String, TopicPurges>>);
 struct TopicPurges {
     topic_id: Option<Uuid>,
     min_age_ms: i64,
+    /// The timestamp from which records were young at the last poll, ms.
+    young_from_ms: i64,
     /// By partition, the first record that is watched for `minAge`.
     first_young: BTreeMap<i32, YoungRecord>,
     /// By reader and partition, the offsets that the reader has either read or skipped.
@@ -155,6 +157,8 @@ impl TopicPurges {
         now_ms: i64,
     ) -> Vec<(TopicPartition, OffsetAt)> {
         let young_from_ms = now_ms.saturating_sub(self.min_age_ms);
+        // A longer `minAge`, or a clock that is set back, makes earlier records young.
+        let has_widened = young_from_ms < std::mem::replace(&mut self.young_from_ms, young_from_ms);
         let watched_from_ms = young_from_ms.saturating_add(STAYS_YOUNG_MS.min(self.min_age_ms / 2));
         let limits = topic.limits.unwrap_or_default();
         let mut wanted = Vec::new();
@@ -172,8 +176,10 @@ impl TopicPurges {
                 }
             }
             let term = term(state, &topic.name, log.partition);
-            if watched
-                .is_some_and(|one| !is_gone(&one) && one.timestamp_ms >= watched_from_ms && one.term == term)
+            if !has_widened
+                && watched.is_some_and(|one| {
+                    !is_gone(&one) && one.timestamp_ms >= watched_from_ms && one.term == term
+                })
             {
                 continue;
             }

@@ -13,5 +13,5 @@ pub mod settings;
 pub(crate) mod sizes;
 pub mod snapshot;
 pub(crate) mod state;
-mod truncation;
+pub(crate) mod truncation;
 pub(crate) mod verdict_counts;

@@ -131,6 +131,6 @@ async fn read_ends(
 }
 
 /// Every release of Apache Kafka that is supported has the request; some other brokers do not.
-fn is_unsupported(error: &ClusterError) -> bool {
+pub(crate) fn is_unsupported(error: &ClusterError) -> bool {
     matches!(error, ClusterError::Unsupported { .. }) || error.code() == Some(ErrorCode::UnsupportedVersion)
 }

@@ -62,6 +62,8 @@ pub struct PartitionMemory {
     window: PositionWindow,
     /// The least position of the last poll.
     least: i64,
+    /// The leader epoch in which the positions of the window were last known to be valid.
+    leader_epoch: Option<i32>,
     pub examined: Option<ExaminedPartition>,
     /// The log start that trim has set.
     pub trimmed_to: i64,
@@ -104,6 +106,37 @@ impl TrimMemory {
 
     pub fn make_due(&mut self) {
         self.due_ms = i64::MIN;
+    }
+
+    /// Notes the leader epochs of a poll. Returns the partitions that have had an election, each with its former epoch.
+    pub fn note_elections(&mut self, readers: &TrimReaders<'_>) -> Vec<(i32, i32)> {
+        let mut elected = Vec::new();
+        let metadata = readers.state.metadata(readers.topic);
+        for (partition, _) in readers.state.logs_of(readers.topic) {
+            let epoch = metadata
+                .and_then(|found| found.term(partition))
+                .map(|term| term.epoch);
+            let memory = self.partitions.entry(partition).or_default();
+            let former = std::mem::replace(&mut memory.leader_epoch, epoch);
+            elected.extend(
+                former
+                    .filter(|_| former != epoch)
+                    .map(|former| (partition, former)),
+            );
+        }
+        elected
+    }
+
+    /// The offsets of a partition from `end` on may have other records now, which no earlier position has passed.
+    pub fn cut(&mut self, partition: i32, end: i64, now: TrimTime) {
+        if let Some(memory) = self
+            .partitions
+            .get_mut(&partition)
+            .filter(|memory| end < memory.least)
+        {
+            memory.least = end;
+            memory.window.observe(now.monotonic_ms, Some(end), i64::MAX);
+        }
     }
 
     /// Notes the positions of a poll. One that may lack a reader, or a log, can only lower what counts.

@@ -34,6 +34,7 @@ use crate::apply::change::ChangeError;
 use crate::client::{Answers, ClusterClient, ClusterError, TopicPartition};
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
+use crate::observe::truncation::is_unsupported;
 use crate::write::{Trimmed, WriteError};
 
 /// The topics with `trim`, by name.
@@ -126,6 +127,7 @@ impl Trimmer {
             }
             polled.push(readers);
         }
+        self.follow_elections(client, &polled, now).await;
         let (mut round, mut candidates) = (TrimRound::default(), BTreeMap::new());
         for readers in &polled {
             let is_obstructed = self.obstacle(readers).is_some();
@@ -160,6 +162,33 @@ impl Trimmer {
             }
         }
         round
+    }
+
+    /// An unclean election gives offsets that were read to new records. Their safety margin begins anew.
+    async fn follow_elections(&self, client: &impl ClusterClient, polled: &[TrimReaders<'_>], now: TrimTime) {
+        let mut former_epochs = BTreeMap::new();
+        for readers in polled {
+            if let Some(memory) = self.topics.lock().get_mut(readers.topic) {
+                let elected = memory.note_elections(readers).into_iter();
+                former_epochs.extend(
+                    elected.map(|(number, epoch)| (TopicPartition::new(readers.topic, number), epoch)),
+                );
+            }
+        }
+        if former_epochs.is_empty() {
+            return;
+        }
+        for (key, end) in client.epoch_ends(&former_epochs).await {
+            let end = match end {
+                Ok(Some(end)) => end,
+                Err(error) if is_unsupported(&error) => continue,
+                // The log may have been cut anywhere.
+                Ok(None) | Err(_) => 0,
+            };
+            if let Some(memory) = self.topics.lock().get_mut(&key.topic) {
+                memory.cut(key.partition, end, now);
+            }
+        }
     }
 
     /// Starts over with a topic that is new, edited or created again, and answers whether it has a round now.
