@@ -2,7 +2,7 @@
 use std::time::Duration;
 
 use tidemark_core::contract::EventKind;
-use tidemark_simulation::cluster::{Health, ORDERS};
+use tidemark_simulation::cluster::{BROKERS, Health, ORDERS};
 use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Fault, Moment, Simulation, Spec};
 
@@ -25,6 +25,41 @@ fn positions_are_stored_while_a_change_is_pending() {
         simulation.wait(40).await;
         assert_eq!([0, 1].map(|partition| simulation.log_start(partition)), [6, 6]);
     });
+}
+
+#[test]
+fn the_last_commit_of_a_group_is_stored_before_it_expires() {
+    play(TRIMMED, async |simulation| {
+        commit(simulation, "audit", 4);
+        simulation.wait(30).await;
+        commit(simulation, "billing", 8);
+        simulation.wait(55).await;
+        simulation.kill();
+        simulation.world().remove_groups(&["billing".into()], true);
+        simulation.start();
+        simulation.wait(30).await;
+        simulation.world().purge(0, 6);
+        commit(simulation, "audit", 10);
+        simulation.wait(40).await;
+        assert_eq!([0, 1].map(|partition| simulation.log_start(partition)), [8, 8]);
+    });
+}
+
+#[test]
+fn trim_does_not_believe_the_limit_of_a_broker_that_lags() {
+    for broker in BROKERS {
+        play(TRIMMED, async |simulation| {
+            simulation.world().cluster.set_health(broker, Health::Lagging);
+            // Under 18 days, only the first of these keeps retention from the others.
+            simulation.world().produce(0, 1, 16);
+            simulation.world().produce(0, 2, 20);
+            simulation.world().alter(ORDERS, 18);
+            simulation.world().commit(&["billing".into()], 0, 11, true);
+            simulation.wait(60).await;
+            let is_set_back = simulation.retention_days() == Some(50);
+            assert!(is_set_back || simulation.log_start(0) < 11, "{broker}");
+        });
+    }
 }
 
 #[test]

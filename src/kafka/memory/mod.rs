@@ -24,6 +24,9 @@ use crate::observe::memory::NotedTopic;
 
 /// How often positions that have only moved are stored, ms. An old one keeps more.
 const STORE_INTERVAL_MS: i64 = 3_600_000;
+/// They are stored this often within `offsets.retention.minutes`, if that is more often. So the last commit of a group
+/// is stored before it expires.
+const STORES_UNTIL_EXPIRY: i64 = 4;
 
 /// The memory of the topic with one id. It starts over when another topic has the name.
 #[derive(Debug, Default)]
@@ -37,6 +40,7 @@ pub struct TopicMemory {
     is_recalled: bool,
     /// What was last seen to be stored, and since when, ms.
     stored: Option<(Remembered, i64)>,
+    offsets_retention_ms: Option<i64>,
 }
 
 /// A poll, and what is declared of one of its topics.
@@ -119,6 +123,7 @@ impl TopicMemory {
             news.is_deleted_outside = !self.topic_id.is_empty();
             self.topic_id = id.clone().unwrap_or_default();
         }
+        self.offsets_retention_ms = poll.offsets_retention_ms.or(self.offsets_retention_ms);
         if !poll.trims {
             self.positions.accept_gaps();
         }
@@ -306,7 +311,10 @@ impl TopicMemory {
         // A group that was reset to an earlier offset has more to lose than is stored.
         let mut pairs = positions.iter().zip(&stored.positions);
         let keeps_enough = pairs.all(|(now, stored)| stored.offset <= now.offset);
-        if have_only_moved && keeps_enough && now_ms.abs_diff(stored_ms) < STORE_INTERVAL_MS.unsigned_abs() {
+        let interval_ms = self.offsets_retention_ms.map_or(STORE_INTERVAL_MS, |kept_ms| {
+            STORE_INTERVAL_MS.min(kept_ms / STORES_UNTIL_EXPIRY)
+        });
+        if have_only_moved && keeps_enough && now_ms.abs_diff(stored_ms) < interval_ms.unsigned_abs() {
             return stored.clone();
         }
         Remembered {

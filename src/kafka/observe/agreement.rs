@@ -1,4 +1,4 @@
-//! Whether all brokers have the same topics, leaders and leader epochs.
+//! Whether all brokers have the same topics, leaders, leader epochs and limits.
 //!
 //! A broker that hears late from the controller, or not at all, answers from its old state without an error: it
 //! hides a group, serves a commit that was replaced, or reports an old log end. Only the others show that.
@@ -7,10 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use futures::future::join_all;
 use tidemark_core::telemetry::defences::Defence;
+use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::groups::{OFFSETS_TOPIC, coordinators};
+use super::settings::{MAX_TOPICS, SettingsByBroker, overrides};
+use super::snapshot::Snapshot;
 use super::state::{ClusterState, is_unknown};
 use crate::client::{Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, TopicMetadata};
 
@@ -104,18 +108,12 @@ impl Reported<'_> {
     }
 
     fn compare(self, broker: i32, view: &Answers<Arc<str>, TopicMetadata>) -> Unconfirmed {
-        let disagreement = |code: ErrorCode, what: &str| ClusterError::Kafka {
-            code: code.code(),
-            message: Some(format!(
-                "broker {broker} and another broker disagree on {what}; one of them lags behind the controller"
-            )),
-        };
         let theirs = coordinators(view.get(OFFSETS_TOPIC).cloned());
         let mut unconfirmed = Unconfirmed {
             coordinators: self
                 .coordinators
                 .filter(|ours| theirs.as_ref().ok() != Some(*ours))
-                .map(|_| disagreement(ErrorCode::NotCoordinator, "the coordinators")),
+                .map(|_| disagreement(broker, ErrorCode::NotCoordinator, "the coordinators")),
             ..Unconfirmed::default()
         };
         for (topic, ours) in self.topics {
@@ -128,7 +126,7 @@ impl Reported<'_> {
             };
             doubted.insert(
                 Arc::clone(topic),
-                disagreement(ErrorCode::NotLeaderOrFollower, what),
+                disagreement(broker, ErrorCode::NotLeaderOrFollower, what),
             );
         }
         unconfirmed
@@ -153,6 +151,53 @@ pub(crate) async fn confirm_missing(
         missing.retain(|topic| view.get(topic).is_none_or(is_unknown));
     }
     missing
+}
+
+/// Those of these topics of a poll whose override of `key` a broker does not confirm, and why. The poll has read it
+/// from one broker.
+pub(crate) async fn confirm_override(
+    client: &impl ClusterClient,
+    snapshot: &Snapshot,
+    topics: &[Arc<str>],
+    key: &str,
+) -> BTreeMap<Arc<str>, ClusterError> {
+    let (brokers, mut unconfirmed) = (&snapshot.state.cluster.brokers, BTreeMap::new());
+    if brokers.len() < 2 {
+        return unconfirmed;
+    }
+    let keys = [key];
+    for topics in topics.chunks(MAX_TOPICS) {
+        let resources = topics
+            .iter()
+            .map(|topic| ConfigResource::Topic(topic.to_string()));
+        let resources = Vec::from_iter(resources);
+        let mut requests = Vec::new();
+        for broker in brokers {
+            requests.push(client.settings(broker.id, &resources, &keys));
+        }
+        for (broker, response) in brokers.iter().zip(join_all(requests).await) {
+            let response = response.unwrap_or_else(|error| vec![Err(error); topics.len()]);
+            for (topic, theirs) in topics.iter().zip(response) {
+                let ours = snapshot.settings.of(topic).map(SettingsByBroker::overrides);
+                let error = match (ours, theirs) {
+                    (Ok(ours), Ok(theirs)) if ours.get(key) == overrides(&theirs).get(key) => continue,
+                    (Ok(_), Ok(_)) => disagreement(broker.id, ErrorCode::NotLeaderOrFollower, key),
+                    (Err(error), _) | (_, Err(error)) => error,
+                };
+                unconfirmed.insert(Arc::clone(topic), error);
+            }
+        }
+    }
+    unconfirmed
+}
+
+fn disagreement(broker: i32, code: ErrorCode, what: &str) -> ClusterError {
+    ClusterError::Kafka {
+        code: code.code(),
+        message: Some(format!(
+            "broker {broker} and another broker disagree on {what}; one of them lags behind the controller"
+        )),
+    }
 }
 
 /// Whether another broker has the same topic, or lacks it too. Any other error of ours claims nothing.

@@ -22,6 +22,8 @@ use crate::client::{ClusterClient, ClusterError, DEFAULTS_IN_OTHER_UNITS, Settin
 pub const CHECK_INTERVAL: &str = "log.retention.check.interval.ms";
 /// Kafka's default of it, for a broker whose own settings are denied.
 pub(crate) const CHECK_INTERVAL_MS: i64 = 300_000;
+/// Topics whose settings are requested at a time.
+pub(super) const MAX_TOPICS: usize = 1_000;
 /// Added to the check interval for clocks that differ.
 const CLOCKS_MS: i64 = 60_000;
 const OFFSETS_RETENTION: &str = "offsets.retention.minutes";

@@ -32,6 +32,7 @@ use self::topic::TrimReaders;
 use crate::ages::LifetimeSettings;
 use crate::apply::change::ChangeError;
 use crate::client::{Answers, ClusterClient, ClusterError, TopicPartition};
+use crate::observe::agreement::confirm_override;
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
 use crate::observe::truncation::is_unsupported;
@@ -85,6 +86,20 @@ impl TrimRound {
             .iter()
             .map(|(topic, round)| (Arc::clone(topic), of_topic(round)))
             .collect()
+    }
+
+    /// Whether a record keeps retention from unread ones depends on `retention.ms`, which a broker that lags reports
+    /// as it was. So nothing is deleted of a topic on whose value the brokers differ.
+    async fn confirm_retention(&mut self, client: &impl ClusterClient, snapshot: &Snapshot) {
+        let deleting = self.0.iter().filter(|(_, round)| !round.deletions.is_empty());
+        let topics = Vec::from_iter(deleting.map(|(topic, _)| Arc::clone(topic)));
+        for (topic, error) in confirm_override(client, snapshot, &topics, "retention.ms").await {
+            if let Some(round) = self.0.get_mut(&topic)
+                && let Some(partition) = std::mem::take(&mut round.deletions).into_keys().next()
+            {
+                round.fail(partition, error);
+            }
+        }
     }
 }
 
@@ -150,6 +165,7 @@ impl Trimmer {
         }
         let examined = examine(client, state, &candidates).await;
         self.note_examined(&mut round, &candidates, examined);
+        round.confirm_retention(client, snapshot).await;
         let topics = self.topics.lock();
         for readers in &polled {
             if let (Some(round), Some(memory)) = (round.0.get_mut(readers.topic), topics.get(readers.topic)) {

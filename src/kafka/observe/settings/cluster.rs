@@ -8,12 +8,11 @@ use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::{BrokerSettings, Described, SettingsByBroker, SettingsOnBroker, broker_keys, last, overrides};
+use super::{
+    BrokerSettings, Described, MAX_TOPICS, SettingsByBroker, SettingsOnBroker, broker_keys, last, overrides,
+};
 use crate::client::{Answers, ClusterClient, ClusterError, Setting};
 use crate::observe::state::ClusterState;
-
-/// Topics whose settings are requested at a time.
-const MAX_TOPICS: usize = 1_000;
 
 /// What is read beside the deciding keys: `maxAge` and the lowest safe value depend on them.
 const OTHER_KEYS: [&str; 4] = [
