@@ -38,7 +38,8 @@ fn main() -> ExitCode {
         say(&play(Setup::traced(first)).trace.join("\n"));
     }
     let began = Instant::now();
-    let findings = search(first..first + histories, |so_far| {
+    let findings = search(first..first + histories, |so_far, failed| {
+        failed.inspect(|seed| _ = writeln!(stderr(), "The seed {seed} fails."));
         if so_far.histories % PROGRESS_INTERVAL == 0 {
             let (played, failed, seconds) =
                 (so_far.histories, so_far.violations(), began.elapsed().as_secs());

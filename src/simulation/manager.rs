@@ -305,7 +305,7 @@ impl World {
             |min_age_ms: &i64| limits.retention_ms >= *min_age_ms && limits.retention_bytes >= 1 << 20;
         let min_age_ms = after
             .min_age_ms
-            .filter(|_| is_calm && before == after && facts.ahead_ms == 0);
+            .filter(|_| is_calm && before == after && facts.ahead_ms == 0 && facts.clock_set_ms < began_ms);
         let polled = self.ledgers[topic].polled(
             process,
             began_ms,

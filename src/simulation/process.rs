@@ -27,6 +27,8 @@ pub struct ProcessFacts {
     pub connected: i32,
     /// How far its wall clock is ahead.
     pub ahead_ms: i64,
+    /// When it was last set.
+    pub clock_set_ms: i64,
     /// When one of its reads last met a fault.
     pub spoiled_read_ms: i64,
     pub polls: Vec<Poll>,

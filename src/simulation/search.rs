@@ -25,8 +25,8 @@ pub struct Findings {
     pub failures: BTreeMap<Breach, BTreeMap<u64, String>>,
 }
 
-/// Plays the history of each seed. `progress` hears of the findings so far after each one.
-pub fn search(seeds: Range<u64>, progress: impl Fn(&Findings) + Sync) -> Findings {
+/// Plays the history of each seed. After each one, `progress` hears of the findings so far, and of its seed if it failed.
+pub fn search(seeds: Range<u64>, progress: impl Fn(&Findings, Option<u64>) + Sync) -> Findings {
     let (next, findings) = (AtomicU64::new(seeds.start), Mutex::new(Findings::default()));
     let play_some = || {
         for seed in std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed))
@@ -47,6 +47,7 @@ pub fn search(seeds: Range<u64>, progress: impl Fn(&Findings) + Sync) -> Finding
             let mut findings = findings.lock();
             findings.histories += 1;
             findings.totals += totals;
+            let failed = violation.as_ref().map(|_| seed);
             if let Some(violation) = violation {
                 findings
                     .failures
@@ -54,7 +55,7 @@ pub fn search(seeds: Range<u64>, progress: impl Fn(&Findings) + Sync) -> Finding
                     .or_default()
                     .insert(seed, violation.detail);
             }
-            progress(&findings);
+            progress(&findings, failed);
         }
     };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);

@@ -308,6 +308,7 @@ impl World {
 
     /// Sets the wall clock of the manager so many ms ahead of the true time.
     pub fn set_clock_ahead(&mut self, ahead_ms: i64) {
+        self.processes[self.leader].clock_set_ms = self.now_ms();
         self.processes[self.leader].ahead_ms = ahead_ms;
         self.ledgers.iter_mut().for_each(Ledger::redeclare);
     }

@@ -41,6 +41,18 @@ pub struct InFlight {
     checked_ms: Option<i64>,
 }
 
+/// A lowering that has overtaken a reader.
+#[derive(Debug)]
+struct OwedRollback {
+    sent: Sent,
+    overtaken: Overtaken,
+    /// The alterations of the topic up to and including it.
+    alterations: usize,
+    /// Another client has altered the topic during the check. After a new size limit, the verification first has to
+    /// measure how the log grows.
+    is_contested: bool,
+}
+
 pub fn edited(overrides: &Overrides, edits: &[ConfigEdit]) -> Overrides {
     let mut overrides = overrides.clone();
     for edit in edits {
@@ -220,13 +232,9 @@ impl World {
     }
 
     /// Whether a lowering is still to be rolled back by the process that has made it, or by its successor.
-    fn owes_rollback(
-        &mut self,
-        topic: usize,
-        (process, checked_ms): (usize, i64),
-        alterations: usize,
-        overtaken: &Overtaken,
-    ) -> bool {
+    fn owes_rollback(&mut self, topic: usize, owed: &OwedRollback) -> bool {
+        let (process, checked_ms) = (owed.sent.process, owed.sent.checked_ms);
+        let (overtaken, alterations) = (&owed.overtaken, owed.alterations);
         let (ledger, facts) = (&self.ledgers[topic], &self.processes[process]);
         self.totals.rolled_back += u64::from(ledger.alterations() != alterations);
         if ledger.alterations() != alterations
@@ -241,7 +249,7 @@ impl World {
         };
         let runs = facts.is_command || self.processes[self.leader].is_running;
         if runs
-            && (is_overdue(ROLLBACK_MS, checked_ms)
+            && ((!owed.is_contested && is_overdue(ROLLBACK_MS, checked_ms))
                 || is_overdue(ROLLBACK_AFTER_FAULT_MS, now_ms - ROLLBACK_AFTER_FAULT_MS))
         {
             self.check(
@@ -292,18 +300,24 @@ pub fn arrive(
         (Write::Alter(edits), Some(present)) => {
             let (logs, defaults) = (&world.cluster.logs[topic], world.cluster.image.defaults);
             // One that arrives after it was withdrawn is like a change by another client.
-            let checked_ms = in_flight
+            let sent = in_flight
                 .checked_ms
-                .filter(|_| is_awaited && world.processes[process].is_running);
-            let overtaken = world.ledgers[topic].overtaken(logs, defaults, &edits, now_ms);
+                .filter(|_| is_awaited && world.processes[process].is_running)
+                .map(|checked_ms| Sent::new(now_ms, process, checked_ms, Vec::new()));
+            let ledger = &world.ledgers[topic];
+            let owed = sent.and_then(|sent| {
+                Some(OwedRollback {
+                    overtaken: ledger.overtaken(&sent, logs, defaults, &edits)?,
+                    alterations: ledger.alterations() + 1,
+                    is_contested: ledger.is_contested(&sent),
+                    sent,
+                })
+            });
             world.set_overrides(topic, edited(&present.overrides, &edits), author);
-            if let Some((overtaken, checked_ms)) = overtaken.zip(checked_ms) {
-                let (shared, alterations) = (Arc::clone(shared), world.ledgers[topic].alterations());
+            if let Some(owed) = owed {
+                let shared = Arc::clone(shared);
                 tokio::spawn(async move {
-                    while shared
-                        .lock()
-                        .owes_rollback(topic, (process, checked_ms), alterations, &overtaken)
-                    {
+                    while shared.lock().owes_rollback(topic, &owed) {
                         tokio::time::sleep(Duration::from_millis(250)).await;
                     }
                 });

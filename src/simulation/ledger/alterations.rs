@@ -181,16 +181,26 @@ impl Ledger {
         Ok(())
     }
 
-    /// A reader that the next pass may cost a record, now that these `edits` are about to come into force.
+    /// A reader that the next pass may cost a record, now that these `edits` are about to come into force. A value that
+    /// they overwrite unseen does not count.
     pub fn overtaken(
         &self,
+        sent: &Sent,
         logs: &TopicLogs,
         defaults: Limits,
         edits: &[ConfigEdit],
-        now_ms: i64,
     ) -> Option<Overtaken> {
-        let (.., present) = self.settings.last()?;
-        let lowering = Lowering::between(defaults.with(present), defaults.with(&edited(present, edits)))?;
+        let lowerings = self.lowerings(sent, defaults, edits);
+        let overtaken = lowerings.map(|lowering| self.overtaken_by(lowering?, logs, sent.at_ms));
+        overtaken.collect::<Option<Vec<_>>>()?.pop()
+    }
+
+    /// Whether another client has altered the topic since the check of a write began.
+    pub fn is_contested(&self, sent: &Sent) -> bool {
+        sent.may_have_seen(&self.settings).count() > 1
+    }
+
+    fn overtaken_by(&self, lowering: Lowering, logs: &TopicLogs, now_ms: i64) -> Option<Overtaken> {
         logs.iter().enumerate().find_map(|(partition, log)| {
             let record = *lowering.takes(log, log.start..log.end(), now_ms).last()?;
             let mut positions = self.positions[partition].0.iter();

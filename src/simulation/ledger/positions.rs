@@ -2,11 +2,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::cluster::Commit;
+use crate::cluster::{Commit, OFFSETS_RETENTION_MS};
 use crate::log::{Log, Record};
 
-/// After so many complete polls a commit is stored.
-const POLLS_TO_REMEMBER: u32 = 2;
+/// After so many complete polls a commit is stored, or an earlier one that keeps more.
+const POLLS_TO_REMEMBER: usize = 2;
+/// The earlier one is replaced within this time.
+const STORE_INTERVAL_MS: i64 = OFFSETS_RETENTION_MS / 4;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
@@ -23,8 +25,8 @@ pub enum Progress {
 pub struct Position {
     /// Each progress with the time at which it began.
     history: Vec<(i64, Progress)>,
-    /// Complete polls under `trim` since the last commit.
-    polls: u32,
+    /// When the complete polls under `trim` since the last commit began.
+    polls: Vec<i64>,
     /// The commits that its log was cut below. Each is in doubt also when the group commits it again.
     doubted: Vec<i64>,
     /// Whether its commit is one of those.
@@ -50,6 +52,19 @@ impl Position {
         self.history
             .last()
             .map_or(Progress::Absent, |(_, progress)| *progress)
+    }
+
+    /// The least progress that may be stored of a group whose last commit has this one.
+    fn least_stored(&self, next: u64) -> u64 {
+        let is_stored = match self.polls[..] {
+            [_, second_ms, .., last_but_one_ms, _] => last_but_one_ms - second_ms >= STORE_INTERVAL_MS,
+            _ => false,
+        };
+        let earlier = self.history.iter().filter_map(|(_, progress)| match progress {
+            Progress::Reads(next) if !is_stored => Some(*next),
+            _ => None,
+        });
+        earlier.fold(next, u64::min)
     }
 
     /// Whether `holds` at every moment from `from_ms` to `to_ms`.
@@ -88,7 +103,8 @@ impl Positions {
     pub fn commit(&mut self, group: &Arc<str>, (offset, next): (i64, u64), now_ms: i64) {
         let position = self.0.entry(Arc::clone(group)).or_default();
         position.history.push((now_ms, Progress::Reads(next)));
-        (position.polls, position.is_cut) = (0, position.doubted.contains(&offset));
+        position.polls.clear();
+        position.is_cut = position.doubted.contains(&offset);
     }
 
     pub fn remove(&mut self, group: &str, has_expired: bool, log: &Log, now_ms: i64) {
@@ -107,7 +123,7 @@ impl Positions {
                 if has_expired
                     && has_unread(next)
                     && !is_lost(next)
-                    && position.polls >= POLLS_TO_REMEMBER =>
+                    && position.polls.len() >= POLLS_TO_REMEMBER =>
             {
                 Progress::Expired(next)
             }
@@ -116,37 +132,39 @@ impl Positions {
         position.history.push((now_ms, progress));
     }
 
-    /// An expired group counts until its next record is deleted.
+    /// An expired group counts until its next record is deleted, by the commit that was stored.
     pub fn delete(&mut self, records: &[Record], now_ms: i64) {
         if let Some(last) = records.last() {
-            self.release(now_ms, |next| next <= last.serial);
+            self.release(now_ms, |position, next| {
+                position.least_stored(next) <= last.serial
+            });
         }
     }
 
-    fn release(&mut self, now_ms: i64, is_released: impl Fn(u64) -> bool) {
+    fn release(&mut self, now_ms: i64, is_released: impl Fn(&Position, u64) -> bool) {
         for position in self.0.values_mut() {
-            if matches!(position.now(), Progress::Expired(next) if is_released(next)) {
+            if matches!(position.now(), Progress::Expired(next) if is_released(position, next)) {
                 position.history.push((now_ms, Progress::Absent));
             }
         }
     }
 
     pub fn forget(&mut self, now_ms: i64) {
-        self.release(now_ms, |_| true);
-        self.0.values_mut().for_each(|position| position.polls = 0);
+        self.release(now_ms, |_, _| true);
+        self.0.values_mut().for_each(|position| position.polls.clear());
     }
 
     pub fn cut(&mut self, beyond: &[(Arc<str>, Commit)], now_ms: i64) {
         for (group, commit) in beyond {
             let position = self.0.get_mut(group).unwrap();
             // What is remembered has no epoch, so a poll has to see the cut before the commit expires.
-            (position.is_cut, position.polls) = (true, 0);
+            (position.is_cut, position.polls) = (true, Vec::new());
             position.doubted.push(commit.offset);
             if commit.epoch.is_none() {
                 position.history.push((now_ms, Progress::Misled));
             }
         }
-        self.release(now_ms, |_| true);
+        self.release(now_ms, |_, _| true);
     }
 
     /// A complete poll under `trim`, which began at `began_ms`, has ended.
@@ -156,7 +174,7 @@ impl Positions {
                 .history
                 .last()
                 .is_some_and(|(at_ms, _)| *at_ms < began_ms);
-            position.polls += u32::from(is_seen);
+            position.polls.extend(is_seen.then_some(began_ms));
         }
     }
 }
