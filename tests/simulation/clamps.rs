@@ -121,3 +121,19 @@ fn the_limit_from_before_returns_when_no_reader_is_known() {
         assert_eq!(simulation.retention_days(), Some(30));
     });
 }
+
+#[test]
+fn the_limit_from_before_returns_while_the_topic_is_invalid_or_being_deleted() {
+    for withdraw in [Simulation::spoil, Simulation::delete] {
+        play(3, async |simulation| {
+            let before = setting(simulation, RETENTION_MS);
+            declare(simulation, CLAMPED).await;
+            assert_ready(simulation, "Clamped");
+            withdraw(simulation, ORDERS);
+            simulation.wait(1_200).await;
+            simulation.world().pass();
+            assert_eq!(setting(simulation, RETENTION_MS), before);
+            assert_eq!(simulation.log_start(0), 0);
+        });
+    }
+}

@@ -235,7 +235,12 @@ impl<C: ClusterClient> ClusterStorage<C> {
     }
 
     fn has_stale_clamp(&self, topic: &str, managed: &ManagedTopic) -> bool {
-        managed.has_stale_clamp() && !self.queue.has(topic)
+        // The pending change of a Topic that is invalid or being deleted is not tried, so its clamp follows nobody.
+        let is_withdrawn = |owner| {
+            self.lifetimes.is_withdrawn(owner) && !managed.paused && !self.cluster.writers.is_paused(topic)
+        };
+        let is_abandoned = managed.clamped.is_some() && managed.owner.as_ref().is_some_and(is_withdrawn);
+        (managed.has_stale_clamp() || is_abandoned) && !self.queue.has(topic)
     }
 
     async fn repair(&self, topic: &str, now: &Snapshot) {
