@@ -177,8 +177,7 @@ mod tests {
     #[test]
     fn each_coordinator_is_asked_once_an_epoch() {
         let mut coordinators: Coordinators = (0..50).map(|partition| (partition, (1, 0))).collect();
-        let loaded = Loaded::default();
-        loaded.remember(&coordinators);
+        let loaded = Loaded(Mutex::new(coordinators.clone()));
         assert!(loaded.are(&coordinators));
         coordinators.insert(7, (1, 1));
         assert!(!loaded.are(&coordinators));

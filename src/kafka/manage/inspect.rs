@@ -5,9 +5,9 @@ use std::sync::{Arc, Weak};
 
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tidemark_core::contract::{
-    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, PlanQuery, ProblemCode, ReaderList,
-    ReaderOverview, ReaderOverviews, ReaderQuery, SafeLimit, SegmentList, SegmentQuery, TopicFigures,
-    TopicList, TopicOverview, TopicOverviews, TopicQuery, Verdict,
+    DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, PendingChange, PlanQuery, ProblemCode,
+    ReaderList, ReaderOverview, ReaderOverviews, ReaderQuery, SafeLimit, SegmentList, SegmentQuery,
+    TopicFigures, TopicList, TopicOverview, TopicOverviews, TopicQuery, Verdict,
 };
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
 use tidemark_core::storage::{Storage as _, StorageError};
@@ -16,6 +16,7 @@ use tokio::sync::Mutex;
 
 use super::ClusterStorage;
 use super::declarations::PolledTopics;
+use super::objections::held_back;
 use crate::apply::managed::ManagedTopic;
 use crate::client::ClusterClient;
 use crate::observe::observed::observed;
@@ -161,10 +162,10 @@ impl<C: ClusterClient> ClusterStorage<C> {
             topic.deletion_due_ms = managed
                 .get(&topic.name)
                 .and_then(|managed| managed.deletion_due_ms);
-            let Some(pending) = managed
-                .get(&topic.name)
-                .and_then(|managed| managed.deletion.as_ref().or(managed.pending.as_ref()))
-            else {
+            let pending = managed.get(&topic.name);
+            let pending =
+                pending.and_then(|managed| self.shown_pending(&topic.name, managed, managed.pending.clone()));
+            let Some(pending) = pending else {
                 continue;
             };
             topic.heed(&pending.verdict);
@@ -177,6 +178,21 @@ impl<C: ClusterClient> ClusterStorage<C> {
             }
         }
         survey
+    }
+
+    /// The pending deletion of a topic, or else this `pending` change as it stands now.
+    fn shown_pending(
+        &self,
+        topic: &str,
+        managed: &ManagedTopic,
+        pending: Option<PendingChange>,
+    ) -> Option<PendingChange> {
+        let is_withdrawn = |owner| self.lifetimes.is_withdrawn(owner);
+        let is_held_back = managed.owner.as_ref().is_some_and(is_withdrawn) && !managed.paused;
+        managed.deletion.clone().or(match is_held_back {
+            true => pending.map(|pending| held_back(topic, pending)),
+            false => pending,
+        })
     }
 
     async fn surveyed_poll(&self) -> Result<Arc<SurveyedPoll>, StorageError> {
@@ -300,7 +316,7 @@ impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
                 let is_withdrawn = managed.deletion.is_none() && self.lifetimes.is_withdrawn(owner);
                 let observed = self.observe(topic).await?;
                 return Ok(observed.map(|observed| ObservedTopic {
-                    pending: managed.deletion.or(observed.pending),
+                    pending: self.shown_pending(topic, &managed, observed.pending),
                     paused: observed.paused || is_withdrawn,
                     ..observed
                 }));

@@ -1,5 +1,5 @@
 //! What stops a lowering that the guard allows: the check has gone by a declaration or a clock that is out of date.
-use tidemark_core::contract::{NotApplied, Owner, ReadersPolicy};
+use tidemark_core::contract::{NotApplied, Outcome, Owner, PendingChange, ReadersPolicy, Verdict};
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 
@@ -66,6 +66,20 @@ impl<C: ClusterClient> Authority for LoweringBasis<'_, C> {
             ..self.cluster.standing(topic)
         }
     }
+}
+
+/// The pending change of a Topic that is invalid or being deleted. It is not checked again, so its verdict is out of date.
+pub(super) fn held_back(topic: &str, pending: PendingChange) -> PendingChange {
+    let message = format!(
+        "{topic}: the pending change is not checked, because its Topic is invalid or being deleted; the status of the \
+         Topic says why"
+    );
+    let verdict = Verdict {
+        pending: true,
+        changes: pending.verdict.changes,
+        ..Verdict::of(Outcome::Refused, Reason::Invalid, message)
+    };
+    PendingChange { verdict, ..pending }
 }
 
 /// Whether a policy keeps records for their age, so that a clock which is ahead would let them go.

@@ -18,7 +18,7 @@ use crate::client::{ClusterClient, OffsetAt, Term, TopicPartition};
 use crate::event_facts::{EventFacts, TopicEvent};
 
 /// Some applications delete what they have read all the time. After an event, the next purges of the topic are summed
-/// up for this long.
+/// up for this long. The log has each one, since a stop loses the sum.
 const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// A record is watched only while it stays younger than `minAge` for this long, ms. Retention may take an older one
 /// before the next poll.
@@ -112,6 +112,10 @@ impl Purges {
                 ..TopicPurges::default()
             };
             for loss in passed {
+                let (topic, partition, offsets) = (&loss.topic, loss.partition, &loss.offsets);
+                let reader = list_readers([(loss.kind, loss.reader.as_str())].into_iter());
+                let offsets = list_offsets(&BTreeMap::from([(partition, offsets.clone())]));
+                tracing::info!(%topic, "records were deleted that {reader} has either read or skipped: {offsets}");
                 let known = topics.entry(loss.topic).or_insert_with_key(|name| new(name));
                 known
                     .passed
@@ -172,7 +176,10 @@ impl TopicPurges {
                 let by_size = (limits.size_bytes.zip(log.size_bytes))
                     .is_some_and(|(limit, size)| log.above_start(size) >= limit);
                 if record.timestamp_ms >= young_from_ms && !by_age && !by_size {
-                    self.young.add(log.partition, record.offset..offsets.log_start);
+                    let deleted = record.offset..offsets.log_start;
+                    let listed = list_offsets(&BTreeMap::from([(log.partition, deleted.clone())]));
+                    tracing::warn!(topic = %topic.name, "records below minAge were deleted, from these: {listed}");
+                    self.young.add(log.partition, deleted);
                 }
             }
             let term = term(state, &topic.name, log.partition);

@@ -43,6 +43,8 @@ async fn readers_stay_protected_whatever_happens_around_the_manager() {
     clamps::no_clamp_is_tried_against_compaction(&broker).await;
     outside::a_reader_from_the_start_blocks_the_deletion(&broker).await;
     outside::a_limit_is_set_back_with_the_policy(&broker).await;
+    outside::the_verdict_of_an_invalid_topic_is_not_shown_as_current(&broker).await;
+    outside::a_purge_is_reported_although_the_group_has_passed_it(&broker).await;
     side_by_side::repairs_and_raises_do_not_wait_for_lowerings(&broker).await;
     outside::a_lowered_default_is_reported_and_pinned(&broker).await;
 }

@@ -1,11 +1,12 @@
-//! Lowered defaults, a changed cleanup policy, and readers that the cluster does not show.
+//! Lowered defaults, a changed cleanup policy, purges, and readers that the cluster does not show.
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::{DeclaredReader, DeleteTopic, DeletionPolicy, EventKind, Outcome, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_kafka::apply::steps::edits;
-use tidemark_kafka::client::ClusterClient as _;
+use tidemark_kafka::client::{ClusterClient as _, TopicPartition};
+use tidemark_operator::backend::inspect::InspectStorage;
 use tidemark_operator::backend::storage::Storage as _;
 
 use super::{AGE, Broker, DAY, until};
@@ -157,4 +158,47 @@ pub async fn a_reader_from_the_start_blocks_the_deletion(broker: &Broker) {
     desired.readers.declared.clear();
     manager.apply(topic, &desired).await;
     assert_eq!(delete_twice().await.verdict, Outcome::Applied);
+}
+
+/// `billing` is at the end by the next poll, so no position shows what it has missed.
+pub async fn a_purge_is_reported_although_the_group_has_passed_it(broker: &Broker) {
+    let (topic, manager) = ("purged", broker.manager());
+    broker.days(topic, &[(AGE, 30 * DAY)], 2).await;
+    let mut desired = declared(&[(AGE, 30 * DAY)]);
+    desired.readers.min_age_ms = Some(3 * DAY + HOUR);
+    manager.apply(topic, &desired).await;
+    manager.poll().await;
+    let partition = TopicPartition {
+        topic: topic.into(),
+        partition: 0,
+    };
+    let deleted = broker.client.delete_records(&[(partition, 9)].into()).await;
+    assert!(deleted.values().all(Result::is_ok), "{deleted:?}");
+    broker.commit(topic, 11).await;
+    manager.poll().await;
+    for (kind, offsets) in [
+        (EventKind::TopicChanged, "offsets 2-8"),
+        (EventKind::MinAgeCut, "offsets 7-8"),
+    ] {
+        let events = manager.events(kind, topic);
+        assert!(
+            matches!(&events[..], [only] if only.contains(offsets)),
+            "{events:?}"
+        );
+    }
+    assert_eq!(manager.events(EventKind::RecordsLost, topic), [""; 0]);
+}
+
+pub async fn the_verdict_of_an_invalid_topic_is_not_shown_as_current(broker: &Broker) {
+    let (topic, manager) = ("misspelt", broker.manager());
+    broker.days(topic, &[(AGE, 30 * DAY)], 2).await;
+    let desired = declared(&[(AGE, DAY)]);
+    assert_eq!(manager.apply(topic, &desired).await.reason, Reason::SlowReader);
+    let owner = desired.owner.as_ref().unwrap();
+    for (valid, reason) in [(None, Reason::Invalid), (Some(&desired), Reason::SlowReader)] {
+        manager.storage.confirm_trim(topic, owner, valid);
+        manager.poll().await;
+        let shown = InspectStorage::topic(&manager.storage, topic).await.unwrap();
+        assert_eq!(shown.unwrap().pending.unwrap().verdict.reason, reason);
+    }
 }
