@@ -24,4 +24,4 @@ jobs:
           persist-credentials: false
 
       - name: Play the histories
-        run: cargo run --locked --profile simulation -p tidemark-simulation -- 200000
+        run: cargo run --locked --profile simulation -p tidemark-simulation --example simulate -- 200000
