@@ -40,6 +40,8 @@ pub struct SimulatedClient {
     names: [Arc<str>; TOPICS.len()],
     /// The broker that has last listed the groups of each partition of `__consumer_offsets`.
     listed_by: Mutex<[Option<i32>; COORDINATORS]>,
+    /// The leader of each partition, by the last metadata that had its topic.
+    leaders: Mutex<BTreeMap<Partition, i32>>,
 }
 
 fn timed_out(broker: i32) -> ClusterError {
@@ -67,6 +69,7 @@ impl SimulatedClient {
             loaded: Loaded::default(),
             names: TOPICS.map(Arc::from),
             listed_by: Mutex::default(),
+            leaders: Mutex::default(),
         }
     }
 
@@ -182,6 +185,16 @@ impl SimulatedClient {
         Ok(term.ok_or(ErrorCode::UnknownTopicOrPartition)?.leader)
     }
 
+    /// As the real client, it looks for the leader again only if the one that it knows does not answer as such.
+    fn known_leader(&self, partition: Partition) -> Result<i32, ClusterError> {
+        let known = self.leaders.lock().get(&partition).copied();
+        let answers = |id: &i32| {
+            let cluster = &self.world.lock().cluster;
+            cluster.broker(*id).health != Health::Down && cluster.log_at(*id, partition).is_some()
+        };
+        known.filter(answers).map_or_else(|| self.leader(partition), Ok)
+    }
+
     /// Asks the leader of each partition, with one request for each leader.
     async fn by_leader<'a, V>(
         &self,
@@ -190,7 +203,7 @@ impl SimulatedClient {
     ) -> Answers<TopicPartition, V> {
         let (mut answers, mut led) = (Answers::new(), BTreeMap::<i32, Vec<&TopicPartition>>::new());
         for key in keys {
-            match self.leader(partition(key)) {
+            match self.known_leader(partition(key)) {
                 Ok(leader) => led.entry(leader).or_default().push(key),
                 Err(error) => _ = answers.insert(key.clone(), Err(error)),
             }
@@ -276,7 +289,14 @@ impl ClusterClient for SimulatedClient {
     ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
         let broker = self.connected(false);
         self.read(broker, |world| {
-            answers::metadata(&world.cluster.broker(broker).image, world.has_syncs(), topics)
+            let image = &world.cluster.broker(broker).image;
+            let asked =
+                (0..TOPICS.len()).filter(|topic| topics.is_none_or(|all| all.contains(TOPICS[*topic])));
+            let leaders = asked
+                .flat_map(partitions)
+                .filter_map(|one| Some((one, image.term(one)?.1.leader)));
+            self.leaders.lock().extend(leaders);
+            answers::metadata(image, world.has_syncs(), topics)
         })
         .await
     }

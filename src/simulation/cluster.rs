@@ -142,7 +142,7 @@ impl fmt::Display for Partition {
 }
 
 impl Image {
-    fn term(&self, partition: Partition) -> Option<(Uuid, Term)> {
+    pub(crate) fn term(&self, partition: Partition) -> Option<(Uuid, Term)> {
         let topic = self.topics[partition.topic].as_ref()?;
         Some((topic.id, topic.terms[partition.number]))
     }

@@ -54,8 +54,11 @@ impl Position {
             .map_or(Progress::Absent, |(_, progress)| *progress)
     }
 
-    /// The least progress that may be stored of a group whose last commit has this one.
+    /// The least progress that may be stored of a group whose last commit has this one. One beyond a cut says nothing.
     fn least_stored(&self, next: u64) -> u64 {
+        if self.is_cut {
+            return 0;
+        }
         let is_stored = match self.polls[..] {
             [_, second_ms, .., last_but_one_ms, _] => last_but_one_ms - second_ms >= STORE_INTERVAL_MS,
             _ => false,
