@@ -139,6 +139,26 @@ fn a_position_beyond_the_end_stays_unknown_until_another_offset_is_committed() {
     });
 }
 
+#[test]
+fn the_end_of_an_epoch_that_a_lagging_broker_has_reported_is_forgotten() {
+    for (broker, elections) in BROKERS.into_iter().flat_map(|broker| [(broker, 1), (broker, 2)]) {
+        play(UNTRIMMED, async |simulation| {
+            simulation.world().cluster.set_health(broker, Health::Lagging);
+            simulation.world().connect_to(broker % 3 + 1);
+            simulation.world().cluster.elect_leader(0.into());
+            simulation.world().produce(0, 2, 20);
+            simulation.world().catch_up("billing", ORDERS);
+            (0..elections).for_each(|_| simulation.world().cluster.elect_leader(0.into()));
+            simulation.wait(30).await;
+            simulation.world().cluster.set_health(broker, Health::Up);
+            simulation.world().catch_up("billing", ORDERS);
+            simulation.declare(LOWERED);
+            simulation.wait(40).await;
+            assert_eq!(simulation.retention_days(), Some(10), "{broker} {elections}");
+        });
+    }
+}
+
 /// `billing` has not read a record that only the higher value keeps.
 fn raise_to_60_days(simulation: &mut Simulation) {
     simulation.world().produce(0, 1, 65);

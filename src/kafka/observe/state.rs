@@ -105,6 +105,9 @@ impl ClusterState {
             }
             Box::pin(after.drop_unconfirmed(client, &cluster, &mut groups, &mut logs)).await;
             if let Some(memory) = memory {
+                memory
+                    .epoch_ends
+                    .forget_unconfirmed(&after.topics, &groups, &logs);
                 remember(memory, &after.topics, &logs);
                 for (topic, metadata) in &after.topics {
                     if let Some(noted) = metadata

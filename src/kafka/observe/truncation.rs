@@ -11,7 +11,7 @@ use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
 use super::groups::ClusterGroups;
-use super::state::LogOffsets;
+use super::state::{LogOffsets, is_unknown};
 use crate::client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 
 /// The most ends that are remembered; beyond that all are requested anew.
@@ -38,6 +38,26 @@ struct PastEpoch {
 /// Where past epochs end. Only an election can cut a log, so each is requested once for each leader.
 #[derive(Debug, Default)]
 pub(crate) struct EpochEnds(Mutex<HashMap<PastEpoch, Option<i64>>>);
+
+impl EpochEnds {
+    /// Forgets what a poll could not confirm. A broker that lags may have answered from the log of an earlier term.
+    pub(super) fn forget_unconfirmed(
+        &self,
+        topics: &Answers<Arc<str>, TopicMetadata>,
+        groups: &ClusterGroups,
+        logs: &Answers<TopicPartition, LogOffsets>,
+    ) {
+        let mut known = self.0.lock();
+        if groups.is_unconfirmed() || topics.values().any(|topic| topic.is_err() && !is_unknown(topic)) {
+            return known.clear();
+        }
+        let unknown = logs.iter().filter(|(_, log)| log.is_err());
+        let unknown: BTreeSet<(Uuid, i32)> = unknown
+            .filter_map(|(key, _)| Some((topics.get(&key.topic)?.as_ref().ok()?.id, key.partition)))
+            .collect();
+        known.retain(|past, _| !unknown.contains(&(past.topic_id, past.partition)));
+    }
+}
 
 /// Makes the positions unknown that lie beyond the end of their epoch. Where a leader fails to report that end,
 /// its log becomes unknown.
