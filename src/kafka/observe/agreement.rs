@@ -153,8 +153,8 @@ pub(crate) async fn confirm_missing(
     missing
 }
 
-/// Those of these topics of a poll whose override of `key` a broker does not confirm, and why. The poll has read it
-/// from one broker.
+/// Asks every broker for the override of `key`, which the poll has read from only one. Returns the `topics` on which a
+/// broker differs or does not answer, each with the reason.
 pub(crate) async fn confirm_override(
     client: &impl ClusterClient,
     snapshot: &Snapshot,
