@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use crate::answers;
 use crate::cluster::{
-    COORDINATORS, Health, ORDERS, Partition, TAIL, TOPICS, coordinator_of, partitions, topic_named,
+    COORDINATORS, Health, ORDERS, Partition, TAIL, TOPICS, Term, coordinator_of, partitions, topic_named,
 };
 use crate::faults::Fault;
 use crate::hidden::{SHARE_GROUP, SYNCS_TOPIC};
@@ -40,8 +40,8 @@ pub struct SimulatedClient {
     names: [Arc<str>; TOPICS.len()],
     /// The broker that has last listed the groups of each partition of `__consumer_offsets`.
     listed_by: Mutex<[Option<i32>; COORDINATORS]>,
-    /// The leader of each partition, by the last metadata that had its topic.
-    leaders: Mutex<BTreeMap<Partition, i32>>,
+    /// The term of each partition, by the last metadata that had its topic.
+    terms: Mutex<BTreeMap<Partition, Term>>,
 }
 
 fn timed_out(broker: i32) -> ClusterError {
@@ -69,7 +69,7 @@ impl SimulatedClient {
             loaded: Loaded::default(),
             names: TOPICS.map(Arc::from),
             listed_by: Mutex::default(),
-            leaders: Mutex::default(),
+            terms: Mutex::default(),
         }
     }
 
@@ -178,21 +178,21 @@ impl SimulatedClient {
         arrival.await.unwrap()
     }
 
-    fn leader(&self, partition: Partition) -> Result<i32, ClusterError> {
+    fn term(&self, partition: Partition) -> Result<Term, ClusterError> {
         let (connected, world) = (self.connected(false), self.world.lock());
         let topic = world.cluster.broker(connected).image.topics[partition.topic].as_ref();
         let term = topic.and_then(|topic| topic.terms.get(partition.number));
-        Ok(term.ok_or(ErrorCode::UnknownTopicOrPartition)?.leader)
+        Ok(*term.ok_or(ErrorCode::UnknownTopicOrPartition)?)
     }
 
     /// As the real client, it looks for the leader again only if the one that it knows does not answer as such.
-    fn known_leader(&self, partition: Partition) -> Result<i32, ClusterError> {
-        let known = self.leaders.lock().get(&partition).copied();
-        let answers = |id: &i32| {
+    fn known_term(&self, partition: Partition) -> Result<Term, ClusterError> {
+        let known = self.terms.lock().get(&partition).copied();
+        let answers = |term: &Term| {
             let cluster = &self.world.lock().cluster;
-            cluster.broker(*id).health != Health::Down && cluster.log_at(*id, partition).is_some()
+            cluster.broker(term.leader).health != Health::Down && cluster.log_in(*term, partition).is_ok()
         };
-        known.filter(answers).map_or_else(|| self.leader(partition), Ok)
+        known.filter(answers).map_or_else(|| self.term(partition), Ok)
     }
 
     /// Asks the leader of each partition, with one request for each leader.
@@ -201,23 +201,23 @@ impl SimulatedClient {
         keys: impl Iterator<Item = &'a TopicPartition>,
         answer: impl Fn(&TopicPartition, &Log, i32) -> Result<V, ClusterError>,
     ) -> Answers<TopicPartition, V> {
-        let (mut answers, mut led) = (Answers::new(), BTreeMap::<i32, Vec<&TopicPartition>>::new());
+        let (mut answers, mut led) = (Answers::new(), BTreeMap::<i32, Vec<_>>::new());
         for key in keys {
-            match self.known_leader(partition(key)) {
-                Ok(leader) => led.entry(leader).or_default().push(key),
+            match self.known_term(partition(key)) {
+                Ok(term) => led.entry(term.leader).or_default().push((key, term)),
                 Err(error) => _ = answers.insert(key.clone(), Err(error)),
             }
         }
         for (leader, keys) in led {
             let at_leader = |world: &World| {
-                let found = keys.iter().map(|key| {
-                    let log = world.cluster.log_at(leader, partition(key));
-                    answer(key, log.ok_or(ErrorCode::NotLeaderOrFollower)?, leader)
-                });
-                Vec::from_iter(found)
+                let log = |key, term| world.cluster.log_in(term, partition(key));
+                Vec::from_iter(
+                    keys.iter()
+                        .map(|&(key, term)| answer(key, log(key, term)?, leader)),
+                )
             };
             let found = self.read(leader, at_leader).await;
-            let names = keys.iter().map(|key| (*key).clone());
+            let names = keys.iter().map(|(key, _)| (*key).clone());
             match found {
                 Ok(found) => answers.extend(names.zip(found)),
                 Err(error) => answers.extend(names.map(|key| (key, Err(error.clone())))),
@@ -292,10 +292,10 @@ impl ClusterClient for SimulatedClient {
             let image = &world.cluster.broker(broker).image;
             let asked =
                 (0..TOPICS.len()).filter(|topic| topics.is_none_or(|all| all.contains(TOPICS[*topic])));
-            let leaders = asked
+            let terms = asked
                 .flat_map(partitions)
-                .filter_map(|one| Some((one, image.term(one)?.1.leader)));
-            self.leaders.lock().extend(leaders);
+                .filter_map(|one| Some((one, image.term(one)?.1)));
+            self.terms.lock().extend(terms);
             answers::metadata(image, world.has_syncs(), topics)
         })
         .await
@@ -568,8 +568,8 @@ impl ClusterClient for SimulatedClient {
     async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
         let requests = below.iter().map(|(key, offset)| async move {
             let Partition { topic, number } = partition(key);
-            let deleted = match self.leader(partition(key)) {
-                Ok(leader) => {
+            let deleted = match self.term(partition(key)) {
+                Ok(Term { leader, .. }) => {
                     self.write(leader, topic, Write::DeleteRecords(number, *offset))
                         .await
                 }

@@ -1,9 +1,11 @@
 //! Three brokers with some topics. The controller has the truth, and each broker answers from a view of its own.
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
 use tidemark_core::settings::Overrides;
+use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -364,6 +366,18 @@ impl Cluster {
             true => self.log(partition),
             false => &broker.logs[partition.topic][partition.number],
         })
+    }
+
+    /// The log that a read gets which names the epoch of `term` (KIP-320).
+    pub fn log_in(&self, term: Term, partition: Partition) -> Result<&Log, ErrorCode> {
+        let believed = self.broker(term.leader).image.term(partition);
+        match believed.map(|(_, believed)| believed.epoch.cmp(&term.epoch)) {
+            Some(Ordering::Less) => Err(ErrorCode::UnknownLeaderEpoch),
+            Some(Ordering::Greater) => Err(ErrorCode::FencedLeaderEpoch),
+            _ => self
+                .log_at(term.leader, partition)
+                .ok_or(ErrorCode::NotLeaderOrFollower),
+        }
     }
 
     /// The groups that a broker serves, if it believes that it coordinates them.

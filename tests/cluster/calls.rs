@@ -55,7 +55,7 @@ fn consumer(kafka: &Kafka, logs: &TempDir, protocol: &str) -> ProcessGuard {
 /// One test, since a broker takes seconds to start.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_call_answers_as_the_broker_does() {
-    let kafka = Kafka::start(&[("log.retention.ms", "86400000")]);
+    let mut kafka = Kafka::start(&[("log.retention.ms", "86400000")]);
     let client = KafkaClient::new(ConnectOptions::new([kafka.bootstrap()]));
     let id = topics(&client).await;
     records(&kafka, &client).await;
@@ -70,12 +70,49 @@ async fn every_call_answers_as_the_broker_does() {
     .spawn(logs.path());
     settings(&client).await;
     groups(&kafka, &client).await;
+    reads_name_the_leader_epoch(&mut kafka).await;
 
     client.delete_topic(id).await.unwrap();
     assert_eq!(
         code(&client.delete_topic(id).await),
         Some(ErrorCode::UnknownTopicId)
     );
+}
+
+/// After a restart the same broker leads in a later epoch, and refuses each read that names the former one.
+async fn reads_name_the_leader_epoch(kafka: &mut Kafka) {
+    let (topics, orders) = (BTreeSet::from([name("orders")]), partition("orders", 0));
+    let epoch = async |client: &KafkaClient| {
+        let found = client.metadata(Some(&topics)).await.ok()?.remove("orders")?;
+        Some(found.ok()?.term(0)?.epoch)
+    };
+    let clients = [(); 4].map(|()| KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])));
+    let mut former = None;
+    for client in &clients {
+        former = epoch(client).await;
+    }
+    kafka.stop();
+    kafka.start_again();
+    let (latest, until) = (
+        [(orders.clone(), OffsetAt::Latest)].into(),
+        Instant::now() + TIMEOUT,
+    );
+    while epoch(&clients[3]).await <= former || clients[3].list_offsets(&latest).await[&orders].is_err() {
+        assert!(Instant::now() < until, "no later epoch than {former:?}");
+        tokio::time::sleep(PAUSE).await;
+    }
+    for (call, client) in clients[..3].iter().enumerate() {
+        // This connects again, and learns no leader.
+        client.describe_cluster().await.unwrap();
+        let before = client.traffic().requests();
+        match call {
+            0 => assert!(client.list_offsets(&latest).await[&orders].is_ok()),
+            1 => assert!(client.epoch_ends(&[(orders.clone(), 0)].into()).await[&orders].is_ok()),
+            _ => assert!(client.fetch(&orders, 0, 1_000).await.is_ok()),
+        }
+        // The refused read, the metadata, and the read again.
+        assert_eq!(client.traffic().requests() - before, 3, "call {call}");
+    }
 }
 
 async fn topics(client: &KafkaClient) -> uuid::Uuid {

@@ -159,6 +159,26 @@ fn the_end_of_an_epoch_that_a_lagging_broker_has_reported_is_forgotten() {
     }
 }
 
+#[test]
+fn a_broker_that_leads_again_and_catches_up_amid_a_poll_reports_no_former_end() {
+    for requests in 1..30 {
+        play(UNTRIMMED, async |simulation| {
+            let leader = simulation.world().cluster.acting_leader(0.into()).unwrap().leader;
+            simulation.world().cluster.set_health(leader, Health::Lagging);
+            simulation.world().connect_to(leader % 3 + 1);
+            simulation.world().cluster.elect_leader(0.into());
+            simulation.world().produce(0, 2, 20);
+            simulation.world().catch_up("billing", ORDERS);
+            (0..2).for_each(|_| simulation.world().cluster.elect_leader(0.into()));
+            after_requests(simulation, requests).await;
+            simulation.world().cluster.set_health(leader, Health::Up);
+            simulation.declare(LOWERED);
+            simulation.wait(60).await;
+            assert_eq!(simulation.retention_days(), Some(10), "{requests}");
+        });
+    }
+}
+
 /// `billing` has not read a record that only the higher value keeps.
 fn raise_to_60_days(simulation: &mut Simulation) {
     simulation.world().produce(0, 1, 65);

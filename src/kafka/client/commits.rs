@@ -160,7 +160,8 @@ impl Routing {
         let send = async |broker: Arc<BrokerClient>, keys: Vec<TopicPartition>| {
             let mut ends = Answers::new();
             for keys in keys.chunks(MAX_PARTITIONS) {
-                for topic in self.send(&broker, &epoch_request(keys, epochs)).await?.topics {
+                let request = epoch_request(self, keys, epochs);
+                for topic in self.send(&broker, &request).await?.topics {
                     let name: Arc<str> = Arc::from(topic.topic.as_str());
                     for found in topic.partitions {
                         let end = ClusterError::check(found.error_code, None)
@@ -177,13 +178,14 @@ impl Routing {
 }
 
 fn epoch_request(
+    routing: &Routing,
     keys: &[TopicPartition],
     epochs: &BTreeMap<TopicPartition, i32>,
 ) -> OffsetForLeaderEpochRequest {
     let topics = by_topic(keys, |key| {
         OffsetForLeaderPartition::default()
             .with_partition(key.partition)
-            .with_current_leader_epoch(-1)
+            .with_current_leader_epoch(routing.leader_epoch(key))
             .with_leader_epoch(epochs.get(key).copied().unwrap_or(-1))
     });
     let topics = topics.into_iter().map(|(topic, partitions)| {

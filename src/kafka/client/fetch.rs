@@ -82,7 +82,7 @@ impl BatchFetcher {
         let send = async |broker: Arc<BrokerClient>, keys: Vec<TopicPartition>| {
             let mut fetched = Answers::new();
             for keys in keys.chunks(usize::try_from(per_request).unwrap_or(1)) {
-                let request = request(keys, offsets, max_bytes_each, routing.timeout());
+                let request = request(routing, keys, offsets, max_bytes_each);
                 let response = self.send(routing, &broker, &request).await?;
                 ClusterError::check(response.error_code, None)?;
                 for topic in response.responses {
@@ -163,15 +163,15 @@ impl BatchFetcher {
 }
 
 fn request(
+    routing: &Routing,
     partitions: &[TopicPartition],
     offsets: &BTreeMap<TopicPartition, i64>,
     max_bytes_each: i32,
-    timeout: Duration,
 ) -> FetchRequest {
     let topics = by_topic(partitions, |key| {
         FetchPartition::default()
             .with_partition(key.partition)
-            .with_current_leader_epoch(-1)
+            .with_current_leader_epoch(routing.leader_epoch(key))
             .with_fetch_offset(offsets.get(key).copied().unwrap_or_default())
             .with_partition_max_bytes(max_bytes_each)
     });
@@ -182,7 +182,7 @@ fn request(
     });
     let count = i32::try_from(partitions.len()).unwrap_or(i32::MAX);
     // With no least number of bytes only a read from remote storage waits, up to Kafka 3.7 for this long.
-    let max_wait_ms = i32::try_from(timeout.as_millis() / 8).unwrap_or(i32::MAX);
+    let max_wait_ms = i32::try_from(routing.timeout().as_millis() / 8).unwrap_or(i32::MAX);
     FetchRequest::default()
         .with_replica_id((-1).into())
         .with_max_wait_ms(max_wait_ms)

@@ -120,7 +120,7 @@ impl KafkaClient {
                 let api = m::ListOffsetsRequest::API.since(*version);
                 let response = match self
                     .routing
-                    .send_as(broker, api, &list_offsets_request(keys, wanted))
+                    .send_as(broker, api, &list_offsets_request(&self.routing, keys, wanted))
                     .await
                 {
                     Err(error @ ClusterError::Unsupported { .. }) => {
@@ -503,6 +503,7 @@ fn key(topic: &Arc<str>, partition: i32) -> TopicPartition {
 }
 
 pub(super) fn list_offsets_request(
+    routing: &Routing,
     keys: &[TopicPartition],
     wanted: &BTreeMap<TopicPartition, OffsetAt>,
 ) -> m::ListOffsetsRequest {
@@ -510,7 +511,7 @@ pub(super) fn list_offsets_request(
         let at = wanted.get(key).and_then(|at| at.timestamp()).unwrap_or(-1);
         ListOffsetsPartition::default()
             .with_partition_index(key.partition)
-            .with_current_leader_epoch(-1)
+            .with_current_leader_epoch(routing.leader_epoch(key))
             .with_timestamp(at)
     });
     let topics = topics.into_iter().map(|(topic, partitions)| {

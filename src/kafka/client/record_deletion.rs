@@ -30,7 +30,7 @@ impl Routing {
             let mut stable = Answers::new();
             for keys in keys.chunks(MAX_PARTITIONS) {
                 let request =
-                    list_offsets_request(keys, &BTreeMap::new()).with_isolation_level(READ_COMMITTED);
+                    list_offsets_request(self, keys, &BTreeMap::new()).with_isolation_level(READ_COMMITTED);
                 for topic in self.send(&broker, &request).await?.topics {
                     let name: Arc<str> = Arc::from(topic.name.as_str());
                     for found in &topic.partitions {

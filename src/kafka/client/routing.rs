@@ -22,7 +22,7 @@ use super::broker::BrokerClient;
 use super::options::Connector;
 use super::race::first_success;
 use super::requests::{Api, TypedRequest};
-use super::{Answers, ClusterError, TopicMetadata, TopicPartition};
+use super::{Answers, ClusterError, Term, TopicMetadata, TopicPartition};
 
 /// How often a key is asked for again while its broker moves, and the first pause; each pause is
 /// twice the one before.
@@ -49,7 +49,7 @@ enum Goal {
 struct RouteCache {
     cluster_id: Option<String>,
     brokers: BTreeMap<i32, Arc<BrokerClient>>,
-    leaders: HashMap<TopicPartition, i32>,
+    terms: HashMap<TopicPartition, Term>,
     coordinators: HashMap<Arc<str>, i32>,
 }
 
@@ -344,7 +344,7 @@ impl Routing {
         partitions: Vec<TopicPartition>,
         refresh: bool,
     ) -> Answers<TopicPartition, i32> {
-        let known = |partition: &TopicPartition| self.known.lock().leaders.get(partition).copied();
+        let known = |partition: &TopicPartition| Some(self.known.lock().terms.get(partition)?.leader);
         if refresh || !partitions.iter().all(|partition| known(partition).is_some()) {
             let topics = partitions
                 .iter()
@@ -381,6 +381,13 @@ impl Routing {
             .collect()
     }
 
+    /// The `current_leader_epoch` of a read (KIP-320). Without it, a broker that lags behind the controller and
+    /// leads again would answer from the log of its former term.
+    pub fn leader_epoch(&self, partition: &TopicPartition) -> i32 {
+        let known = self.known.lock();
+        known.terms.get(partition).map_or(-1, |term| term.epoch)
+    }
+
     /// Topics by name, or all; their leaders are remembered.
     pub async fn metadata(
         &self,
@@ -394,17 +401,14 @@ impl Routing {
         let mut known = self.known.lock();
         if is_all {
             // Or deleted topics would stay for ever.
-            known.leaders.clear();
+            known.terms.clear();
         }
         for (name, topic) in &topics {
-            for (number, partition) in topic.iter().flat_map(|topic| &topic.partitions) {
-                let key = TopicPartition {
-                    topic: Arc::clone(name),
-                    partition: *number,
-                };
-                match &partition.leader {
-                    Ok(leader) => known.leaders.insert(key, *leader),
-                    Err(_) => known.leaders.remove(&key),
+            for (number, term) in topic.iter().flat_map(TopicMetadata::terms) {
+                let key = TopicPartition::new(name, number);
+                match term {
+                    Some(term) => known.terms.insert(key, term),
+                    None => known.terms.remove(&key),
                 };
             }
         }
@@ -563,6 +567,8 @@ fn has_moved(error: &ClusterError) -> bool {
                 ErrorCode::UnknownTopicOrPartition
                     | ErrorCode::LeaderNotAvailable
                     | ErrorCode::NotLeaderOrFollower
+                    | ErrorCode::FencedLeaderEpoch
+                    | ErrorCode::UnknownLeaderEpoch
                     | ErrorCode::ReplicaNotAvailable
                     | ErrorCode::OffsetNotAvailable
                     | ErrorCode::CoordinatorLoadInProgress
