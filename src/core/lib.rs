@@ -1,10 +1,11 @@
 //! What all other crates share: settings and their units, reasons, the [`contract`] between engine and
-//! operator, the rules of [`retention`] with the guard's checks, and [`telemetry`].
+//! operator, the rules of [`retention`], the guard's [`decision`], and [`telemetry`].
 //!
 //! Everything but telemetry is pure. The engine, the operator and the command line read the same table of keys
 //! and the same parser, so that a value means one thing wherever it is written.
 pub mod access;
 pub mod contract;
+pub mod decision;
 pub mod deletion;
 pub mod event_history;
 pub mod keys;

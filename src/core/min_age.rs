@@ -2,7 +2,7 @@
 //! and Kafka clusters share; each finds the young records in its own way.
 use std::fmt;
 
-use crate::contract::{NotApplied, Verdict};
+use crate::contract::NotApplied;
 use crate::reason::Reason;
 use crate::retention::is_lower;
 use crate::survey::RetentionLimits;
@@ -37,33 +37,6 @@ impl MinAgeBreach {
             return Some(Self::Retention);
         }
         breaks(before.compaction_lag_ms, after.compaction_lag_ms).then_some(Self::Compaction)
-    }
-}
-
-impl Verdict {
-    /// Blocks the change, whatever its readers allow; `subject` is the change in words.
-    pub fn breaks_min_age(&mut self, subject: &str, min_age_ms: i64, breach: MinAgeBreach) {
-        let min_age = show_duration_ms(min_age_ms);
-        let (why, step) = match breach {
-            MinAgeBreach::Retention => (
-                format!("retention.ms would be below minAge {min_age}"),
-                format!("Choose a retention.ms of at least {min_age_ms} ({min_age})"),
-            ),
-            MinAgeBreach::Compaction => (
-                format!("compaction would remove records that are younger than minAge {min_age}"),
-                format!("Choose a min.compaction.lag.ms of at least {min_age_ms} ({min_age})"),
-            ),
-            MinAgeBreach::Records { partition } => (
-                format!(
-                    "it may delete records of partition {partition} that are younger than minAge {min_age}"
-                ),
-                "Wait until they are that old".to_owned(),
-            ),
-        };
-        self.warnings.clear();
-        self.lowest_safe.clear();
-        self.refuse(Reason::BelowMinAge, format!("{subject} blocked: {why}"));
-        self.add_next_step(&format!("{step}, or lower minAge; no accepted loss lifts it"));
     }
 }
 

@@ -3,6 +3,7 @@
 //! Segments are read with [`tidemark_log::inspect`], positions come from a copy of the state store, and the
 //! verdict is the one that a running engine makes. A directory that an engine holds is refused: it is the one
 //! to ask.
+mod facts;
 mod first_trim;
 
 use std::collections::BTreeMap;
@@ -17,34 +18,31 @@ use tidemark_broker::groups::Groups;
 use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_broker::groups::config::GroupConfig;
 use tidemark_broker::groups::topics::TopicImage;
-use tidemark_core::contract::{
-    ClosestReader, DesiredTopic, OnLoss, Outcome, PartitionConfig, ReadersPolicy, Verdict,
-};
+use tidemark_core::contract::{DesiredTopic, PartitionConfig, Verdict};
+use tidemark_core::decision::decide;
 use tidemark_core::names::collide;
-use tidemark_core::reason::Reason;
-use tidemark_core::retention::{
-    self, CheckPeriod, CountedReader, Decision, PartitionView, PassView, PositionState, ProjectedPartition,
-    Proposed, Reader, Rules, SegmentProfile,
-};
+use tidemark_core::retention::{CheckPeriod, PositionState, Reader};
 use tidemark_core::spec_rules::SpecFacts;
 use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_log::error::LogError;
 use tidemark_log::fs::files::{DiskFiles, Files};
 use tidemark_log::fs::names::partition_directory;
 use tidemark_log::inspect::partition::PartitionReport;
-use tidemark_log::inspect::{Depth, partition, plan};
+use tidemark_log::inspect::{Depth, partition};
 use tidemark_log::store::{Store, StoreError, Table};
 use uuid::Uuid;
 
-use crate::guard::compaction::{CompactionCheck, CompactionFacts, DataTimes};
-use crate::guard::min_age::MinAgeFacts;
-use crate::guard::slowest::slowest_of;
+use self::facts::CheckAtRest;
+use crate::guard::checker::Proposal;
+use crate::guard::compaction::DataTimes;
+use crate::guard::decide::DeclaredTopic;
+use crate::guard::facts::ProposedChange;
 use crate::guard::{declare, planned, trim_spec};
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectoryError;
 use crate::state::log_starts::DurableLogStarts;
 use crate::state::{data_directory, state_check};
-use crate::topics::record::{Layers, TopicRecord};
+use crate::topics::record::TopicRecord;
 
 /// Why a directory at rest cannot be asked.
 #[derive(Debug, thiserror::Error)]
@@ -174,126 +172,80 @@ impl AtRest {
             Ok((review, _)) => review,
             Err(rejection) => return Ok(planned::rejected(rejection)?),
         };
-        let target = declare::target(desired)?;
         let defaults = record.map(|record| record.layers.engine_defaults.clone());
-        let proposed = target.layers(&defaults.unwrap_or_default());
-        trim_spec::check(desired, &proposed)?;
-        let now_ms = self.clock.wall_ms();
-        let max_age = |verdict: &Verdict| {
-            let in_force = record.map(TopicRecord::baseline);
-            trim_spec::planned_max_age(topic, desired, in_force, &proposed, verdict, self.check_interval)
+        let declared = declare::declaration(
+            desired,
+            declare::target(desired)?,
+            &defaults.unwrap_or_default(),
+            Vec::new(),
+        );
+        let proposed = &declared.layers;
+        trim_spec::check(desired, proposed)?;
+        let mut verdict = match record {
+            Some(record) => self.plan_change(record, desired, &declared)?,
+            None => {
+                let record = TopicRecord::new(topic, Uuid::nil(), review.partitions, proposed.clone(), 0);
+                let mut verdict = declare::would_be_created(&record);
+                verdict.trim = first_trim::of_new_topic(desired, self.clock.wall_ms());
+                verdict
+            }
         };
-        let Some(record) = record else {
-            let record = TopicRecord::new(topic, Uuid::nil(), review.partitions, proposed.clone(), 0);
-            let mut verdict = declare::would_be_created(&record);
-            (verdict.trim, verdict.max_age) = (first_trim::of_new_topic(desired, now_ms), max_age(&verdict));
-            return Ok(review.planned(verdict));
-        };
+        let in_force = record.map(TopicRecord::baseline);
+        verdict.max_age =
+            trim_spec::planned_max_age(topic, desired, in_force, proposed, &verdict, self.check_interval);
+        Ok(review.planned(verdict))
+    }
+
+    /// The verdict on the settings and the first trim of a topic that exists.
+    fn plan_change(
+        &self,
+        record: &TopicRecord,
+        desired: &DesiredTopic,
+        declared: &DeclaredTopic,
+    ) -> Result<Verdict, OfflineError> {
+        let (proposed, now_ms) = (&declared.layers, self.clock.wall_ms());
+        let headroom_ms = desired.readers.headroom_ms;
         let period = CheckPeriod {
             now_ms,
-            headroom_ms: desired
-                .readers
-                .headroom_ms
-                .unwrap_or_else(|| millis(self.check_interval)),
+            headroom_ms: headroom_ms.unwrap_or_else(|| millis(self.check_interval)),
         };
-        let baseline = record.baseline();
-        let mut projections = Vec::new();
         let mut reports = BTreeMap::new();
         for number in 0..record.partitions {
-            let report = self.inspect(topic, number)?;
-            let project = |view: &PartitionView<'_>| ProjectedPartition::of(view, period);
-            projections.push(with_view(baseline, &proposed, number, &report, project)?);
-            reports.insert(number, report);
+            reports.insert(number, self.inspect(&record.name, number)?);
         }
-        let mut readers = self.groups.readers(topic, record.id, record.partitions);
+        let mut readers = self.groups.readers(&record.name, record.id, record.partitions);
         readers.extend(desired.readers.declared.iter().map(|declared| {
             let since_ms = declared.unread_since_ms(now_ms).unwrap_or(i64::MIN);
             let positions = reports.values().map(|report| first_unread(report, since_ms));
             Reader::declared(&declared.name, positions.map(PositionState::At))
         }));
-        let mut last_data = |number: i32, range: Range<i64>| last_data(reports.get(&number)?, &range);
-        let facts = CompactionFacts {
-            before: baseline,
-            after: &proposed,
-            readers: &readers,
-            policy: &desired.readers,
-            period,
-            // The flags of the next start are not known: without `--kafka-exact` is the default.
-            keeps_tombstones: desired.owner.is_some() || record.is_guarded(),
-            trims: desired.trim.is_some(),
-            was_compacted: record.was_compacted,
-            data: &reports,
-        };
-        let compaction = CompactionCheck::widen(&mut projections, &facts);
-        let guard_verdict = compaction
-            .check_readers(&projections, &readers, &desired.readers, &mut last_data)
-            .on(topic);
-        let mut verdict = compaction.verdict(&guard_verdict);
-        for (reader, risk) in verdict.readers_at_risk.iter_mut().zip(&guard_verdict.at_risk) {
-            let unread = reports
-                .get(&risk.partition)
-                .and_then(|report| timestamp_from(report, risk.lost.start));
-            reader.behind_ms = unread.map(|timestamp| now_ms.saturating_sub(timestamp).max(0));
-        }
-        if verdict.verdict == Outcome::Applied && verdict.reason != Reason::LossAccepted {
-            let counted = retention::counted_readers(readers.clone(), &desired.readers);
-            let slowest = reports.iter().filter_map(|(number, report)| {
-                with_view(baseline, &proposed, *number, report, |view| {
-                    slowest_reader(view, report, &counted, now_ms)
-                })
-                .ok()?
-            });
-            if let Some(closest) = ClosestReader::of(slowest) {
-                verdict.set_closest_reader(closest);
-            }
-        }
-        let breach = desired.readers.min_age_ms.and_then(|min_age_ms| {
-            let facts = MinAgeFacts {
-                min_age_ms,
-                now_ms,
-                settings: Some((baseline, &proposed)),
+        let check = CheckAtRest {
+            change: ProposedChange {
+                record,
+                proposal: Proposal::Declared(declared),
+                policy: &desired.readers,
+                readers: &readers,
+                period,
+                // The flags of the next start are not known: without `--kafka-exact` is the default.
+                keeps_tombstones: true,
                 data: &reports,
-            };
-            Some((min_age_ms, facts.breach(&projections)?))
-        });
-        if let Some((min_age_ms, breach)) = breach {
-            verdict.breaks_min_age(&compaction.subject(&guard_verdict), min_age_ms, breach);
-        }
-        if verdict.verdict == Outcome::Applied && proposed == record.layers {
-            verdict.verdict = Outcome::Unchanged;
-        }
-        record.describe(&mut verdict);
-        verdict.changes = record.layers.changes_to(&proposed);
-        verdict.trim = first_trim::of(desired, &proposed, &reports, &readers, period);
-        verdict.max_age = max_age(&verdict);
-        let clamping = ReadersPolicy {
-            on_loss: OnLoss::Clamp,
-            ..desired.readers.clone()
+            },
+            proposed,
+            reports: &reports,
         };
-        let clamp = compaction.check_readers(&projections, &readers, &clamping, &mut last_data);
-        if clamp.decision == Decision::Clamp && breach.is_none() {
-            let clamped = clamp.blocked.iter().filter_map(|blocked| {
-                let (number, slowest) = (blocked.partition, blocked.slowest);
-                let clamp =
-                    |view: &PartitionView<'_>| retention::clamp(view, slowest, period, &mut last_data);
-                let clamped = with_view(baseline, &proposed, number, reports.get(&number)?, clamp).ok()??;
-                Some((number, clamped.rules))
-            });
-            let unread = clamp.blocked.iter().filter_map(|blocked| {
-                let bytes = |view: &PartitionView<'_>| {
-                    PassView::new(view.profile, view.log_start..view.log_end, now_ms)
-                        .bytes_from(blocked.slowest)
-                };
-                let number = blocked.partition;
-                Some((
-                    number,
-                    with_view(baseline, &proposed, number, reports.get(&number)?, bytes).ok()?,
-                ))
-            });
-            verdict.lowest_safe =
-                planned::lowest_safe((baseline, &proposed), clamped.collect(), &unread.collect());
-        }
-        Ok(review.planned(verdict))
+        let mut verdict = decide(check.facts()?).verdict();
+        record.describe(&mut verdict);
+        verdict.changes = record.layers.changes_to(proposed);
+        verdict.trim = first_trim::of(desired, proposed, &reports, &readers, period);
+        let log_end = |partition| Some(reports.get(&partition)?.log_end);
+        trim_spec::warn_of_trim(
+            &mut verdict,
+            (record, proposed),
+            &desired.readers,
+            &readers,
+            log_end,
+        );
+        Ok(verdict)
     }
 
     /// The names of its topics.
@@ -360,66 +312,6 @@ fn lock(data: &Path) -> Result<Option<fs::File>, OfflineError> {
             cause: errno.into(),
         }),
     }
-}
-
-/// Calls `use_view` with a partition as the guard sees it.
-fn with_view<T>(
-    baseline: &Layers,
-    proposed: &Layers,
-    number: i32,
-    report: &PartitionReport,
-    use_view: impl FnOnce(&PartitionView<'_>) -> T,
-) -> Result<T, Refusal> {
-    let rules = |layers: &Layers| {
-        layers
-            .settings(number)
-            .map(|settings| Rules::from(&settings))
-            .map_err(|error| Refusal::invalid("config", &error))
-    };
-    let profile: SegmentProfile = report.segments.iter().map(plan::facts).collect();
-    let active = report.segments.last().filter(|segment| segment.size_bytes > 0);
-    let view = PartitionView {
-        partition: number,
-        profile: &profile,
-        log_start: report.log_start,
-        high_watermark: report.log_end,
-        log_end: report.log_end,
-        last_stable_offset: report.log_end,
-        // When its first record came is not in the files; its file was last written later, which makes it
-        // young.
-        active_since_ms: active.map(|segment| segment.modified_ms),
-        bytes_per_second: 0,
-        in_force: rules(baseline)?,
-        proposed: Proposed::Rules(rules(proposed)?),
-    };
-    Ok(use_view(&view))
-}
-
-/// How long the slowest reader of a partition may stop under a lowering; `None` without a limit or unread records.
-fn slowest_reader(
-    view: &PartitionView<'_>,
-    report: &PartitionReport,
-    readers: &[CountedReader],
-    now_ms: i64,
-) -> Option<ClosestReader> {
-    let rules = match view.proposed {
-        Proposed::Rules(rules) if view.in_force.is_lowered_by(&rules) => rules,
-        _ => return None,
-    };
-    let (position, reader) = slowest_of(readers, view.partition, view.log_start..view.log_end)?;
-    last_data(report, &(position..view.log_end))?;
-    let headroom =
-        PassView::new(view.profile, view.log_start..view.log_end, now_ms).headroom(&rules, position);
-    let (headroom_ms, limit) = headroom.time_left(view.bytes_per_second)?;
-    Some(ClosestReader {
-        kind: reader.kind,
-        name: reader.name.to_string(),
-        partition: view.partition,
-        headroom_ms,
-        limit: limit.to_owned(),
-        is_endangered: retention::is_short_headroom(headroom_ms, rules.age_limit_ms()),
-        live: None,
-    })
 }
 
 impl DataTimes for BTreeMap<i32, PartitionReport> {

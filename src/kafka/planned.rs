@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{
     DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, Verdict,
 };
+use tidemark_core::decision::{Facts, TableLoss, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::TableChange;
 use tidemark_core::settings::Overrides;
@@ -14,11 +15,12 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use crate::apply::managed::ManagedTopic;
 use crate::apply::steps::edits;
+use crate::check::plan::{gather, verdict_on};
 use crate::client::{ClusterClient, ClusterError, Setting, TopicMetadata};
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::survey::in_the_way::describe_readers;
-use crate::trim::compacted::{TableEdit, guard_compacted_data};
-use crate::{CheckedChange, ClusterState, PlanError, can_clamp, check};
+use crate::trim::compacted::TableEdit;
+use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
 
 /// What is known of a topic beside what its cluster stores.
 #[derive(Debug, Clone, Copy)]
@@ -144,12 +146,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         if !exists {
             let mut verdict = self.creation(topic, desired).await;
             let edits = edits(&Overrides::new(), &desired.config);
-            Box::pin(self.add_lifetimes(
-                &mut verdict,
-                (topic, &edits),
-                (desired, &known.managed.remembered),
-            ))
-            .await?;
+            Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), (desired, known.managed))).await?;
             return Ok(review.planned(verdict));
         }
         let settings = describe_topic(self.client, &self.state.broker_ids(), topic, &[]).await;
@@ -166,7 +163,6 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let edits = edits(&before, &after);
         let mut policy = desired.readers.clone();
         policy.history.awaits_reader |= known.managed.awaits_reader(&desired.config);
-        let mut verdict = self.change(topic, &edits, &policy).await?;
         let table = TableEdit {
             topic,
             edits: &edits,
@@ -174,12 +170,18 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             trims: desired.trim.is_some(),
         };
         let can_limit = table.was_compacted || table.trims;
-        if can_limit
-            && verdict.reason != Reason::Invalid
-            && Box::pin(table.effect(self.client, self.state)).await? == TableChange::FirstLimit
-        {
-            guard_compacted_data(&mut verdict, topic, desired.readers.on_loss);
-        }
+        let is_table =
+            can_limit && Box::pin(table.effect(self.client, self.state)).await? == TableChange::FirstLimit;
+        let checked = self.facts(topic, CheckedChange::Proposed(&edits), &policy).await;
+        let checked = checked.map(|mut facts| {
+            facts.former_min_age_ms = known.managed.readers.min_age_ms.filter(|_| known.has_policies);
+            facts.logs.table_loss = facts
+                .logs
+                .table_loss
+                .or(is_table.then_some(TableLoss::AfterCompaction));
+            verdict_on(&decide(facts), self.state)
+        });
+        let mut verdict = self.validated((topic, &edits), &policy, checked).await?;
         verdict.in_force.config = limits_in_force(&settings);
         match Box::pin(self.stateful_streams(topic, review.partitions)).await {
             Ok(warning) => review.warnings.extend(warning),
@@ -187,12 +189,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 "whether more partitions stop a Kafka Streams application: {error}"
             )),
         }
-        Box::pin(self.add_lifetimes(
-            &mut verdict,
-            (topic, &edits),
-            (desired, &known.managed.remembered),
-        ))
-        .await?;
+        Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), (desired, known.managed))).await?;
         Ok(review.planned(verdict))
     }
 
@@ -227,28 +224,33 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             let message = format!("there is no topic {topic}");
             return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
         }
-        self.check(topic, CheckedChange::Deletion, policy).await
+        let facts = self.facts(topic, CheckedChange::Deletion, policy).await?;
+        Ok(verdict_on(&decide(facts), self.state))
     }
 
-    async fn check(
+    async fn facts(
         &self,
         topic: &Arc<str>,
         change: CheckedChange<'_>,
         policy: &ReadersPolicy,
-    ) -> Result<Verdict, PlanError> {
-        let mut verdict = check(self.client, self.state, (topic, change), policy, self.now_ms).await?;
-        if verdict.readers.iter().all(|reader| reader.behind_ms.is_none()) {
-            Box::pin(describe_readers(
-                self.client,
-                self.state,
-                topic,
-                policy,
-                &mut verdict,
-                self.now_ms,
-            ))
-            .await;
+    ) -> Result<Facts, PlanError> {
+        let mut facts = Box::pin(gather(
+            self.client,
+            self.state,
+            (topic, change),
+            policy,
+            self.now_ms,
+        ))
+        .await?;
+        if facts
+            .readers
+            .listed
+            .iter()
+            .all(|reader| reader.behind_ms.is_none())
+        {
+            Box::pin(describe_readers(self.client, self.state, &mut facts, self.now_ms)).await;
         }
-        Ok(verdict)
+        Ok(facts)
     }
 
     async fn creation(&self, topic: &str, desired: &DesiredTopic) -> Verdict {
@@ -277,17 +279,17 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         verdict
     }
 
-    async fn change(
+    /// The guard's verdict, unless the brokers would reject the edits.
+    async fn validated(
         &self,
-        topic: &Arc<str>,
-        edits: &[ConfigEdit],
+        (topic, edits): (&Arc<str>, &[ConfigEdit]),
         policy: &ReadersPolicy,
+        checked: Result<Verdict, PlanError>,
     ) -> Result<Verdict, PlanError> {
         let validated = match edits {
             [] => Ok(()),
             _ => self.client.validate_edits(topic, edits).await,
         };
-        let checked = self.check(topic, CheckedChange::Proposed(edits), policy).await;
         // A policy of the brokers may be another guard, and the verdict of this one says more.
         let is_blocked = checked
             .as_ref()

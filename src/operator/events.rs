@@ -66,6 +66,10 @@ pub fn events(
         let note = format!("settings changed outside of the manifest are reset ({count}): {first}");
         all.push(TopicEvent::warning("DriftRepaired", "Apply", &note));
     }
+    // It may come from a file of rules or a KafkaCluster, where no plan has shown it.
+    if let Some(warning) = plan.weakened_min_age().filter(|_| verdict.is_some()) {
+        all.push(TopicEvent::warning("MinAgeWeakened", "Apply", &warning));
+    }
     if let Some(verdict) = verdict.filter(|verdict| verdict.reason == Reason::LossAccepted) {
         all.push(TopicEvent::warning(
             verdict.reason.as_str(),

@@ -3,6 +3,8 @@
 use tidemark_core::contract::{DesiredTopic, ObservedTopic};
 use tidemark_core::spec_rules::{self, StorageKind};
 
+use crate::plan::ReconcilePlan;
+use crate::resource::conditions::RETENTION_APPLIED;
 use crate::resource::topic::Topic;
 
 const BEGIN: &str = ". Note: ";
@@ -45,6 +47,25 @@ pub fn of(storage: StorageKind, desired: &DesiredTopic) -> Vec<String> {
         ));
     }
     notes
+}
+
+/// The note that `minAge` was lowered or removed, unless `message` says that. It stays until the next edit of the Topic,
+/// or until `minAge` is raised.
+pub fn of_min_age(topic: &Topic, plan: &ReconcilePlan, message: &str) -> String {
+    let is_raised = plan
+        .desired
+        .as_ref()
+        .is_some_and(|now| now.readers.min_age_ms > plan.former_min_age_ms);
+    let earlier = || {
+        let before = topic.condition(RETENTION_APPLIED)?;
+        let is_current = Some(before.observed_generation) == topic.metadata.generation && !is_raised;
+        let mut notes = before.message.split(BEGIN).skip(1).filter(|_| is_current);
+        notes.find(|note| note.starts_with("minAge ")).map(str::to_owned)
+    };
+    let note = plan.weakened_min_age().or_else(earlier);
+    note.filter(|note| !message.contains(note))
+        .map(|note| format!("{BEGIN}{note}"))
+        .unwrap_or_default()
 }
 
 pub fn without(message: &str) -> &str {

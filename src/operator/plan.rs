@@ -7,6 +7,7 @@ use tidemark_core::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, NotApplied, ObservedTopic, ObservedTrim,
     Owner, PartitionConfig, Problem, SettingChange, ValueSource,
 };
+use tidemark_core::decision::shorter_min_age;
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
@@ -80,6 +81,8 @@ pub struct ReconcilePlan {
     pub drift: Vec<SettingChange>,
     /// Number of records in a topic that existed before its Topic.
     pub adopts: Option<i64>,
+    /// The `minAge` of the topic before this reconciliation, ms.
+    pub former_min_age_ms: Option<i64>,
     /// The declared state, where it is valid.
     pub desired: Option<DesiredTopic>,
 }
@@ -144,6 +147,7 @@ pub fn decide(
     ) {
         plan.adopts = Some(records(found)).filter(|records| *records > 0);
     }
+    plan.former_min_age_ms = found.readers_policy.min_age_ms;
     let settings = differences(&desired, found);
     if *ownership == Ownership::Ours && !new_generation && !is_pending(&desired, found) {
         plan.drift = settings.clone();
@@ -206,6 +210,11 @@ impl ReconcilePlan {
             blocked: Some(NotApplied::new(reason, message)),
             ..Self::default()
         }
+    }
+
+    /// The warning if this reconciliation lowers or removes `minAge`.
+    pub fn weakened_min_age(&self) -> Option<String> {
+        shorter_min_age(self.former_min_age_ms, self.desired.as_ref()?.readers.min_age_ms)
     }
 
     /// Blocks a deletion of data that cannot be confirmed.
@@ -315,8 +324,20 @@ fn decide_deletion(
         Ok(delay_ms) => delay_ms,
         Err(violations) => return ReconcilePlan::blocked(Reason::Invalid, sentence(&violations)),
     };
+    let owned = *ownership == Ownership::Ours;
+    let deleted = observation
+        .topic()
+        .filter(|_| owned && policy == DeletionPolicy::Delete && !topic.is_paused());
+    let readers = match deleted
+        .map(|found| desired::readers_of_deletion(topic, us, &found.readers_policy))
+        .transpose()
+    {
+        Ok(readers) => readers,
+        Err(violations) => return ReconcilePlan::blocked(Reason::Invalid, sentence(&violations)),
+    };
     let delete = || {
         PlannedAction::Delete(DeleteTopic {
+            readers: readers.clone(),
             owner: us.uid.clone(),
             // An engine that knows no delay then keeps the topic.
             policy: Some(delay_ms.map_or(policy, |_| DeletionPolicy::Retain)),
@@ -325,7 +346,6 @@ fn decide_deletion(
             ..DeleteTopic::default()
         })
     };
-    let owned = *ownership == Ownership::Ours;
     match (policy, observation) {
         // Retain always works: it does not depend on the engine.
         (DeletionPolicy::Retain, _) => {

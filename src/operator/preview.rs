@@ -41,26 +41,36 @@ pub async fn verdict(storage: &impl Storage, change: ManifestChange<'_>) -> Resu
         }
         ManifestChange::Deleted(topic) => match kept(topic) {
             Some(verdict) => Ok(verdict),
-            None if belongs_to_another(storage, topic).await? => {
-                let message = format!(
-                    "the Topic is deleted; it does not own topic {}, which stays",
-                    topic.topic_name()
-                );
-                Ok(Verdict::of(Outcome::Applied, Reason::Applied, message))
-            }
-            None => {
-                let request = DeleteTopic {
-                    policy: Some(DeletionPolicy::Delete),
-                    dry_run: true,
-                    ..DeleteTopic::default()
-                };
-                Ok(if_delayed(
-                    topic,
-                    storage.delete(topic.topic_name(), &request).await?,
-                ))
-            }
+            None => deletion(storage, topic).await,
         },
     }
+}
+
+/// The verdict on the deletion of a Topic with the policy `Delete`.
+async fn deletion(storage: &impl Storage, topic: &Topic) -> Result<Verdict, StorageError> {
+    let found = storage.observe(topic.topic_name()).await?;
+    if found
+        .as_ref()
+        .is_some_and(|found| belongs_to_another(found, topic))
+    {
+        let message = format!(
+            "the Topic is deleted; it does not own topic {}, which stays",
+            topic.topic_name()
+        );
+        return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
+    }
+    // A manifest lacks the rules that the operator adds, so it can only add to what was applied.
+    let declared = desired::policy_of(&topic.spec).ok().zip(found);
+    let request = DeleteTopic {
+        policy: Some(DeletionPolicy::Delete),
+        dry_run: true,
+        readers: declared.map(|(declared, found)| found.readers_policy.with_protection_of(&declared)),
+        ..DeleteTopic::default()
+    };
+    Ok(if_delayed(
+        topic,
+        storage.delete(topic.topic_name(), &request).await?,
+    ))
 }
 
 /// The verdict on the deletion of a Topic that may have `spec.deletionDelay`, from that on deleting its topic now. With
@@ -147,8 +157,7 @@ pub fn if_paused(topic: &Topic, verdict: Verdict) -> Verdict {
 
 /// Whether a Topic of another name owns the topic. The namespace is not compared: that of a manifest may be
 /// a default, and a wrong one must not make a deletion look harmless.
-async fn belongs_to_another(storage: &impl Storage, topic: &Topic) -> Result<bool, StorageError> {
-    let found = storage.observe(topic.topic_name()).await?;
-    let holder = found.and_then(|found| found.owner.or(found.retained_for));
-    Ok(holder.is_some_and(|holder| holder.name != owner(topic).name))
+fn belongs_to_another(found: &ObservedTopic, topic: &Topic) -> bool {
+    let holder = found.owner.as_ref().or(found.retained_for.as_ref());
+    holder.is_some_and(|holder| holder.name != owner(topic).name)
 }

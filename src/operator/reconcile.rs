@@ -12,7 +12,6 @@ use std::time::Duration;
 use tidemark_core::contract::{DeletionPolicy, NotApplied, Outcome, Owner, ProblemCode, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::StorageKind;
-use tidemark_core::spec_rules::shorter_min_age;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::failpoints::fail_point;
 use tracing::{debug, info, warn};
@@ -184,7 +183,6 @@ impl<S: Storage> Reconciler<S> {
                 ..Reconciliation::quiet("blocked")
             };
         }
-        log_shorter_min_age(&before, &plan.actions);
         let (mut done, answer) = self.act(topic, &plan.actions).await;
         if deleting && done.finalizer == Some(Finalizer::Remove) {
             return done;
@@ -475,18 +473,6 @@ fn before_rename(topic: &Topic) -> Option<Topic> {
         topic.spec.topic_name = Some(owned.to_owned());
         topic
     })
-}
-
-/// It may come from a file of rules or a KafkaCluster, where no plan has shown it.
-fn log_shorter_min_age(observation: &Observation, actions: &[PlannedAction]) {
-    for action in actions {
-        if let (Observation::Found(found), PlannedAction::Apply(desired)) = (observation, action)
-            && let Some(warning) =
-                shorter_min_age(found.readers_policy.min_age_ms, desired.readers.min_age_ms)
-        {
-            warn!(topic = found.name, "{warning}");
-        }
-    }
 }
 
 #[cfg(test)]

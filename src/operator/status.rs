@@ -465,6 +465,7 @@ fn retention(facts: &Facts<'_>) -> Finding {
         && let Some(found) = facts.after.topic()
         && state != ConditionStatus::Unknown
     {
+        message.push_str(&notes::of_min_age(facts.topic, facts.plan, &message));
         message.push_str(&notes::appended(
             notes::storage_of(facts.topic, Some(found)),
             desired,

@@ -59,6 +59,7 @@ impl Command {
             topic_id: &self.topic_id,
             former: &self.former,
             desired,
+            confirmed: None,
         }
     }
 

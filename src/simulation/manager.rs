@@ -27,6 +27,7 @@ use crate::client::SimulatedClient;
 use crate::cluster::{PARTITIONS, TOPICS, topic_named};
 use crate::ledger::Breach;
 use crate::process::{Host, Poll};
+use crate::spec::{Rule, Spec};
 use crate::world::{Shared, World};
 
 pub type SimulatedStorage = ClusterStorage<SimulatedClient>;
@@ -172,12 +173,15 @@ impl Host {
         loop {
             sleep(DUE_DELETIONS_INTERVAL).await;
             let check_undeclared = |due: OwnedTopic| {
-                ready(
-                    match self.world.lock().resources[topic_named(&due.topic).unwrap()] {
-                        Some(_) => Err(DeletionObjection::Unknown("a Topic may declare it".to_owned())),
-                        None => Ok(()),
-                    },
-                )
+                let (topic, world) = (topic_named(&due.topic).unwrap(), &mut *self.world.lock());
+                if world.resources[topic].is_some() {
+                    return ready(Err(DeletionObjection::Unknown(
+                        "a Topic may declare it".to_owned(),
+                    )));
+                }
+                world.ledgers[topic].rules_of_deletion = Some(Spec::days(0).under(world.rule, topic));
+                let rules = Vec::from_iter(world.rule.map(Rule::written));
+                ready(Ok(TopicDefaults::of(&rules, None, &due.topic).policy().unwrap()))
             };
             delete_due(storage, check_undeclared).await;
         }
@@ -212,6 +216,15 @@ impl Host {
                 world.now_ms(),
             );
             world.processes[self.number].topics[topic].read(terms, now_ms);
+            let (ledger, stored) = (&mut world.ledgers[topic], world.stored[topic].as_ref());
+            ledger.rules_of_deletion = None;
+            // Until its delay begins, a deletion goes by the rules as they are.
+            if resource.topic.metadata.deletion_timestamp.is_some()
+                && stored.is_some_and(|stored| stored.owner.is_some())
+                && let Some((terms, _)) = ledger.deletions.last_mut()
+            {
+                *terms = resource.last_valid.under(world.rule, topic);
+            }
             match world.rule {
                 Some(rule) => {
                     TopicDefaults::of(&[rule.written()], None, TOPICS[topic]).under(resource.topic.clone())

@@ -34,7 +34,7 @@ async fn pruned(position: i64) -> Scene {
 
 /// Whether the topic is there after what an operator does where no Topic declares it.
 async fn stays(scene: &Scene) -> bool {
-    delete_due(&scene.control, |_| async { Ok(()) }).await;
+    delete_due(&scene.control, |_| async { Ok(Default::default()) }).await;
     scene.control.observe("t").await.unwrap().is_some()
 }
 

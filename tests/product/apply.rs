@@ -194,8 +194,8 @@ fn a_declared_topic_is_refused_and_the_file_of_rules_holds() {
     with_rule(
         "readers: {required: [ledger]}",
         "trim.olderThan=1d",
-        0,
-        "There is nothing to apply",
+        2,
+        "Cannot be trimmed now: visits",
     );
     assert_eq!(["orders", "visits"].map(|topic| scene.stored(topic)), before);
     commit(scene.engine.bootstrap(), "old", "visits", 0);
@@ -217,8 +217,8 @@ fn a_trim_is_made_once_and_leaves_nothing_behind() {
 
     for signal in [Signal::INT, Signal::HUP] {
         let mut waiting = scene.shell.serve(&format!("{trim} --headroom 1h"));
-        until("trim to be on", TIMEOUT, || {
-            !scene.topic("clicks")["trim"].is_null()
+        until("the watch", TIMEOUT, || {
+            waiting.log().contains("Watching the readers")
         });
         waiting.signal(signal);
         assert_eq!(waiting.wait(TIMEOUT).code(), Some(1));
@@ -243,20 +243,53 @@ fn a_trim_is_made_once_and_leaves_nothing_behind() {
     }
     commit(scene.engine.bootstrap(), "billing", "clicks", 1_000);
     scene.engine.pass();
-    assert_eq!((scene.stored("clicks"), scene.log_start("clicks")), (before, 200));
+    assert_eq!(
+        (scene.stored("clicks"), scene.log_start("clicks")),
+        (before.clone(), 200)
+    );
 
     let mut killed = scene.shell.serve(&format!("{trim} --headroom 1h"));
-    until("trim to be on", TIMEOUT, || {
-        !scene.topic("clicks")["trim"].is_null()
+    until("the watch", TIMEOUT, || {
+        killed.log().contains("Watching the readers")
     });
     killed.kill();
-    scene.run(
-        commands(&killed.log()).last().unwrap(),
+    assert_eq!(scene.stored("clicks"), before);
+}
+
+#[test]
+fn a_trim_deletes_no_more_than_its_plan_and_names_the_ignored_reader_that_loses() {
+    let scene = Scene::new(&[("clicks", 250)]);
+    commit(scene.engine.bootstrap(), "etl", "clicks", 125);
+    let bootstrap = scene.engine.bootstrap().to_owned();
+    let reads_on = move || commit(&bootstrap, "billing", "clicks", 1_000);
+    let relay = relay(scene.engine.control().to_owned(), reads_on);
+    let trim =
+        "--topic clicks --set trim.olderThan=2d --set trim.olderThan=1d --ignore-group 'etl*' --headroom 0s";
+    let printed = scene.run(
+        &format!("tidemark apply --control http://{relay} {trim} --yes 2>&1"),
         0,
-        "trim.olderThan=default is in force",
+        "deleted 200 records",
     );
-    let found = scene.topic("clicks");
-    assert!(found["trim"].is_null() && found["readersPolicy"]["ignored"] == json!([]));
+    for words in [
+        "ignored group etl would lose 75 unread records",
+        "the last value counts: 1d",
+    ] {
+        assert!(printed.contains(words), "{printed}");
+    }
+    assert_eq!(scene.log_start("clicks"), 200);
+}
+
+#[test]
+fn a_raise_that_stays_below_min_age_goes_in() {
+    let scene = Scene::new(&[("audit", 1_000)]);
+    std::fs::write(
+        scene.shell.join("rules.yaml"),
+        "- {topics: [audit], minAge: 2555d}\n",
+    )
+    .unwrap();
+    let raise = "tidemark apply ENGINE --topic audit --set retention.ms=730d --readers rules.yaml --yes";
+    scene.run(raise, 0, "Warning: retention.ms 730d is below minAge 2555d");
+    assert_eq!(scene.days("audit"), 730);
 }
 
 #[test]
@@ -300,7 +333,9 @@ fn relay(control: String, before: impl Fn() + Send + Sync + 'static) -> String {
             std::thread::spawn(move || {
                 let mut buffer = [0; 4096];
                 while let Ok(count @ 1..) = client.read(&mut buffer) {
-                    if buffer.starts_with(b"PUT ") && !is_called.swap(true, Ordering::SeqCst) {
+                    let writes =
+                        buffer.starts_with(b"PUT ") || buffer.starts_with(b"POST /v1/retention/pass");
+                    if writes && !is_called.swap(true, Ordering::SeqCst) {
                         before();
                     }
                     engine.write_all(&buffer[..count]).unwrap();

@@ -102,7 +102,7 @@ impl Opened {
     pub fn request_due_deletions(&self) -> bool {
         self.runtime.block_on(async {
             let storage = ControlClient::new(&self.control(), None).unwrap();
-            delete_due(&storage, |_| async { Ok(()) }).await
+            delete_due(&storage, |_| async { Ok(Default::default()) }).await
         })
     }
 

@@ -5,6 +5,8 @@ use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
+use tidemark_core::contract::PartitionTrim;
+use tidemark_core::reason::Reason;
 use tidemark_kafka::manage::once::{ChangeEnd, OneChange, TrimEnd};
 use tidemark_operator::resource::target::Target;
 use tokio_util::sync::CancellationToken;
@@ -13,7 +15,7 @@ use self::engine::EngineApplier;
 use self::kafka::ClusterApplier;
 use self::progress::Progress;
 use self::restore::RepeatedFlags;
-use self::words::{Narrator, topics};
+use self::words::{Narrator, named as named_topics, topics};
 use crate::ExitStatus;
 use crate::flags::backend::{Backend, BackendFlags};
 use crate::flags::readers::ReaderFlags;
@@ -107,6 +109,11 @@ trait Applier {
         stop: &CancellationToken,
         waits: &(dyn Fn(i64) + Sync),
     ) -> Vec<TrimEnd>;
+
+    /// Whether a trim of these topics would stay on if this process were killed.
+    async fn stores_trim(&self, _all: &[&Candidate]) -> bool {
+        false
+    }
 }
 
 impl Candidate {
@@ -120,7 +127,14 @@ impl Candidate {
             topic_id: &self.topic_id,
             former: &self.plan.former.config,
             desired: &self.plan.desired,
+            confirmed: Some(self.planned_trim()),
         }
+    }
+
+    /// What its plan says that trim deletes of each partition.
+    fn planned_trim(&self) -> &[PartitionTrim] {
+        let trim = self.plan.planned.verdict.trim.as_deref();
+        trim.map_or(&[], |trim| &trim.partitions)
     }
 
     /// Whether a trim that the engine has stored is taken off.
@@ -134,9 +148,18 @@ impl Candidate {
 
     /// Whether its plan has a trim that deletes something.
     fn trims(&self) -> bool {
-        let trim = self.plan.planned.verdict.trim.iter();
-        let mut partitions = trim.flat_map(|trim| &trim.partitions);
+        let mut partitions = self.planned_trim().iter();
         self.plan.is_trim_asked && partitions.any(|one| one.start_after > one.log_start)
+    }
+
+    /// Whether a trim is asked for, and something keeps it from deleting any of the old records.
+    fn is_trim_hindered(&self) -> bool {
+        let trim = self.plan.planned.verdict.trim.as_deref();
+        let hindered = trim.filter(|trim| self.plan.is_trim_asked && !self.trims() && !trim.is_active());
+        hindered.is_some_and(|trim| {
+            let mut partitions = trim.partitions.iter();
+            trim.reason != Reason::NoReadersKnown || partitions.any(|one| one.floor_offset > one.log_start)
+        })
     }
 
     fn is_blocked(&self) -> bool {
@@ -184,15 +207,35 @@ impl ApplyCommand {
             ..PlanOutput::default()
         };
         let mut status = plan.print(&self.output, self.strict, self.verbose)?;
+        let hindered = due
+            .iter()
+            .filter(|one| !one.is_blocked() && one.is_trim_hindered());
+        let hindered = named_topics(&Vec::from_iter(hindered.map(Candidate::topic)), false);
+        // That holds no other topic back, but not everything is done.
+        let partly = |status| match status {
+            ExitStatus::Done if !hindered.is_empty() => ExitStatus::WouldBeRefused,
+            status => status,
+        };
         due.retain(|one| !one.is_blocked() && (one.changes_settings() || one.trims()));
-        if self.gives_up(status, &due, &narrator) {
-            return Ok(status);
+        if !hindered.is_empty() {
+            narrator.paragraph(&format!("Cannot be trimmed now: {hindered}."));
+        }
+        if self.gives_up(
+            if due.is_empty() { partly(status) } else { status },
+            &due,
+            &narrator,
+        ) {
+            return Ok(partly(status));
         }
         if !self.yes && !can_ask() {
             let tip = Tip("add --yes to apply this plan".to_owned());
             return Err(anyhow!("nothing was applied: there is no terminal to ask on").context(tip));
         }
-        narrator.ways_back(&self.repeated, A::TARGET, &due)?;
+        let mut stored = Vec::from_iter(due.iter().filter(|one| one.trims()));
+        if !applier.stores_trim(&stored).await {
+            stored.clear();
+        }
+        narrator.ways_back(&self.repeated, A::TARGET, &due, &stored)?;
         if A::TARGET == Target::Kafka && due.iter().any(Candidate::changes_settings) {
             note(
                 "whatever manages a topic, such as Strimzi, Terraform or a Topic, may set its settings back",
@@ -215,7 +258,7 @@ impl ApplyCommand {
         }
         let progress = Progress::new(&narrator, self.skip_blocked);
         Ok(match progress.run(applier, &due).await? {
-            ExitStatus::Done => status,
+            ExitStatus::Done => partly(status),
             ended => ended,
         })
     }

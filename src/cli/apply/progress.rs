@@ -12,7 +12,6 @@ use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::units::about_duration_ms;
 use tidemark_kafka::manage::once::{ChangeEnd, TrimEnd};
-use tidemark_operator::resource::target::Target;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
@@ -91,7 +90,7 @@ impl<'a> Progress<'a> {
             () = abandoned => {}
             () = work => {}
         }
-        self.status(A::TARGET)
+        self.status()
     }
 
     fn set(&self, one: &'a Candidate, standing: Standing) {
@@ -182,7 +181,7 @@ impl<'a> Progress<'a> {
         narrator.on_disk(A::TARGET, &ends);
     }
 
-    fn status(&self, target: Target) -> anyhow::Result<ExitStatus> {
+    fn status(&self) -> anyhow::Result<ExitStatus> {
         let list = |standing, words: &str| {
             let topics = self.with(standing);
             (!topics.is_empty())
@@ -195,10 +194,7 @@ impl<'a> Progress<'a> {
             ),
             list(
                 Standing::Trimming,
-                match target {
-                    Target::Engine => "trim may still be on; end it with the command above",
-                    Target::Kafka => "trim was abandoned, and may have deleted records",
-                },
+                "trim was abandoned, and may have deleted records; if a command above ends it, run that",
             ),
             list(Standing::Failed, "failed"),
         ];

@@ -60,13 +60,18 @@ impl Narrator {
         self.say(&format!("\n{}", self.layout.line("", words)));
     }
 
-    /// Prints the commands that take back what is `due`.
+    /// Prints the commands that take back what is `due`, and the trims that are `stored` meanwhile.
     ///
     /// # Errors
     /// Nobody can read them.
-    pub fn ways_back(&self, flags: &RepeatedFlags, target: Target, due: &[Candidate]) -> anyhow::Result<()> {
-        let trimmed = due.iter().filter(|one| target == Target::Engine && one.trims());
-        let trimmed: Vec<&str> = trimmed.map(Candidate::topic).collect();
+    pub fn ways_back(
+        &self,
+        flags: &RepeatedFlags,
+        target: Target,
+        due: &[Candidate],
+        stored: &[&Candidate],
+    ) -> anyhow::Result<()> {
+        let trimmed: Vec<&str> = stored.iter().map(|one| one.topic()).collect();
         let ways = [
             (
                 "To restore the former settings, but no deleted record:",

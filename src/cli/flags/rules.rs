@@ -1,6 +1,5 @@
 //! `--readers FILE`, which every command that counts readers takes.
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
@@ -14,9 +13,6 @@ use tidemark_operator::source::directory::scan;
 
 use crate::output::note;
 use crate::plan::{job_log, shown, topics_of_engine};
-
-/// How often a process that keeps running looks whether its file was edited.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The file of rules.
 #[derive(Debug, Clone, Default, Args)]
@@ -48,25 +44,9 @@ impl RulesFile {
         })
     }
 
-    /// From now on, warns of each edit of the file, which has no effect before a restart.
-    pub fn warn_of_edits(&self) {
-        let Some(file) = self.readers_file.clone().filter(|file| file.is_file()) else {
-            return;
-        };
-        let read = |file: &Path| std::fs::File::open(file).and_then(scan::text).ok();
-        let mut known = read(&file);
-        std::thread::spawn(move || {
-            loop {
-                std::thread::sleep(CHECK_INTERVAL);
-                if let Some(text) = read(&file).filter(|text| Some(text) != known.as_ref()) {
-                    tracing::warn!(
-                        "--readers {} was edited; restart this process to use the new rules",
-                        shown(&file)
-                    );
-                    known = Some(text);
-                }
-            }
-        });
+    /// The file, if it can be read again; a pipe cannot.
+    pub fn to_follow(&self) -> Option<PathBuf> {
+        self.readers_file.clone().filter(|file| file.is_file())
     }
 
     /// What it makes of the policy of each topic.

@@ -80,6 +80,8 @@ pub(super) struct KafkaRun<'a> {
     /// The directory of manifests.
     pub topics: &'a Path,
     pub rules: ReaderRules,
+    /// The file of the rules, if its edits are followed.
+    pub rules_file: Option<PathBuf>,
     /// Of which the data directory and the headroom alert count.
     pub config: &'a EngineConfig,
     pub api: ApiListener,
@@ -104,7 +106,7 @@ impl KafkaRun<'_> {
         let mut settings = DirectorySettings::new(self.topics.to_owned(), data.join("status"));
         // Readers of a cluster can be invisible, so there may be some although none is known.
         settings.when_none = Some(WhenNone::Refuse);
-        settings.rules = self.rules.clone();
+        (settings.rules, settings.rules_file) = (self.rules.clone(), self.rules_file.clone());
         let topics = async { Some([topics_of(&client).await?, topics_in(self.topics).await].concat()) };
         note_unmatched(self.rules.policies(), topics).await;
         let metrics = ClusterMetrics::new(self.bootstrap, client.traffic());

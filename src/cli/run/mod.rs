@@ -111,7 +111,6 @@ impl Run {
 
     async fn serve(self) -> anyhow::Result<ExitStatus> {
         StatusFiles::new(self.engine.data().join("status")).check_format()?;
-        self.rules.warn_of_edits();
         if let Some(bootstrap) = &self.kafka {
             return self.serve_kafka(bootstrap).await;
         }
@@ -140,6 +139,7 @@ impl Run {
             topics: &self.topics,
             config: &config,
             rules: self.rules.read()?.unwrap_or_default(),
+            rules_file: self.rules.to_follow(),
             api: ApiListener::bind(self.engine.control, is_chosen, &config).await?,
             console: self.console.bind().await?,
         };
@@ -153,6 +153,7 @@ impl Run {
         let console = self.console.bind().await?;
         let console = console.map(|console| console.with_manifests(&self.topics));
         let (data, clock) = (config.data.clone(), Arc::clone(&config.clock));
+        let safety_margin = config.check_interval;
         let platform = Platform::of(&config);
         let starting = Starting::begin(config, platform)
             .await
@@ -163,7 +164,8 @@ impl Run {
         let token_file = self.engine.control_token_file().map(Path::to_owned);
         let client = ControlClient::new(&reachable(control).to_string(), token_file)?;
         let mut settings = DirectorySettings::new(self.topics.clone(), data.join("status"));
-        settings.rules = rules;
+        (settings.rules, settings.rules_file) = (rules, self.rules.to_follow());
+        settings.safety_margin = safety_margin;
         settings.metrics = OperatorMetrics::within(starting.metrics().registry());
         let (records, client) = (StatusFiles::new(settings.records.clone()), Arc::new(client));
         let asked = Arc::clone(&client);

@@ -161,6 +161,11 @@ impl ReadersPolicy {
         self.declared.iter().filter(|reader| reader.is_from_start())
     }
 
+    /// Whether it keeps records for their age, so that a clock which is ahead would let them go.
+    pub fn goes_by_age(&self) -> bool {
+        self.min_age_ms.is_some() || !self.declared.is_empty()
+    }
+
     /// Whether the safe part of a blocked change is applied. No part is safe for a reader from the start.
     pub fn clamps(&self) -> bool {
         self.on_loss == OnLoss::Clamp && self.readers_from_start().next().is_none()
@@ -179,6 +184,42 @@ impl ReadersPolicy {
             commit_last_read: merged(self.commit_last_read, &defaults.commit_last_read, |group| group),
             ..self
         }
+    }
+
+    /// With all that `other` adds against a deletion: its `minAge`, its required and declared readers, and
+    /// `whenNone: Refuse`.
+    #[must_use]
+    pub fn with_protection_of(mut self, other: &Self) -> Self {
+        for reader in &mut self.declared {
+            let namesake = other.declared.iter().find(|other| other.name == reader.name);
+            if let Some(further) =
+                namesake.filter(|other| other.unread_since_ms(i64::MAX) < reader.unread_since_ms(i64::MAX))
+            {
+                reader.clone_from(further);
+            }
+        }
+        if other.when_none == WhenNone::Refuse {
+            self.when_none = WhenNone::Refuse;
+        }
+        Self {
+            min_age_ms: self.min_age_ms.max(other.min_age_ms),
+            required: merged(self.required, &other.required, |group| group),
+            declared: merged(self.declared, &other.declared, |reader| &reader.name),
+            ..self
+        }
+    }
+
+    /// The more protective of two against a deletion: a loss counts as accepted, and a group as ignored, only by both.
+    #[must_use]
+    pub fn stricter(mut self, other: &Self) -> Self {
+        self.ignored
+            .retain(|own| other.ignored.iter().any(|ignored| ignored.group == own.group));
+        self.commit_last_read
+            .retain(|group| other.commit_last_read.contains(group));
+        if self.on_loss == OnLoss::Allow {
+            self.on_loss = other.on_loss;
+        }
+        self.with_protection_of(other)
     }
 }
 
@@ -271,4 +312,8 @@ pub struct DeleteTopic {
     /// Only answer what the deletion would do, regardless of who owns the topic; nothing changes.
     #[serde(skip_serializing_if = "is_false")]
     pub dry_run: bool,
+    /// The guard's settings as they are declared now; without them, those of the last apply count. They are the body
+    /// of the request.
+    #[serde(skip)]
+    pub readers: Option<ReadersPolicy>,
 }

@@ -31,6 +31,16 @@ pub struct Explanation {
     pub caveats: Vec<String>,
 }
 
+impl Explanation {
+    /// Adds all sentences of `other` but its finding.
+    pub(crate) fn extend(&mut self, other: &Self) {
+        self.notes.extend_from_slice(&other.notes);
+        self.next_steps.extend_from_slice(&other.next_steps);
+        self.details.extend_from_slice(&other.details);
+        self.caveats.extend_from_slice(&other.caveats);
+    }
+}
+
 /// How much attention a verdict needs, the most first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -180,6 +190,11 @@ impl Verdict {
     /// Whether the message is made of the parts. A program may have set one of its own.
     pub fn is_in_parts(&self) -> bool {
         self.message == self.rendered()
+    }
+
+    /// Makes the message of the parts as they are.
+    pub(crate) fn render(&mut self) {
+        self.message = self.rendered();
     }
 
     fn add(&mut self, sentence: &str, part: fn(&mut Self) -> &mut Vec<String>) {

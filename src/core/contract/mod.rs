@@ -39,7 +39,9 @@ pub use self::policy_rules::{PolicyRule, PolicyRules};
 pub use self::problem::{Problem, ProblemCode};
 pub use self::queries::{EventQuery, PlanQuery, PositionQuery, ReaderQuery, SegmentQuery};
 pub use self::reader_total::{OpenTransaction, ReaderTotal};
-pub use self::trim::{KeptBytes, ObservedMaxAge, ObservedTrim, PartitionTrim, TrimPolicy};
+pub use self::trim::{
+    KeptBytes, ObservedMaxAge, ObservedTrim, PartitionTrim, TrimOnce, TrimPolicy, TrimmedOnce,
+};
 pub use self::verdict::{
     ClosestReader, EffectiveConfig, InForce, MOST_READERS_LISTED, NotApplied, Outcome, PartitionInForce,
     PartitionVerdict, PendingChange, ReaderAtRisk, ReaderKind, SafeLimit, SettingChange, Verdict,

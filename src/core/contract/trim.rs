@@ -1,6 +1,9 @@
 //! Trim and `maxAge`: what is declared, what is observed, and what a plan says of them.
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
+use super::desired::ReadersPolicy;
 use super::verdict::ReaderKind;
 use crate::reason::Reason;
 
@@ -95,6 +98,35 @@ impl ObservedTrim {
     pub fn slowest(&self) -> Option<&KeptBytes> {
         self.readers.first().filter(|reader| reader.bytes > 0)
     }
+}
+
+/// Body of `POST /v1/topics/{topic}/trim`: one trim of a topic without an owner. The engine stores nothing of it, so
+/// the caller watches the readers for the safety margin.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub struct TrimOnce {
+    /// The id of the topic that `below` is about.
+    pub topic_id: String,
+    /// Younger records stay, ms.
+    pub older_than_ms: i64,
+    /// Who counts as a reader, beside those that the topic has stored as required or declared.
+    pub readers: ReadersPolicy,
+    /// By partition, the offset from which nothing is deleted. Without any, the request only looks.
+    pub below: BTreeMap<i32, i64>,
+}
+
+/// The answer to a [`TrimOnce`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct TrimmedOnce {
+    /// What was old and read when the request came.
+    pub due: ObservedTrim,
+    /// The safety margin, ms.
+    pub headroom_ms: i64,
+    /// The partitions of which records were deleted.
+    pub deleted: Vec<PartitionTrim>,
 }
 
 /// The state of `maxAge` on a topic: the condition `MaxAgeOk` with its figures.

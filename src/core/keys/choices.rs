@@ -16,6 +16,15 @@ impl CleanupPolicy {
         delete: true,
         compact: false,
     };
+
+    /// The rules that delete under one of two policies.
+    #[must_use]
+    pub fn either(self, other: Self) -> Self {
+        Self {
+            delete: self.delete || other.delete,
+            compact: self.compact || other.compact,
+        }
+    }
 }
 
 impl FromStr for CleanupPolicy {

@@ -21,8 +21,7 @@ use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions
 use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown, is_lasting_reader};
 use super::rules::Rules;
 use crate::contract::{
-    IgnoredReader, LoweringEffect, MOST_READERS_LISTED, OnLoss, PartitionVerdict, ReaderAtRisk, ReaderKind,
-    ReadersPolicy, Verdict, WhenNone,
+    IgnoredReader, LoweringEffect, OnLoss, PartitionVerdict, ReaderKind, ReadersPolicy, WhenNone,
 };
 use crate::reason::Reason;
 
@@ -89,6 +88,8 @@ pub struct GuardVerdict {
     /// The readers at risk with most to lose, most first: as many as are listed.
     pub at_risk: Vec<AtRisk>,
     pub losses: Losses,
+    /// Those of the readers that are left out by name.
+    pub ignored_losses: Losses,
     pub any_unknown: bool,
     /// What readers had lost before.
     pub already_lost: Vec<AlreadyLost>,
@@ -154,6 +155,7 @@ pub fn check_readers(
         lowering: projections.iter().any(ProjectedPartition::is_lowering),
         readers_checked: counted.len(),
         ignored: ignored_readers(&counted, policy),
+        ignored_losses: ignored_losses(projections, &counted, policy, last_data),
         partitions: partition_verdicts(projections),
         blocked,
         at_risk: worst,
@@ -382,6 +384,26 @@ fn ignored_readers(counted: &Counted<'_>, policy: &ReadersPolicy) -> Vec<Ignored
         .collect()
 }
 
+/// What the readers that are ignored would lose.
+fn ignored_losses(
+    projections: &[ProjectedPartition],
+    counted: &Counted<'_>,
+    policy: &ReadersPolicy,
+    last_data: &mut LastData<'_>,
+) -> Losses {
+    if counted.ignored.is_empty() || !projections.iter().any(ProjectedPartition::is_lowering) {
+        return Losses::default();
+    }
+    let policy = ReadersPolicy {
+        commit_last_read: policy.commit_last_read.clone(),
+        ..ReadersPolicy::default()
+    };
+    let readers = Vec::from_iter(counted.ignored.iter().map(|(reader, _)| Reader::clone(reader)));
+    let counted = Counted::of(&readers, &policy);
+    let (slowest, _) = slowest_positions(projections, &counted);
+    find_blockers(projections, &slowest, &counted, &policy, last_data).losses
+}
+
 fn partition_verdicts(projections: &[ProjectedPartition]) -> Vec<PartitionVerdict> {
     projections
         .iter()
@@ -488,49 +510,6 @@ impl GuardVerdict {
         }
         self
     }
-
-    /// The verdict in the form of the control API. The caller fills in what only it knows: whether the change
-    /// was none (`Outcome::Unchanged`), what is in force, whether it is pending, the topic's id and
-    /// partitions, and how old records are.
-    pub fn verdict(&self) -> Verdict {
-        self.verdict_with(&self.subject(), &AtRisk::sentence)
-    }
-
-    /// The same with the caller's words for the change and for each reader, for changes that move no log start.
-    pub fn verdict_with(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> Verdict {
-        let more = self.losses.len().saturating_sub(self.at_risk.len());
-        let totals = self.losses.totals();
-        Verdict {
-            readers_checked: count(self.readers_checked),
-            partitions_without_reader: count(self.without_reader.len()),
-            more_readers: count(totals.len().saturating_sub(MOST_READERS_LISTED)),
-            readers: totals.into_iter().take(MOST_READERS_LISTED).cloned().collect(),
-            partitions: self.partitions.clone(),
-            readers_at_risk: self
-                .at_risk
-                .iter()
-                .map(|risk| ReaderAtRisk {
-                    kind: risk.kind,
-                    name: risk.name.to_string(),
-                    partition: risk.partition,
-                    position: risk.counted_position.position(risk.log_start),
-                    records_at_risk: risk.records(),
-                    records_at_least: risk.records_at_least(),
-                    behind_ms: None,
-                    detail: risk.detail(),
-                    certain: risk.certain,
-                })
-                .collect(),
-            more_readers_at_risk: count(more),
-            ignored: self.ignored.clone(),
-            lowering: self.effect.map(Box::new),
-            ..self.worded(subject, sentence)
-        }
-    }
-}
-
-fn count(of: usize) -> u32 {
-    u32::try_from(of).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]

@@ -204,7 +204,7 @@ impl GuardVerdict {
     }
 
     /// A verdict that has only the words: the caller's for the change and for a reader on a partition.
-    pub(super) fn worded(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> Verdict {
+    pub(crate) fn worded(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> Verdict {
         let outcome = match self.decision {
             Decision::Apply => Outcome::Applied,
             Decision::Refuse => Outcome::Refused,
@@ -284,9 +284,13 @@ impl GuardVerdict {
                 } else {
                     "readers"
                 };
+                let loss = match self.ignored_losses.is_empty() {
+                    true => "no unread record would be deleted",
+                    false => "no counted reader would lose a record",
+                };
                 write!(
                     text,
-                    " allowed: {} {readers} checked, no unread record would be deleted",
+                    " allowed: {} {readers} checked, {loss}",
                     self.readers_checked
                 )
             }
@@ -327,15 +331,29 @@ impl GuardVerdict {
         if let [only] = self.at_risk.as_slice() {
             return sentence(only);
         }
-        let totals = self.losses.totals();
-        let named = || totals.iter().take(MAX_NAMED);
-        let names = ShortNames::new(named().map(|total| total.name.as_str()), MAX_NAME);
-        let mut listed: Vec<String> = named().map(|total| total_sentence(total, &names)).collect();
-        if totals.len() > listed.len() {
-            listed.push(format!("and {} more", totals.len() - listed.len()));
-        }
-        listed.join("; ")
+        totals_in_words(&self.losses.totals(), "")
     }
+
+    /// Who would lose what. With `cleans_sooner`, some of it may go by compaction.
+    pub(crate) fn readers_in_words(&self, cleans_sooner: bool) -> String {
+        match (self.losses.is_empty(), cleans_sooner) {
+            (true, _) => "no reader is known to lose a record".to_owned(),
+            (false, true) => self.list(&AtRisk::sentence_with_compaction),
+            (false, false) => self.list(&AtRisk::sentence),
+        }
+    }
+}
+
+/// The losses of the first readers, each with `lead` before it.
+pub(crate) fn totals_in_words(totals: &[&ReaderTotal], lead: &str) -> String {
+    let named = || totals.iter().take(MAX_NAMED);
+    let names = ShortNames::new(named().map(|total| total.name.as_str()), MAX_NAME);
+    let sentences = named().map(|total| format!("{lead}{}", total_sentence(total, &names)));
+    let mut listed: Vec<String> = sentences.collect();
+    if totals.len() > listed.len() {
+        listed.push(format!("and {} more", totals.len() - listed.len()));
+    }
+    listed.join("; ")
 }
 
 fn total_sentence(total: &ReaderTotal, names: &ShortNames) -> String {

@@ -9,6 +9,7 @@
 //! reports it.
 mod clamp;
 mod effect;
+mod figures;
 mod guard;
 mod headroom;
 mod losses;
@@ -38,6 +39,7 @@ pub use clamp::{Clamped, EarlierClamp, clamp, step};
 pub use guard::{AlreadyLost, BlockedPartition, Decision, GuardVerdict, LastData, check_readers};
 pub use headroom::{Headroom, HeadroomLeft, is_short_headroom, size_warning, unread_warning};
 pub use losses::{AtRisk, Loss, Losses};
+pub(crate) use message::totals_in_words;
 pub use moving::CommitMoves;
 pub use plan::{Blocked, Deletion, DeletionReason, FutureTime, PassView, Plan};
 pub use profile::{CLOCK_TOLERANCE_MS, SegmentFacts, SegmentProfile, WithoutFuture};

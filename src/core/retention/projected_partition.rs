@@ -184,6 +184,30 @@ impl ProjectedPartition {
         }
     }
 
+    /// The effect of deleting the records `below` an offset from a log with these `offsets`, whatever its settings take.
+    pub(crate) fn of_cut(partition: i32, offsets: Range<i64>, below: i64) -> Self {
+        Self {
+            partition,
+            in_force: Rules::default(),
+            proposed: Proposed::DeleteRecords(below),
+            log_start: offsets.start,
+            high_watermark: offsets.end,
+            log_end: offsets.end,
+            last_stable_offset: offsets.end,
+            start_in_force: offsets.start,
+            start_proposed: below,
+            certain_to: None,
+            bytes_freed: 0,
+            taken: std::iter::once(offsets.start..below).collect(),
+            release: ReleaseConditions::default(),
+            can_clamp: false,
+            looks_like_seconds: false,
+            arrivals_bytes: 0,
+            short_stop: None,
+            within_size_limit_from: None,
+        }
+    }
+
     /// Whether the change takes anything sooner than the settings in force.
     pub fn is_lowering(&self) -> bool {
         !self.taken.is_empty()

@@ -1,8 +1,6 @@
 //! A table stays a table: a log that keeps the latest value of every key gets its first limit only with
 //! `onLoss: Allow`, in however many edits that comes.
 use super::rules::{Rules, is_for_ever};
-use crate::contract::{Outcome, Verdict};
-use crate::reason::Reason;
 
 /// The next step that a Topic has for a table.
 pub const ALLOW_LOSS: &str = "Only spec.readers.onLoss: Allow applies it";
@@ -42,35 +40,5 @@ impl TableChange {
         } else {
             Self::Uncompacted
         }
-    }
-}
-
-impl Verdict {
-    /// Makes it the verdict on the first limit of a table; `subject` is the change in words.
-    pub fn limits_table(&mut self, subject: &str, is_loss_allowed: bool) {
-        let loss =
-            "the topic is compacted, and its limit by age or size would delete the latest value of old keys";
-        self.deletes_table(subject, loss, is_loss_allowed);
-    }
-
-    /// The same with other words for the `loss`.
-    pub fn deletes_table(&mut self, subject: &str, loss: &str, is_loss_allowed: bool) {
-        if self.reason == Reason::BelowMinAge {
-            return;
-        }
-        self.warnings.clear();
-        if is_loss_allowed {
-            (self.verdict, self.reason) = (Outcome::Applied, Reason::LossAccepted);
-            self.restate(format!(
-                "{subject} allowed because spec.readers.onLoss is Allow: {loss}"
-            ));
-            return;
-        }
-        self.refuse(Reason::CompactedData, format!("{subject} blocked: {loss}"));
-        self.add_sentence(
-            "Applications read such a topic from the start at each restart, so waiting does not help",
-        );
-        self.add_next_step("To keep every key, leave cleanup.policy at compact alone, without trim");
-        self.add_next_step(ALLOW_LOSS);
     }
 }

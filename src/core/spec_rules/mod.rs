@@ -11,7 +11,7 @@ mod warnings;
 pub use changes::{DeclaredPolicies, is_policy_field, policy_changes};
 pub use streams::stateful_streams_warning;
 pub use trim::{MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE, trim_conflict};
-pub use warnings::{DeclaredCeiling, broken_max_age, has_gaps, shorter_min_age, trim_summary};
+pub use warnings::{DeclaredCeiling, broken_max_age, has_gaps, trim_summary};
 
 use crate::contract::{DesiredTopic, NotApplied, Outcome, Owner, SettingChange, Verdict};
 use crate::reason::Reason;
@@ -127,6 +127,8 @@ pub struct Review {
     pub ceiling: Option<DeclaredCeiling>,
     /// `spec.minAge`, ms.
     pub min_age_ms: Option<i64>,
+    /// Whether a Topic declares it, whose status would report what is not applied.
+    pub has_owner: bool,
 }
 
 impl SpecFacts<'_> {
@@ -169,7 +171,6 @@ impl SpecFacts<'_> {
         let min_age_ms = self
             .current
             .and_then(|current| current.policies?.readers.min_age_ms);
-        let shorter_min_age = warnings::shorter_min_age(min_age_ms, desired.readers.min_age_ms);
         let brief_min_age = warnings::brief_min_age(min_age_ms, desired.readers.min_age_ms);
         let ceiling = desired.trim.map(|trim| {
             let is_known = desired.partitions.or(now).is_some() || self.storage == StorageKind::Engine;
@@ -181,13 +182,10 @@ impl SpecFacts<'_> {
             partitions,
             ceiling,
             min_age_ms: desired.readers.min_age_ms,
+            has_owner: desired.owner.is_some(),
             changes: changes::of(self.current.as_ref(), desired),
             not_applied: not_applied.collect(),
-            warnings: warnings
-                .into_iter()
-                .chain(shorter_min_age)
-                .chain(brief_min_age)
-                .collect(),
+            warnings: warnings.into_iter().chain(brief_min_age).collect(),
         })
     }
 
@@ -215,6 +213,7 @@ impl SpecFacts<'_> {
         }
         let review = Review {
             changes: changes::of(self.current.as_ref(), desired),
+            has_owner: desired.owner.is_some(),
             ..self.review(&requested)?
         };
         Ok((review, requested))
@@ -246,8 +245,12 @@ impl CurrentTopic<'_> {
 impl Review {
     /// The answer to a plan, from the verdict on the settings: what an apply would report as a Topic that is
     /// not ready is a refusal here, with its reason.
-    pub fn planned(self, mut verdict: Verdict) -> Verdict {
-        let below = warnings::unkept_min_age(self.min_age_ms, &verdict);
+    pub fn planned(mut self, mut verdict: Verdict) -> Verdict {
+        let mut below = warnings::unkept_min_age(self.min_age_ms, &verdict);
+        // Where no status is to be predicted, a step towards `minAge` is not held back.
+        let is_raised = !self.has_owner && warnings::raises_retention(&verdict);
+        self.warnings
+            .extend(below.take_if(|_| is_raised).map(|part| part.message));
         for part in self.not_applied.into_iter().chain(below) {
             if !verdict.not_applied.contains(&part) {
                 verdict.not_applied.push(part);
@@ -264,11 +267,7 @@ impl Review {
         if let Some(deleted) = verdict.deleted_by_lowering() {
             verdict.add_sentence(&format!("It {deleted}"));
         }
-        for warning in self
-            .warnings
-            .into_iter()
-            .chain(verdict.lowering_warnings(&self.topic))
-        {
+        for warning in self.warnings {
             verdict.add_warning(warning);
         }
         if let Some(ceiling) = &self.ceiling {

@@ -1,7 +1,9 @@
 //! What a plan says about trim, `maxAge` and compacted logs, in the same words for `tidemark plan` and admission.
 use crate::contract::{
-    DesiredTopic, KeptBytes, NotApplied, ObservedMaxAge, ObservedTrim, Outcome, PartitionConfig, Verdict,
+    DesiredTopic, KeptBytes, NotApplied, ObservedMaxAge, ObservedTrim, Outcome, PartitionConfig,
+    SettingChange, Verdict,
 };
+use crate::keys::effects::keeps_as_long;
 use crate::min_age::below_min_age;
 use crate::reason::Reason;
 use crate::settings::Overrides;
@@ -171,17 +173,6 @@ pub(super) fn describe_max_age(topic: &str, verdict: &mut Verdict) {
     }
 }
 
-/// The warning of an edit that takes protection away, which nothing blocks.
-pub fn shorter_min_age(before_ms: Option<i64>, after_ms: Option<i64>) -> Option<String> {
-    let before = show_duration_ms(before_ms.filter(|_| after_ms < before_ms)?);
-    Some(match after_ms.map(show_duration_ms) {
-        Some(after) => {
-            format!("minAge is lowered from {before} to {after}, so it no longer protects older records")
-        }
-        None => format!("minAge {before} is removed, so only readers protect the records"),
-    })
-}
-
 /// The warning of a new `minAge` that looks like days without a unit, or like months.
 pub(super) fn brief_min_age(before_ms: Option<i64>, after_ms: Option<i64>) -> Option<String> {
     let brief = show_duration_ms(after_ms.filter(|ms| *ms < 3 * HOUR_MS && after_ms != before_ms)?);
@@ -204,6 +195,14 @@ pub(super) fn unkept_min_age(min_age_ms: Option<i64>, verdict: &Verdict) -> Opti
     };
     let limits = RetentionLimits::of(value("cleanup.policy")?, value("retention.ms")?.parse().ok()?, -1);
     below_min_age(min_age_ms, limits.age_ms)
+}
+
+/// Whether a change that passes raises the `retention.ms` of the topic.
+pub(super) fn raises_retention(verdict: &Verdict) -> bool {
+    let mut changes = verdict.changes.iter();
+    changes.any(|SettingChange { key, from, to, .. }| {
+        key == "retention.ms" && keeps_as_long(key, Some(from), Some(to))
+    })
 }
 
 /// Whether a partition of a plan is compacted before the change, so that a range of offsets has gaps and is an

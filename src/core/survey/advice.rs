@@ -57,8 +57,8 @@ const STATE_TOPICS: [(&[&str], &str); 5] = [
 /// The ends of the client ids by which Kafka Streams reads a table from its start.
 const TABLE_CLIENTS: [&str; 2] = ["-global-consumer", "-restore-consumer"];
 
-/// What a verdict says of a topic that [`Verdict::note_table`] was called for.
-const TABLE_WARNING: &str = "the topic looks like state (an application restores a table from it), so records that every \
+/// What a verdict says of a topic from which an application restores a table.
+pub(crate) const TABLE_WARNING: &str = "the topic looks like state (an application restores a table from it), so records that every \
                              reader has read may be needed again";
 
 /// Whether a reader or client of this name reads a table from its start.
@@ -158,13 +158,6 @@ impl TopicSurvey {
 }
 
 impl Verdict {
-    /// Notes that an application restores a table from the topic: a lowering gets a warning, and no value is advised.
-    pub fn note_table(&mut self) {
-        if (self.lowering.is_some() || !self.lowest_safe.is_empty()) && self.reason != Reason::LossAccepted {
-            self.add_warning(TABLE_WARNING.to_owned());
-        }
-    }
-
     /// The `retention.ms` to choose instead of one that is blocked: the lowest that passes now plus an outage. `None`
     /// for a topic that looks like state, and unless that value alone lifts the verdict and still lowers the limit.
     pub fn advised_retention_ms(&self, topic: &str) -> Option<i64> {

@@ -11,8 +11,8 @@ mod readers;
 mod safe_value;
 mod trim_advice;
 
-pub(crate) use advice::looks_like_state;
 pub use advice::{DEFAULT_OUTAGE_MS, RetentionAdvice, restores_table};
+pub(crate) use advice::{TABLE_WARNING, looks_like_state};
 pub use findings::{FindingKind, TopicFinding};
 pub use losses::{Deletions, LossTracker, ReaderLoss, after_a_loss};
 pub use query::{SurveyPage, SurveyQuery};

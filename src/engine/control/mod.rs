@@ -124,6 +124,7 @@ impl Control {
                 get(topics::show).put(topics::apply).delete(topics::delete),
             )
             .route("/v1/topics/{topic}/plan", post(topics::plan))
+            .route("/v1/topics/{topic}/trim", post(topics::trim))
             .route("/v1/topics/{topic}/readers", get(topics::readers))
             .route("/v1/overview", get(topics::overview))
             .route("/v1/survey", post(topics::survey))

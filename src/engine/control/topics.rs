@@ -1,10 +1,12 @@
 //! Topics and the pass. Every handler asks the engine on a thread that may wait for the disk.
 use axum::Json;
+use axum::body::Bytes;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use tidemark_core::contract::{
     DeleteTopic, DesiredTopic, ObservedTopic, OwnedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
-    ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, Verdict,
+    ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, TrimOnce,
+    TrimmedOnce, Verdict,
 };
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 
@@ -77,12 +79,29 @@ pub(super) async fn plan(
     .await
 }
 
+pub(super) async fn trim(
+    State(control): State<Control>,
+    topic: Name,
+    request: Result<Json<TrimOnce>, JsonRejection>,
+) -> JsonResult<TrimmedOnce> {
+    let (Path(topic), Json(request)) = (topic?, request?);
+    ask(&control, move |backend| {
+        backend.passes.trim_once(&topic, &request)
+    })
+    .await
+}
+
 pub(super) async fn delete(
     State(control): State<Control>,
     topic: Name,
     request: Result<Query<DeleteTopic>, QueryRejection>,
+    body: Bytes,
 ) -> JsonResult<Verdict> {
-    let (Path(topic), Query(request)) = (topic?, request?);
+    let (Path(topic), Query(mut request)) = (topic?, request?);
+    // Clients of earlier releases send none, some of them with a content type.
+    if !body.is_empty() {
+        request.readers = Some(Json::from_bytes(&body)?.0);
+    }
     ask(&control, move |backend| backend.guard.delete(&topic, &request)).await
 }
 

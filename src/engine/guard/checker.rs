@@ -1,23 +1,23 @@
-//! Checks changes: what each partition would lose, who reads it, one verdict.
+//! Gathers the facts of a change from the logs and the readers of a running engine, and has it decided on.
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_core::contract::{ClosestReader, ReadersPolicy};
+use tidemark_core::decision::{Doubt, ReaderFacts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention;
 use tidemark_core::retention::{
     CheckPeriod, Clamped, Decision, GuardVerdict, ProjectedPartition, Proposed, Reader, Rules, Watch,
     counted_readers,
 };
-use tidemark_core::survey::restores_table;
 use tidemark_core::telemetry::clock::millis;
 
-use super::min_age::MinAgeFacts;
-use crate::guard::compaction::{CompactionCheck, CompactionFacts, DataTimes};
+use crate::guard::compaction::DataTimes;
 use crate::guard::decide::DeclaredTopic;
 use crate::guard::evaluation::Evaluation;
-use crate::guard::in_the_way::ReadersInTheWay;
+use crate::guard::facts::ProposedChange;
+use crate::guard::in_the_way::describe_readers;
 use crate::guard::layers;
 use crate::guard::slowest::SlowestReader;
 use crate::readers::{TopicReaders, declared};
@@ -42,7 +42,16 @@ pub(crate) enum Proposal<'a> {
     DeleteTopic,
 }
 
-impl Proposal<'_> {
+impl<'a> Proposal<'a> {
+    /// The settings after it; `None` for a deletion.
+    pub fn layers(self) -> Option<&'a Layers> {
+        match self {
+            Self::Settings(layers) => Some(layers),
+            Self::Declared(declared) => Some(&declared.layers),
+            Self::DeleteRecords { .. } | Self::DeleteTopic => None,
+        }
+    }
+
     fn concerns(&self, partition: i32) -> bool {
         !matches!(self, Self::DeleteRecords { partition: only, .. } if *only != partition)
     }
@@ -72,11 +81,8 @@ impl Proposal<'_> {
     }
 
     fn might_lower(&self, baseline: &Layers, partition: i32) -> bool {
-        match self {
-            Self::Settings(proposed) => layers::might_lower_on(baseline, proposed, partition),
-            Self::Declared(declared) => layers::might_lower_on(baseline, &declared.layers, partition),
-            Self::DeleteRecords { .. } | Self::DeleteTopic => true,
-        }
+        self.layers()
+            .is_none_or(|proposed| layers::might_lower_on(baseline, proposed, partition))
     }
 }
 
@@ -137,24 +143,10 @@ impl Checker {
     ) -> Evaluation {
         let times = self.clock_guard.times_for_verdict();
         let evaluation = self.check_at(times.now_ms.max(earliest_ms), topic, proposal, policy);
-        let mut evaluation = match times.or_ms.map(|or_ms| or_ms.max(earliest_ms)) {
+        match times.or_ms.map(|or_ms| or_ms.max(earliest_ms)) {
             Some(or_ms) => evaluation.or_worse(self.check_at(or_ms, topic, proposal, policy)),
             None => evaluation,
-        };
-        evaluation.doubt = self
-            .state_check
-            .doubt(topic.record.id)
-            .filter(|_| proposal.might_lower_any(topic));
-        let after = match proposal {
-            Proposal::Settings(layers) => Some(layers),
-            Proposal::Declared(declared) => Some(&declared.layers),
-            Proposal::DeleteRecords { .. } | Proposal::DeleteTopic => None,
-        };
-        if let Some(after) = after.filter(|_| policy.history.sets_back && proposal.might_lower_any(topic)) {
-            evaluation.sets_back = Some(topic.record.baseline().changes_to(after));
-            evaluation.keeps_raise = evaluation.verdict(&topic.record).reason == Reason::RaiseKept;
         }
-        evaluation
     }
 
     fn check_at(
@@ -193,103 +185,85 @@ impl Checker {
             }
         }
         let readers = self.readers.under(topic, policy, now_ms);
-        let mut last_data = |partition: i32, range: Range<i64>| topic.log(partition)?.last_data(range);
-        let record = &topic.record;
-        let settings = match proposal {
-            Proposal::Settings(layers) => Some((layers, false, record.trim.is_some())),
-            Proposal::Declared(declared) => Some((
-                &declared.layers,
-                declared.owner.is_some(),
-                declared.trim.is_some(),
-            )),
-            Proposal::DeleteRecords { .. } | Proposal::DeleteTopic => None,
+        let change = ProposedChange {
+            record: &topic.record,
+            proposal,
+            policy,
+            readers: &readers,
+            period,
+            keeps_tombstones: self.keeps_tombstones,
+            data: topic,
         };
-        let mut compaction = settings.map_or_else(CompactionCheck::default, |(after, gets_owner, trims)| {
-            let facts = CompactionFacts {
-                before: record.baseline(),
-                after,
-                readers: &readers,
-                policy,
-                period,
-                keeps_tombstones: self.keeps_tombstones && (gets_owner || record.is_guarded()),
-                trims,
-                was_compacted: record.was_compacted,
-                data: topic,
-            };
-            CompactionCheck::widen(&mut projections, &facts)
-        });
-        let below_min_age = policy.min_age_ms.and_then(|min_age_ms| {
-            let facts = MinAgeFacts {
-                min_age_ms,
-                now_ms,
-                settings: settings.map(|(after, ..)| (record.baseline(), after)),
-                data: topic,
-            };
-            Some((min_age_ms, facts.breach(&projections)?))
-        });
-        // What cannot be read may still be a table.
-        compaction.was_compacted |= record.was_compacted && projections.is_empty();
-        let guard_verdict = compaction
-            .check_readers(&projections, &readers, policy, &mut last_data)
-            .on(&topic.record.name);
-        let clamped = match guard_verdict.decision {
-            Decision::Clamp => clamp(topic, &guard_verdict, &proposed, period),
-            Decision::Apply | Decision::Refuse => Vec::new(),
+        let (mut facts, was_compacted) = change.facts(projections);
+        let doubt = self.state_check.doubt(topic.record.id);
+        let doubt = doubt.filter(|_| proposal.might_lower_any(topic));
+        facts
+            .doubts
+            .extend(doubt.map(|why| Doubt::Because(Reason::ReaderUnknown, why)));
+        facts
+            .doubts
+            .extend((!unreadable.is_empty()).then_some(Doubt::Unreadable(unreadable)));
+        describe_readers(&self.readers, topic, &mut facts.readers, now_ms);
+        match facts.readers.losses.decision {
+            Decision::Apply => self.add_slowest(topic, &change, &proposed, &mut facts.readers),
+            Decision::Refuse | Decision::Clamp => self.add_expiry(topic, &change, &mut facts.readers),
+        }
+        let losses = &facts.readers.losses;
+        let (clamped, watch) = if losses.decision == Decision::Clamp {
+            let clamped = clamp(topic, losses, &proposed, period);
+            let watch = Watch::until_step(losses, &clamped);
+            (clamped, watch)
+        } else {
+            (Vec::new(), Watch::until_safe(losses))
         };
-        let behind_ms = |risk: &retention::AtRisk| {
-            let next = topic.log(risk.partition)?.next_record_from(risk.lost.start)?;
-            (next.record_ms >= 0).then(|| now_ms.saturating_sub(next.record_ms).max(0))
-        };
-        let expiring = match guard_verdict.decision {
-            Decision::Apply => None,
-            Decision::Refuse | Decision::Clamp => {
-                let is_at_risk =
-                    |reader: &&Reader| guard_verdict.at_risk.iter().any(|risk| risk.name == reader.name);
-                let counted = counted_readers(readers.iter().filter(is_at_risk).cloned().collect(), policy);
-                let expiring = self.readers.expiring(topic, &counted, now_ms);
-                expiring.first().map(|group| self.readers.expiry_warning(group))
-            }
-        };
-        let is_table_source = readers.iter().any(|reader| restores_table(&reader.name));
-        let counted = match guard_verdict.reason {
-            Reason::Applied | Reason::NoReadersKnown if guard_verdict.decision == Decision::Apply => {
-                counted_readers(readers, policy)
-            }
-            _ => Vec::new(),
-        };
-        let slowest = SlowestReader::of_lowered(topic, &counted, &proposed);
-        let closest = ClosestReader::of(slowest.iter().filter_map(|slowest| slowest.time_left(now_ms)));
+        let logs = topic.partitions.iter();
         Evaluation {
-            closest_reader: closest.map(|closest| ClosestReader {
-                live: self.readers.is_live(topic, closest.kind, &closest.name),
-                ..closest
-            }),
-            readers: ReadersInTheWay::observe(&self.readers, topic, &guard_verdict, now_ms),
-            warning: expiring.or_else(|| {
-                slowest
-                    .iter()
-                    .find_map(|slowest| slowest.beyond_size_limit(now_ms, policy.history))
-            }),
-            is_table_source,
-            watch: match guard_verdict.decision {
-                Decision::Clamp => Watch::until_step(&guard_verdict, &clamped),
-                Decision::Apply | Decision::Refuse => Watch::until_safe(&guard_verdict),
-            },
-            behind_ms: guard_verdict.at_risk.iter().map(behind_ms).collect(),
-            log_ends: topic
-                .partitions
-                .iter()
+            decision: decide(facts),
+            was_compacted,
+            clamped,
+            watch,
+            log_ends: logs
                 .map(|log| log.as_ref().map_or(i64::MAX, |log| log.log_end()))
                 .collect(),
-            guard_verdict,
-            compaction,
-            clamped,
-            unreadable,
-            doubt: None,
-            below_min_age,
-            sets_back: None,
-            keeps_raise: false,
         }
+    }
+
+    /// Adds how close a lowering brings the slowest reader of each partition to a loss.
+    fn add_slowest(
+        &self,
+        topic: &TopicState,
+        change: &ProposedChange<'_>,
+        proposed: &[(i32, Rules, Proposed)],
+        facts: &mut ReaderFacts,
+    ) {
+        if facts.losses.effect.is_none() {
+            return;
+        }
+        let (counted, now_ms) = (
+            counted_readers(change.readers.to_vec(), change.policy),
+            change.period.now_ms,
+        );
+        let slowest = SlowestReader::of_lowered(topic, &counted, proposed);
+        let closest = ClosestReader::of(slowest.iter().filter_map(|slowest| slowest.time_left(now_ms)));
+        facts.closest = closest.map(|closest| ClosestReader {
+            live: self.readers.is_live(topic, closest.kind, &closest.name),
+            ..closest
+        });
+        facts.unread = slowest
+            .iter()
+            .filter_map(|slowest| slowest.unread_bytes(now_ms))
+            .collect();
+    }
+
+    /// Adds the warning about the first reader at risk whose offsets will expire.
+    fn add_expiry(&self, topic: &TopicState, change: &ProposedChange<'_>, facts: &mut ReaderFacts) {
+        let is_at_risk = |reader: &&Reader| facts.losses.at_risk.iter().any(|risk| risk.name == reader.name);
+        let at_risk = change.readers.iter().filter(is_at_risk).cloned();
+        let counted = counted_readers(at_risk.collect(), change.policy);
+        let expiring = self.readers.expiring(topic, &counted, change.period.now_ms);
+        facts
+            .warnings
+            .extend(expiring.first().map(|group| self.readers.expiry_warning(group)));
     }
 }
 

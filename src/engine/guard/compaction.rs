@@ -1,19 +1,16 @@
-//! The guard's rules for changes of compaction. Pure: the logs are read through [`DataTimes`].
+//! What a change does to compaction. Pure: the logs are read through [`DataTimes`].
 //!
 //! A lower `min.compaction.lag.ms`, and `compact` where there was none, are an age limit for superseded records.
 //! Which records are superseded is not looked up: any unread record that is too old counts as one that may go.
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use tidemark_core::contract::{OnLoss, ReadersPolicy, SettingChange, Verdict};
-use tidemark_core::keys::effects::{KeyEffect, effect};
-use tidemark_core::keys::shown;
-use tidemark_core::reason::Reason;
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::decision::{LogFacts, TableLoss};
 use tidemark_core::retention::{
-    AtRisk, CheckPeriod, CountedReader, Decision, GuardVerdict, KeyRetention, LastData, ProjectedPartition,
-    Reader, Rules, TableChange, check_size_limit, counted_readers,
+    CheckPeriod, CountedReader, KeyRetention, ProjectedPartition, Reader, Rules, TableChange, counted_readers,
 };
-use tidemark_core::settings::TopicSettings;
+use tidemark_core::settings::{CleanupPolicy, TopicSettings};
 
 use crate::topics::record::Layers;
 
@@ -67,11 +64,7 @@ pub(crate) trait DataTimes {
 /// The part of a check that is about compaction.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CompactionCheck {
-    /// The change in words, where it has keys of compaction.
-    change: Option<String>,
-    cleans_sooner: bool,
-    adds_compact: bool,
-    deletes_compacted_data: bool,
+    pub logs: LogFacts,
     /// [`TopicRecord::was_compacted`](crate::topics::record::TopicRecord::was_compacted) once the change is
     /// applied.
     pub was_compacted: bool,
@@ -98,10 +91,7 @@ impl CompactionCheck {
         if facts.before == facts.after && !facts.was_compacted {
             return Self::default();
         }
-        let mut check = Self {
-            change: describe(&facts.before.changes_to(facts.after)),
-            ..Self::default()
-        };
+        let mut check = Self::default();
         let mut counted = None;
         for projection in projections {
             let partition = projection.partition;
@@ -110,7 +100,13 @@ impl CompactionCheck {
                 continue;
             };
             let change = CompactionChange::of(&before, &after);
-            check.adds_compact |= change.adds_compact;
+            let (logs, policy) = (&mut check.logs, after.cleanup_policy);
+            logs.is_compacted |= before.cleanup_policy.compact;
+            logs.adds_compaction |= change.adds_compact;
+            logs.cleanup = Some(
+                logs.cleanup
+                    .map_or(policy, |other| CleanupPolicy::either(other, policy)),
+            );
             let all = projection.log_start..projection.log_end;
             let has_data = || !all.is_empty() && facts.data.last_data(partition, all).is_some();
             match TableChange::of(
@@ -124,75 +120,18 @@ impl CompactionCheck {
                     check.was_compacted = check.was_compacted || facts.was_compacted || has_data();
                 }
                 TableChange::FirstLimit => {
-                    check.deletes_compacted_data = check.deletes_compacted_data || has_data();
+                    logs.table_loss = logs.table_loss.or_else(|| has_data().then_some(TableLoss::Limit));
                 }
             }
             if let Some(limit_ms) = change.age_limit_ms(facts.keeps_tombstones) {
-                check.cleans_sooner = true;
+                logs.cleans_sooner = true;
                 let readers =
                     counted.get_or_insert_with(|| counted_readers(facts.readers.to_vec(), facts.policy));
                 let end = too_old_to(projection, limit_ms, readers, facts);
                 projection.take_to(end);
             }
         }
-        if check.deletes_compacted_data && facts.before == facts.after {
-            check.change = Some("spec.trim".to_owned());
-        }
         check
-    }
-
-    /// [`check_size_limit`] on widened projections.
-    pub fn check_readers(
-        &self,
-        projections: &[ProjectedPartition],
-        readers: &[Reader],
-        policy: &ReadersPolicy,
-        last_data: &mut LastData<'_>,
-    ) -> GuardVerdict {
-        let mut verdict = check_size_limit(projections, readers, policy, last_data);
-        if self.deletes_compacted_data {
-            (verdict.decision, verdict.reason) = match policy.on_loss {
-                OnLoss::Allow => (Decision::Apply, Reason::LossAccepted),
-                OnLoss::Refuse | OnLoss::Clamp => (Decision::Refuse, Reason::CompactedData),
-            };
-        }
-        // No limit by age or size protects a record from the cleaner.
-        if self.cleans_sooner {
-            return verdict.without_clamp();
-        }
-        verdict
-    }
-
-    /// The change that was checked: `orders: min.compaction.lag.ms 30d → 1h`.
-    pub fn subject(&self, guard_verdict: &GuardVerdict) -> String {
-        match &self.change {
-            Some(change) => format!("{}: {change}", guard_verdict.topic),
-            None => guard_verdict.subject(),
-        }
-    }
-
-    /// [`GuardVerdict::verdict`] in the words of compaction.
-    pub fn verdict(&self, guard_verdict: &GuardVerdict) -> Verdict {
-        let subject = self.subject(guard_verdict);
-        let sentence = if self.cleans_sooner && self.change.is_some() {
-            AtRisk::sentence_with_compaction
-        } else {
-            AtRisk::sentence
-        };
-        let mut verdict = guard_verdict.verdict_with(&subject, &sentence);
-        if self.deletes_compacted_data {
-            verdict.limits_table(&subject, guard_verdict.decision == Decision::Apply);
-        }
-        // The cleaner moves no log start, so that stays exact.
-        for partition in &mut verdict.partitions {
-            (partition.exact, partition.would_be_start_at_least) = (true, None);
-        }
-        if self.adds_compact {
-            let warning =
-                "compaction also deletes every record without a key, and producers can no longer write one";
-            verdict.add_warning(warning.to_owned());
-        }
-        verdict
     }
 }
 
@@ -241,30 +180,4 @@ fn too_old_to(
         // Timestamps are out of order: where the old ones end is not known.
         Some(_) => log_end,
     }
-}
-
-/// The changed settings that decide what is deleted, if one of them is about compaction.
-fn describe(changes: &[SettingChange]) -> Option<String> {
-    let is_of_compaction = |change: &SettingChange| match effect(&change.key) {
-        Some(KeyEffect::Superseded | KeyEffect::Tombstones) => true,
-        Some(KeyEffect::Policy) => change.from.contains("compact") || change.to.contains("compact"),
-        _ => false,
-    };
-    if !changes.iter().any(is_of_compaction) {
-        return None;
-    }
-    let deciding = changes
-        .iter()
-        .filter(|change| effect(&change.key).is_some_and(KeyEffect::decides));
-    let words = deciding.map(|SettingChange { key, from, to, .. }| {
-        let value = |text: &str| {
-            if text.is_empty() {
-                "empty".to_owned()
-            } else {
-                shown(key, text)
-            }
-        };
-        format!("{key} {} → {}", value(from), value(to))
-    });
-    Some(words.collect::<Vec<_>>().join(", "))
 }

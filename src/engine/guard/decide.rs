@@ -1,4 +1,4 @@
-//! What becomes of a change. Pure: facts in, a [`Transition`] out; [`Guard`](super::Guard) reads the facts
+//! What follows from the decision on a change. Pure: facts in, a [`Transition`] out; [`Guard`](super::Guard) reads the facts
 //! and commits the transition.
 use tidemark_core::access;
 use tidemark_core::access::AccessRule;
@@ -6,7 +6,7 @@ use tidemark_core::contract::{
     DeletionPolicy, EventKind, NotApplied, Outcome, Owner, ReadersPolicy, TrimPolicy, Verdict,
 };
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{Decision, GuardVerdict};
+use tidemark_core::retention::GuardVerdict;
 
 use crate::guard::accepted_losses::AcceptedLosses;
 use crate::guard::evaluation::Evaluation;
@@ -244,12 +244,12 @@ fn settle(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFacts<'_>) 
         record.before = (record.layers != *baseline).then(|| baseline.clone());
         hold_for_pause(&mut verdict, record);
     } else {
-        let decision = facts.evaluation.decision();
-        verdict.pending = decision != Decision::Apply;
+        let decision = &facts.evaluation.decision;
+        verdict.pending = !decision.is_allowed();
         record.layers = in_force_after(baseline, proposed, facts.evaluation);
-        record.before = (decision == Decision::Clamp).then(|| baseline.clone());
-        if decision == Decision::Apply {
-            record.was_compacted = facts.evaluation.compaction.was_compacted;
+        record.before = (decision.outcome() == Outcome::Clamped).then(|| baseline.clone());
+        if decision.is_allowed() {
+            record.was_compacted = facts.evaluation.was_compacted;
         }
         note_promise(record, facts);
     }
@@ -276,10 +276,10 @@ pub(crate) fn hold_for_pause(verdict: &mut Verdict, record: &TopicRecord) {
 }
 
 fn in_force_after(baseline: &Layers, proposed: &Layers, evaluation: &Evaluation) -> Layers {
-    match evaluation.decision() {
-        Decision::Apply => proposed.clone(),
-        Decision::Refuse => layers::unguarded_part(baseline, proposed),
-        Decision::Clamp => layers::with_clamped(proposed, &evaluation.clamped_rules()),
+    match evaluation.decision.outcome() {
+        Outcome::Applied | Outcome::Unchanged => proposed.clone(),
+        Outcome::Refused => layers::unguarded_part(baseline, proposed),
+        Outcome::Clamped => layers::with_clamped(proposed, &evaluation.clamped_rules()),
     }
 }
 
@@ -367,16 +367,16 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
 fn note_promise(record: &mut TopicRecord, facts: &ChangeFacts<'_>) {
     let baseline = facts.record.baseline();
     let GuardVerdict {
-        reason,
         lowering,
         readers_checked,
         ..
-    } = facts.evaluation.guard_verdict;
+    } = *facts.evaluation.losses();
+    let reason = facts.evaluation.decision.reason();
     // A first limit has the reason `NoReadersKnown` also where it deletes nothing yet, and so has any lowering
     // whose readers are not lasting.
     let is_safe =
         reason == Reason::Applied || (reason == Reason::NoReadersKnown && (!lowering || readers_checked > 0));
-    let is_owed = facts.evaluation.decision() == Decision::Apply && is_safe && facts.headroom_ms > 0;
+    let is_owed = facts.evaluation.decision.is_allowed() && is_safe && facts.headroom_ms > 0;
     // A lowering that deletes nothing now may do so as soon as more records arrive than the check expected.
     if is_owed && layers::might_lower_any(baseline, &record.layers) {
         let promise = PromiseRecord {
@@ -389,9 +389,9 @@ fn note_promise(record: &mut TopicRecord, facts: &ChangeFacts<'_>) {
 }
 
 fn loss_accepted(verdict: &Verdict, facts: &ChangeFacts<'_>) -> Vec<(EventKind, String)> {
-    let guard_verdict = &facts.evaluation.guard_verdict;
-    if verdict.verdict == Outcome::Applied && guard_verdict.reason == Reason::LossAccepted {
-        vec![(EventKind::LossAccepted, facts.evaluation.message())]
+    let decision = &facts.evaluation.decision;
+    if verdict.verdict == Outcome::Applied && decision.reason() == Reason::LossAccepted {
+        vec![(EventKind::LossAccepted, decision.verdict().message)]
     } else {
         Vec::new()
     }
@@ -468,7 +468,7 @@ fn engine_defaults(target: PendingTarget, proposed: &Layers, facts: &ChangeFacts
 
 fn alter(layers: Layers, facts: &ChangeFacts<'_>) -> Transition {
     let mut verdict = facts.evaluation.verdict(facts.record);
-    if facts.evaluation.decision() != Decision::Apply {
+    if !facts.evaluation.decision.is_allowed() {
         return Transition::refused(verdict);
     }
     if layers == facts.record.layers {
@@ -481,7 +481,7 @@ fn alter(layers: Layers, facts: &ChangeFacts<'_>) -> Transition {
     // A pending change starts from here now.
     record.before = record.before.map(|_| layers.clone());
     record.layers = layers;
-    record.was_compacted = facts.evaluation.compaction.was_compacted;
+    record.was_compacted = facts.evaluation.was_compacted;
     record.last_applied_ms = facts.now_ms;
     note_promise(&mut record, facts);
     verdict.in_force = record.layers.in_force();
@@ -498,16 +498,15 @@ fn alter(layers: Layers, facts: &ChangeFacts<'_>) -> Transition {
 
 fn delete(by: &DeletedBy, facts: &ChangeFacts<'_>) -> Transition {
     let mut verdict = facts.evaluation.verdict(facts.record);
-    if facts.evaluation.decision() == Decision::Apply && *by != DeletedBy::Pending {
-        let guard_verdict = &facts.evaluation.guard_verdict;
-        let lost = guard_verdict.reason == Reason::LossAccepted;
+    if facts.evaluation.decision.is_allowed() && *by != DeletedBy::Pending {
+        let lost = verdict.reason == Reason::LossAccepted;
         return Transition {
             topic: TopicChange::Delete,
             is_by_resource: matches!(by, DeletedBy::Resource(_)),
             pending: PendingUpdate::Drop,
             accepted: facts.evaluation.accepted(&facts.record.name),
             events: lost
-                .then(|| (EventKind::DeletedBehindReader, guard_verdict.verdict().message))
+                .then(|| (EventKind::DeletedBehindReader, verdict.message.clone()))
                 .into_iter()
                 .collect(),
             ..Transition::unchanged(verdict)
@@ -558,7 +557,7 @@ fn pending_deletion(request_id: &str, verdict: Verdict, facts: &ChangeFacts<'_>)
 
 fn delete_records(partition: i32, offset: i64, facts: &ChangeFacts<'_>) -> Transition {
     let verdict = facts.evaluation.verdict(facts.record);
-    if facts.evaluation.decision() != Decision::Apply {
+    if !facts.evaluation.decision.is_allowed() {
         return Transition::refused(verdict);
     }
     Transition {

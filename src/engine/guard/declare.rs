@@ -29,7 +29,7 @@ pub(crate) fn target(desired: &DesiredTopic) -> Result<PendingTarget, Refusal> {
 /// The most declared readers of a topic: each costs a search of every partition.
 const MAX_DECLARED: usize = 16;
 
-fn check_declared(readers: &[DeclaredReader]) -> Result<(), Refusal> {
+pub(crate) fn check_declared(readers: &[DeclaredReader]) -> Result<(), Refusal> {
     if readers.len() > MAX_DECLARED {
         return Err(Refusal::InvalidConfig {
             field: "readers.declared".to_owned(),

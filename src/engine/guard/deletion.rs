@@ -1,12 +1,19 @@
 //! The deletion of a Topic resource: its topic is released, kept for a while, or deleted through the guard.
-use tidemark_core::contract::{DeleteTopic, EventKind, Outcome, OwnedTopic, Verdict};
+use std::sync::Arc;
+
+use tidemark_core::contract::{
+    DeleteTopic, EventKind, Outcome, OwnedTopic, PlanQuery, ReadersPolicy, Verdict,
+};
 use tidemark_core::deletion::{DeletionEffect, describe_delay, describe_pending};
 use tidemark_core::reason::Reason;
 
 use super::Guard;
 use super::decide::{Change, DeletedBy, PendingUpdate, Transition};
+use super::declare::check_declared;
 use crate::refusal::Refusal;
+use crate::topics::catalog::TopicState;
 use crate::topics::record::TopicRecord;
+use crate::topics::registry::TopicLock;
 
 impl Guard {
     /// The resource of a topic is deleted. With `Retain` the topic stays, without an owner; with `Delete` it
@@ -16,16 +23,27 @@ impl Guard {
     /// The topic belongs to another resource, or nothing can be stored.
     pub fn delete(&self, name: &str, request: &DeleteTopic) -> Result<Verdict, Refusal> {
         let lock = self.topics.lock()?;
-        let Some(topic) = self.topics.catalog.by_name(name) else {
+        let Some(mut topic) = self.topics.catalog.by_name(name) else {
             let message = format!("{name}: topic does not exist, nothing to delete");
             return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
         };
-        let record = &topic.record;
-        let effect = request.effect(record.deletion_policy, record.deletion_delay_ms)?;
+        let effect = request.effect(topic.record.deletion_policy, topic.record.deletion_delay_ms)?;
+        request
+            .readers
+            .iter()
+            .try_for_each(|readers| check_declared(&readers.declared))?;
         if !request.dry_run {
-            if let Some(verdict) = already_released(record, &request.owner)? {
+            if let Some(verdict) = already_released(&topic.record, &request.owner)? {
                 return Ok(verdict);
             }
+            if let Some(readers) = request
+                .readers
+                .as_ref()
+                .filter(|_| effect != DeletionEffect::Release)
+            {
+                topic = self.declare_readers(&lock, topic, readers)?;
+            }
+            let record = &topic.record;
             let times = self.checker.clock_guard.times_for_verdict();
             let stays = |outcome, reason, due_ms| {
                 let message = format!("{name}: {}", describe_pending(due_ms, times.now_ms));
@@ -48,7 +66,34 @@ impl Guard {
             }
         }
         let by = DeletedBy::Resource(request.request_id.clone());
-        self.change(&lock, &topic, Change::Delete(by), request.dry_run)
+        let plan = request.dry_run.then(PlanQuery::default);
+        self.change_or_plan(
+            &lock,
+            &topic,
+            (Change::Delete(by), request.readers.as_ref()),
+            plan,
+        )
+    }
+
+    /// Stores what the owner of a topic declares while it is being deleted, for the pending deletion and for Kafka
+    /// clients. Rules that came after the owner has gone are not stored, so that they count only while they exist.
+    fn declare_readers(
+        &self,
+        lock: &TopicLock<'_>,
+        topic: Arc<TopicState>,
+        readers: &ReadersPolicy,
+    ) -> Result<Arc<TopicState>, Refusal> {
+        if topic.record.owner.is_none() || topic.record.readers == *readers {
+            return Ok(topic);
+        }
+        let mut record = topic.record.clone();
+        record.readers.clone_from(readers);
+        self.commit_unchecked(
+            lock,
+            &topic,
+            Transition::of_record(record, PendingUpdate::Keep, None),
+        )?;
+        self.topics.catalog.known(&topic.record.name)
     }
 
     /// The topics whose delay is over, by the earlier time while the clock is in doubt.

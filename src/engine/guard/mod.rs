@@ -1,7 +1,9 @@
 //! The one way for every change that could delete records a reader has not read: settings, record deletion
 //! and topic deletion, from a Topic resource or a Kafka client.
 //!
-//! Facts are read (`checker`), a pure function decides (`decide`), and `Guard` commits the whole transition.
+//! `checker` reads the facts for the shared [`decision`](tidemark_core::decision), `decide` works out all that follows
+//! from it, and `Guard` commits that as a whole.
+//!
 //! Invariants:
 //! * No commit takes effect, no pass runs and no other change is made from the check until the change is in
 //!   force. A crash in between leaves the old settings or the new ones.
@@ -19,10 +21,11 @@ pub(crate) mod decide;
 pub(crate) mod declare;
 mod deletion;
 pub(crate) mod evaluation;
+pub(crate) mod facts;
 mod history;
 mod in_the_way;
 pub(crate) mod layers;
-pub(crate) mod min_age;
+mod min_age;
 mod movers;
 pub mod pending;
 pub(crate) mod pending_runner;
@@ -45,7 +48,6 @@ use tidemark_core::contract::{
     DesiredTopic, EventKind, NotApplied, OnLoss, Outcome, PlanQuery, ReadersPolicy, Verdict,
 };
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::Decision;
 use tidemark_core::spec_rules::{self, Review, SpecFacts};
 use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_core::telemetry::metrics::Metrics;
@@ -111,21 +113,21 @@ impl Guard {
         change: Change,
         is_dry_run: bool,
     ) -> Result<Verdict, Refusal> {
-        self.change_or_plan(lock, topic, change, is_dry_run.then(PlanQuery::default))
+        self.change_or_plan(lock, topic, (change, None), is_dry_run.then(PlanQuery::default))
     }
 
-    /// Only a plan can be checked at another time than now.
+    /// Only a plan can be checked at another time than now. `readers` count instead of the stored ones.
     fn change_or_plan(
         &self,
         lock: &TopicLock<'_>,
         topic: &Arc<TopicState>,
-        change: Change,
+        (change, readers): (Change, Option<&ReadersPolicy>),
         plan: Option<PlanQuery>,
     ) -> Result<Verdict, Refusal> {
         let at_ms = plan.map_or(i64::MIN, |plan| plan.at_ms);
         let (policy, is_paused): (&ReadersPolicy, bool) = match &change {
             Change::Declare(declaration) => (&declaration.readers, declaration.paused),
-            _ => (&topic.record.readers, topic.record.paused),
+            _ => (readers.unwrap_or(&topic.record.readers), topic.record.paused),
         };
         let commit_lock = self.commit_lock.exclusive();
         let pending = self.pending.get(&topic.record.name);
@@ -222,8 +224,8 @@ impl Guard {
                 let clamp = self
                     .checker
                     .check_from(query.at_ms, topic, Proposal::Settings(&layers), &policy);
-                if clamp.decision() == Decision::Clamp {
-                    let unread = clamp.guard_verdict.blocked.iter().filter_map(|blocked| {
+                if clamp.decision.outcome() == Outcome::Clamped {
+                    let unread = clamp.losses().blocked.iter().filter_map(|blocked| {
                         let log = topic.log(blocked.partition)?;
                         Some((
                             blocked.partition,
@@ -256,7 +258,12 @@ impl Guard {
         spec_rules::check_partition_config(spec, partitions)?;
         let topic = self.grow(&lock, topic, partitions, plan.is_some())?;
         let declaration = declare::declaration(spec, target, &self.config.defaults, not_applied);
-        self.change_or_plan(&lock, &topic, Change::Declare(Box::new(declaration)), plan)
+        self.change_or_plan(
+            &lock,
+            &topic,
+            (Change::Declare(Box::new(declaration)), None),
+            plan,
+        )
     }
 
     fn create(

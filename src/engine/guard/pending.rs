@@ -178,7 +178,7 @@ impl Pending {
             record,
             verdict: verdict.clone(),
             watch: evaluation.watch.clone(),
-            any_reader: evaluation.guard_verdict.reason == Reason::NoReadersKnown,
+            any_reader: evaluation.losses().reason == Reason::NoReadersKnown,
             partitions: before.partitions,
             checked: Instant::now(),
             checked_ms: before.now_ms,

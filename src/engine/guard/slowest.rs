@@ -1,10 +1,9 @@
 //! How close a lowering that is allowed brings the slowest reader of each partition to a loss.
 use std::ops::Range;
 
-use tidemark_core::contract::{ChangeHistory, ClosestReader};
-use tidemark_core::retention::{
-    CountedReader, PositionState, Proposed, Reader, Rules, is_short_headroom, unread_warning,
-};
+use tidemark_core::contract::ClosestReader;
+use tidemark_core::decision::UnreadBytes;
+use tidemark_core::retention::{CountedReader, PositionState, Proposed, Reader, Rules, is_short_headroom};
 use tidemark_log::partition::PartitionLog;
 
 use crate::readers::headroom_in;
@@ -73,13 +72,17 @@ impl<'a> SlowestReader<'a> {
         })
     }
 
-    pub fn beyond_size_limit(&self, now_ms: i64, history: ChangeHistory) -> Option<String> {
-        let limit = self.rules.size_limit_bytes()?;
-        let bytes = self
-            .log
-            .with_pass_view(now_ms, |view| view.bytes_from(self.position));
-        let reader = (self.reader.kind, &*self.reader.name);
-        unread_warning(reader, self.partition, bytes, limit, history).filter(|_| self.has_unread())
+    /// `None` without a size limit, or with nothing unread.
+    pub fn unread_bytes(&self, now_ms: i64) -> Option<UnreadBytes> {
+        Some(UnreadBytes {
+            limit: self.rules.size_limit_bytes().filter(|_| self.has_unread())?,
+            kind: self.reader.kind,
+            name: self.reader.name.to_string(),
+            partition: self.partition,
+            bytes: self
+                .log
+                .with_pass_view(now_ms, |view| view.bytes_from(self.position)),
+        })
     }
 
     fn has_unread(&self) -> bool {

@@ -1,12 +1,16 @@
 //! `trim` and `maxAge` of a desired state. They change no setting, so the guard never blocks an edit of them.
 use std::time::Duration;
 
-use tidemark_core::contract::{DesiredTopic, ObservedMaxAge, Outcome, PlanQuery, TrimPolicy, Verdict};
+use tidemark_core::contract::{
+    DesiredTopic, ObservedMaxAge, Outcome, PlanQuery, ReadersPolicy, TrimPolicy, Verdict,
+};
+use tidemark_core::decision::{TrimFacts, decide};
 use tidemark_core::max_age::{BlockedSettings, MIN_MAX_AGE_MS, MaxAgeCheck};
 use tidemark_core::retention::{PositionState, Reader, counted_readers};
 use tidemark_core::telemetry::text;
 use tidemark_core::trim::{self, TrimObstacle};
 use tidemark_core::units::show_duration_ms;
+use tidemark_log::fs::checkpoints::format_id;
 
 use crate::guard::Guard;
 use crate::guard::declare::target;
@@ -91,7 +95,7 @@ impl Guard {
         let topic = self.topics.catalog.by_name(name);
         let (checker, policy) = (&self.checker, &desired.readers);
         let now_ms = checker.clock_guard.now_for_verdict().max(query.at_ms);
-        verdict.trim = desired.trim.map(|trim| {
+        if let Some(trim) = desired.trim {
             let at_start = policy.declared.iter();
             let readers = match &topic {
                 Some(topic) => checker.readers.of_trim(topic, policy, now_ms),
@@ -103,16 +107,20 @@ impl Guard {
             let survey = TrimSurvey {
                 policy: trim,
                 headroom_ms: checker.headroom_ms(policy),
-                readers: &counted_readers(readers, policy),
+                readers: &counted_readers(readers.clone(), policy),
                 obstacle: paused
                     .or_else(|| doubt_about(topic.as_deref(), &checker.state_check, &checker.clock_guard)),
                 now_ms,
             };
-            Box::new(match &topic {
+            verdict.trim = Some(Box::new(match &topic {
                 Some(topic) => survey.of(topic, |partition, _| promises::rules(&layers, partition)),
                 None => survey.of_new_topic(),
-            })
-        });
+            }));
+            if let Some(topic) = &topic {
+                let log_end = |partition| Some(topic.log(partition)?.log_end());
+                warn_of_trim(verdict, (&topic.record, &layers), policy, &readers, log_end);
+            }
+        }
         let in_force = topic.as_ref().map(|topic| topic.record.baseline());
         verdict.max_age = planned_max_age(
             name,
@@ -124,6 +132,34 @@ impl Guard {
         );
         Ok(())
     }
+}
+
+/// Adds to the answer to a plan the warnings of its first trim, unless the topic has that `trim` already. `proposed`
+/// are the settings beside it.
+pub(crate) fn warn_of_trim(
+    verdict: &mut Verdict,
+    (record, proposed): (&TopicRecord, &Layers),
+    policy: &ReadersPolicy,
+    readers: &[Reader],
+    log_end: impl Fn(i32) -> Option<i64>,
+) {
+    let Some(first) = verdict
+        .trim
+        .as_deref()
+        .filter(|trim| Some(trim.policy()) != record.trim)
+    else {
+        return;
+    };
+    let facts = TrimFacts {
+        topic: &record.name,
+        topic_id: format_id(record.id),
+        trim: first.policy(),
+        policy,
+        retention_ms: promises::rules(proposed, -1).age_limit_ms(),
+        cuts: first.cuts(log_end),
+        readers,
+    };
+    decide(facts.into()).add_warnings_to(verdict);
 }
 
 /// Whether the settings keep `maxAge` after the apply that has this verdict: the `proposed` ones, or those in

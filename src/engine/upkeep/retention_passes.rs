@@ -5,6 +5,7 @@
 //! takes effect.
 mod max_age;
 mod trim;
+mod trim_once;
 mod trim_records;
 
 use std::collections::BTreeSet;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use tidemark_core::contract::{OnLoss, Outcome, Verdict};
+use tidemark_core::decision::{Decision, decide};
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::keys::shortened;
 use tidemark_core::note::{Note, NotedLog};
@@ -22,7 +23,7 @@ use super::managed::{ManagedTopic, ManagedTopics, NotDurable};
 use super::rollback::{lost_since, noted_logs};
 use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification, edits};
 use crate::check::error::PlanError;
-use crate::check::plan::{CheckedChange, check};
+use crate::check::plan::{CheckedChange, gather, verdict_on};
 use crate::check::settings::SettingsChange;
 use crate::client::{ClusterClient, ClusterError};
 pub use crate::observe::settings::overrides;
@@ -179,11 +180,12 @@ impl<C: ClusterClient> Changing<'_, C> {
             Step::Check => {
                 member.wait_for_others().await;
                 let (edits, checked_at) = (change.edits(), Instant::now());
-                let (verdict, state) = self
-                    .verdict_sharing(polls, CheckedChange::Proposed(&edits), managed)
+                let (decision, state) = self
+                    .decision(polls, CheckedChange::Proposed(&edits), managed)
                     .await?;
+                let verdict = verdict_on(&decision, &state);
                 changed.logs = noted_logs(&state, self.topic, &verdict);
-                run.permit = Permit::lower(self.topic, change.note(), (&verdict, &state), checked_at);
+                run.permit = Permit::lower(&decision, &state, &change.note().before, checked_at);
                 changed.verdict = Some(verdict);
                 return Ok(StepResult::Checked(run.permit.is_some()));
             }
@@ -329,13 +331,24 @@ impl<C: ClusterClient> Changing<'_, C> {
         change: CheckedChange<'_>,
         managed: &ManagedTopic,
     ) -> Result<(Verdict, Arc<ClusterState>), PlanError> {
+        let (decision, state) = self.decision(polls, change, managed).await?;
+        Ok((verdict_on(&decision, &state), state))
+    }
+
+    /// Decides on a change by a poll that begins after this call.
+    async fn decision(
+        &self,
+        polls: &SharedPolls,
+        change: CheckedChange<'_>,
+        managed: &ManagedTopic,
+    ) -> Result<(Decision, Arc<ClusterState>), PlanError> {
         let state = polls
             .states
             .call(Arc::clone(self.topic), |topics| self.observe(topics))
             .await?;
         let (asked, now_ms) = ((self.topic, change), self.clock.wall_ms());
-        let verdict = Box::pin(check(self.client, &state, asked, &managed.policy(), now_ms)).await?;
-        Ok((verdict, state))
+        let facts = Box::pin(gather(self.client, &state, asked, &managed.policy(), now_ms)).await?;
+        Ok((decide(facts), state))
     }
 
     /// One poll, for each of these topics.

@@ -2,12 +2,13 @@
 //!
 //! [`settings`] works out what the change does on each broker, and [`tightening`] says which rules delete sooner by
 //! it. For each partition, the pure [`prover`] names the proof or the next fetch, [`probe`] fetches, and
-//! [`partition`] bounds the new log start. [`report`] puts the verdict into words.
+//! [`partition`] bounds the new log start. [`facts`] hands all that to the shared decision.
 pub(crate) mod aborted;
 pub(crate) mod bounds;
 pub(crate) mod clamp;
 pub(crate) mod deciding;
 pub(crate) mod error;
+pub(crate) mod facts;
 pub(crate) mod lowering;
 pub(crate) mod missing_proof;
 pub(crate) mod next_batches;
@@ -16,7 +17,6 @@ pub(crate) mod partition_logs;
 pub(crate) mod plan;
 pub(crate) mod probe;
 pub(crate) mod prover;
-pub(crate) mod report;
 pub(crate) mod settings;
 pub(crate) mod support;
 pub(crate) mod survey;

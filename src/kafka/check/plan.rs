@@ -2,16 +2,16 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemark_core::contract::{DesiredTopic, Outcome, ReaderKind, ReadersPolicy, Verdict};
+use tidemark_core::contract::{DesiredTopic, ReaderKind, ReadersPolicy, Verdict};
+use tidemark_core::decision::{Decision, Facts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::error::PlanError;
+use super::facts::ObservedChange;
 use super::prover::{COMPACTION_LAG, TOMBSTONES};
-use super::report::VerdictReport;
 use super::settings::SettingsChange;
 use super::support::check_support;
 use super::tightening::Tightening;
@@ -83,10 +83,39 @@ pub fn can_clamp(verdict: &Verdict) -> bool {
 pub async fn check(
     client: &impl ClusterClient,
     state: &ClusterState,
-    (topic, change): (&Arc<str>, CheckedChange<'_>),
+    change: (&Arc<str>, CheckedChange<'_>),
     policy: &ReadersPolicy,
     now_ms: i64,
 ) -> Result<Verdict, PlanError> {
+    let facts = gather(client, state, change, policy, now_ms).await?;
+    Ok(verdict_on(&decide(facts), state))
+}
+
+/// The verdict of a decision on a topic of this poll.
+pub(crate) fn verdict_on(decision: &Decision, state: &ClusterState) -> Verdict {
+    let (facts, mut verdict) = (decision.facts(), decision.verdict());
+    verdict.changes = facts
+        .alteration()
+        .map(|one| one.changes.clone())
+        .unwrap_or_default();
+    let partitions = state
+        .metadata(&facts.topic)
+        .map_or(0, |found| found.partitions.len());
+    verdict.partition_count = i32::try_from(partitions).unwrap_or(i32::MAX);
+    verdict
+}
+
+/// Reads the facts of a change of a topic, changing nothing.
+///
+/// # Errors
+/// As [`plan`].
+pub(crate) async fn gather(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    (topic, change): (&Arc<str>, CheckedChange<'_>),
+    policy: &ReadersPolicy,
+    now_ms: i64,
+) -> Result<Facts, PlanError> {
     let metadata = state.topics.get(topic).map_or_else(
         || Err(ClusterError::from(ErrorCode::UnknownTopicOrPartition)),
         |metadata| metadata.as_ref().map_err(Clone::clone),
@@ -115,43 +144,29 @@ pub async fn check(
         }
         CheckedChange::Deletion => (settings.brokers.clone(), Some(Tightening::DELETION)),
     };
-    let report = VerdictReport {
+    let observed = ObservedChange {
         topic,
+        topic_id: metadata.id,
         state,
         change,
         settings: &settings,
         brokers: &brokers,
         policy,
     };
-    let mut verdict = match tightening {
-        None => report.without_lowering(),
-        Some(tightening) => {
-            settings.require_all_brokers()?;
-            let check = TopicCheck {
-                client,
-                metadata,
-                report: &report,
-                now_ms,
-            };
-            check.verdict(tightening).await?
-        }
+    let Some(tightening) = tightening else {
+        return Ok(observed.without_lowering());
     };
-    if matches!(change, CheckedChange::Proposed(_))
-        && verdict.verdict == Outcome::Refused
-        && brokers != settings.brokers
-    {
-        verdict.add_next_step(POLICY_FIRST);
-    }
-    if matches!(change, CheckedChange::Proposed(_)) && settings.changes.is_empty() {
-        verdict.verdict = Outcome::Unchanged;
-    }
-    if matches!(change, CheckedChange::Proposed(_)) && policy.history.sets_back && tightening.is_some() {
-        verdict.keep_raise(topic, &settings.changes);
-    }
-    verdict.changes = settings.changes;
-    verdict.topic_id = format_id(metadata.id);
-    verdict.partition_count = i32::try_from(metadata.partitions.len()).unwrap_or(i32::MAX);
-    Ok(verdict)
+    settings.require_all_brokers()?;
+    let check = TopicCheck {
+        client,
+        metadata,
+        observed: &observed,
+        now_ms,
+    };
+    let mut facts = check.facts(tightening).await?;
+    let is_in_transition = matches!(change, CheckedChange::Proposed(_)) && brokers != settings.brokers;
+    facts.way_around = is_in_transition.then_some(POLICY_FIRST);
+    Ok(facts)
 }
 
 #[cfg(test)]

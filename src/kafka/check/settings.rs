@@ -55,6 +55,8 @@ pub struct SettingsChange {
     pub min_in_sync: usize,
     /// The keys whose value changes.
     pub changes: Vec<SettingChange>,
+    /// Whether an override is added or removed, which may leave its value as it is.
+    pub alters_overrides: bool,
 }
 
 impl SettingsChange {
@@ -102,6 +104,9 @@ impl SettingsChange {
     fn add_broker(&mut self, settings: &SettingsOnBroker, edits: &[ConfigEdit]) -> Result<(), InvalidValue> {
         let before = settings.values();
         let mut after = settings.edited(edits).values();
+        self.alters_overrides |= edits
+            .iter()
+            .any(|edit| settings.overrides.contains_key(&edit.name) != edit.value.is_some());
         self.broker_unknown = settings.broker.denied.clone().or(self.broker_unknown.take());
         self.foreign = self
             .foreign

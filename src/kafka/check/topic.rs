@@ -3,7 +3,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
-use tidemark_core::contract::{DeclaredReader, ReadersPolicy, Verdict};
+use tidemark_core::contract::{DeclaredReader, ReadersPolicy};
+use tidemark_core::decision::Facts;
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::retention::{CountedReader, Reader, counted_readers};
 use tidemark_core::telemetry::defences::Defence;
@@ -11,12 +12,12 @@ use tidemark_core::telemetry::defences::Defence;
 use super::bounds::ReaderVerdict;
 use super::deciding::DecidingSettings;
 use super::error::PlanError;
+use super::facts::{CheckedPartition, ObservedChange};
 use super::partition::PartitionCheck;
 use super::partition_logs::{MAX_CONCURRENT_FETCHES, ObservedLog, TopicLogs};
 use super::plan::CheckedChange;
 use super::probe::{FetchBudget, PartitionProbe};
 use super::prover::Prover;
-use super::report::{CheckedPartition, VerdictReport};
 use super::survey::LogSamples;
 use super::tightening::Tightening;
 use super::unread::RemoteLogReader;
@@ -40,21 +41,19 @@ const MIN_FIGURES_BYTES: i64 = 1 << 20;
 pub struct TopicCheck<'a, C> {
     pub client: &'a C,
     pub metadata: &'a TopicMetadata,
-    pub report: &'a VerdictReport<'a>,
+    pub observed: &'a ObservedChange<'a>,
     pub now_ms: i64,
 }
 
 impl<C: ClusterClient> TopicCheck<'_, C> {
     /// # Errors
     /// When a partition has no leader that answers.
-    pub async fn verdict(&self, change: Tightening) -> Result<Verdict, PlanError> {
-        let mut verdict = self.of_readers(change).await?;
-        if let Some(min_age_ms) = self.report.policy.min_age_ms
-            && let Some(breach) = Box::pin(self.breach(min_age_ms, change)).await?
-        {
-            self.report.below_min_age(&mut verdict, min_age_ms, breach);
+    pub async fn facts(&self, change: Tightening) -> Result<Facts, PlanError> {
+        let mut facts = self.of_readers(change).await?;
+        if let Some(min_age_ms) = self.observed.policy.min_age_ms {
+            facts.logs.below_min_age = Box::pin(self.breach(min_age_ms, change)).await?;
         }
-        Ok(verdict)
+        Ok(facts)
     }
 
     /// How the change would delete a record that is younger than `min_age_ms`. For the deletion and the size rule, those
@@ -68,7 +67,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             retention_ms: settings.replica.rules.age_limit_ms(),
             compaction_lag_ms: settings.compaction_lag_ms,
         };
-        let mut brokers = self.report.brokers.iter();
+        let mut brokers = self.observed.brokers.iter();
         let by_limits = brokers
             .find_map(|(before, after)| MinAgeBreach::of_limits(min_age_ms, limits(before), limits(after)));
         if by_limits.is_some() || !(change.deletion || change.size || change.limits.drops_remote) {
@@ -89,7 +88,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     }
 
     fn prover(&self, change: Tightening) -> Prover {
-        let VerdictReport { settings, policy, .. } = self.report;
+        let ObservedChange { settings, policy, .. } = self.observed;
         let headroom_ms = policy.headroom_ms.unwrap_or(settings.headroom_ms);
         Prover {
             change,
@@ -110,11 +109,11 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     ) -> Result<(Vec<CheckedPartition>, Option<ClusterError>), PlanError> {
         let logs = TopicLogs {
             client: self.client,
-            state: self.report.state,
-            topic: self.report.topic,
+            state: self.observed.state,
+            topic: self.observed.topic,
             metadata: self.metadata,
             prover,
-            min_in_sync: self.report.settings.min_in_sync,
+            min_in_sync: self.observed.settings.min_in_sync,
             estimates: self.estimates(),
         };
         let (logs, size_error) = logs.read().await?;
@@ -125,46 +124,36 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         ))
     }
 
-    async fn of_readers(&self, mut change: Tightening) -> Result<Verdict, PlanError> {
-        let VerdictReport {
-            topic, state, policy, ..
-        } = *self.report;
+    async fn of_readers(&self, mut change: Tightening) -> Result<Facts, PlanError> {
+        let ObservedChange { state, policy, .. } = *self.observed;
         let readers = self.readers().await?;
-        if let Some(verdict) = self.report.incomplete(&readers) {
-            return Ok(verdict);
+        if let Some(facts) = self.observed.incomplete(&readers) {
+            return Ok(facts);
         }
         // The rules that both guards share find such a reader by the limits alone.
-        change.deletion |= policy.readers_from_start().next().is_some() && !self.report.lowers_a_limit();
+        change.deletion |= policy.readers_from_start().next().is_some() && !self.observed.lowers_a_limit();
         let prover = &self.prover(change);
         let counted = counted_readers(readers.clone(), policy);
         let (partitions, size_error) = self.partitions(prover, &counted).await?;
-        let mut verdict = self
-            .report
+        let mut facts = self
+            .observed
             .lowering(prover, &readers, &partitions, size_error.as_ref());
         // A pending change is checked with every poll, which must not cost more where no transaction can be open.
         if partitions.iter().any(|checked| checked.is_transactional) {
-            Box::pin(describe_readers(
-                self.client,
-                state,
-                topic,
-                policy,
-                &mut verdict,
-                self.now_ms,
-            ))
-            .await;
+            Box::pin(describe_readers(self.client, state, &mut facts, self.now_ms)).await;
         }
-        Ok(verdict)
+        Ok(facts)
     }
 
     /// A change that is in force needs figures only if it is not safe.
     fn estimates(&self) -> bool {
-        !matches!(self.report.change, CheckedChange::Made(_))
+        !matches!(self.observed.change, CheckedChange::Made(_))
     }
 
     async fn readers(&self) -> Result<Vec<Reader>, PlanError> {
-        let VerdictReport {
+        let ObservedChange {
             topic, state, policy, ..
-        } = *self.report;
+        } = *self.observed;
         let mut readers = state.discovered_readers(topic);
         if !policy.declared.is_empty() {
             readers.extend(self.declared(policy.declared.clone()).await?);
@@ -173,9 +162,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     }
 
     async fn declared(&self, declared: Vec<DeclaredReader>) -> Result<Vec<Reader>, PlanError> {
-        let asked = [(Arc::clone(self.report.topic), declared)].into();
+        let asked = [(Arc::clone(self.observed.topic), declared)].into();
         let mut readers = Vec::new();
-        for (topic, declared) in declared_readers(self.client, self.report.state, &asked, self.now_ms).await {
+        for (topic, declared) in declared_readers(self.client, self.observed.state, &asked, self.now_ms).await
+        {
             readers.extend(declared.map_err(|error| PlanError::Topic(topic.to_string(), error))?);
         }
         Ok(readers)
@@ -187,9 +177,9 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         counted: &[CountedReader],
         log: ObservedLog,
     ) -> Result<CheckedPartition, PlanError> {
-        let (report, bounds) = (self.report, log.bounds);
+        let (observed, bounds) = (self.observed, log.bounds);
         let key = TopicPartition {
-            topic: Arc::clone(report.topic),
+            topic: Arc::clone(observed.topic),
             partition: bounds.partition,
         };
         let readers = counted.iter().filter_map(|counted| {
@@ -199,7 +189,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let positions: BTreeSet<i64> = readers.clone().map(|(position, _)| position).collect();
         let slowest = readers.min_by_key(|(position, _)| *position);
         // The cleaner changes what was fetched.
-        let compacted = report.is_compacted();
+        let compacted = observed.is_compacted();
         // Without an id, another topic of the same name could not be told from this one.
         let memory = self.client.memory().filter(|_| !self.metadata.id.is_nil());
         let epoch = self
@@ -236,7 +226,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             positions,
             figures_bytes: share(figures_bytes).max(MIN_FIGURES_BYTES),
             estimates: self.estimates(),
-            is_certain: report.is_certain(&prover.change),
+            is_certain: observed.is_certain(&prover.change),
         };
         let outcome = check.run().await;
         let PartitionProbe {
@@ -254,7 +244,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             );
         }
         let outcome = outcome?;
-        let verdicts = &report.state.verdicts;
+        let verdicts = &observed.state.verdicts;
         match outcome.slowest {
             Ok(grounds) => verdicts.add_safe(grounds),
             Err(_) if slowest.map_or(bounds.log_start, |(position, _)| position) < outcome.start_at_least => {

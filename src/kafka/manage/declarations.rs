@@ -73,6 +73,8 @@ pub struct AnnotatedTopic {
     pub topic_id: Option<String>,
     /// The `retention.ms` that the other operator applies.
     pub retention_ms: Option<i64>,
+    /// By partition, the offset below which a person has agreed to a single trim.
+    pub confirmed: Option<BTreeMap<i32, i64>>,
 }
 
 /// What becomes of the topics that nothing declares, and who counts as their reader.

@@ -327,6 +327,7 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
                     obstacle: annotated.obstacle,
                     recorded_id: annotated.topic_id,
                     coming_retention_ms: annotated.retention_ms,
+                    confirmed: annotated.confirmed,
                     ..TrimmedTopic::new(annotated.trim?, watched.readers.get(topic)?.clone())
                 }
             }

@@ -1,5 +1,6 @@
 //! What stops a lowering that the guard allows: the check has gone by a declaration or a clock that is out of date.
 use tidemark_core::contract::{NotApplied, Outcome, Owner, PendingChange, ReadersPolicy, Verdict};
+use tidemark_core::decision::Doubt;
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 
@@ -35,7 +36,7 @@ impl<'a, C: ClusterClient> LoweringBasis<'a, C> {
             lifetimes,
             owner: managed.owner.clone(),
             readers: managed.readers.clone(),
-            needs_clock: goes_by_age(&managed.readers) && edits.iter().any(|edit| edit.name != RETENTION_MS),
+            needs_clock: managed.readers.goes_by_age() && edits.iter().any(|edit| edit.name != RETENTION_MS),
         }
     }
 
@@ -55,7 +56,7 @@ impl<'a, C: ClusterClient> LoweringBasis<'a, C> {
                 .clock_doubted_until_ms(self.cluster.clock())
                 .is_some()
         };
-        (self.needs_clock && is_in_doubt()).then(clock_in_doubt)
+        (self.needs_clock && is_in_doubt()).then(|| NotApplied::new(Reason::ClockInDoubt, Doubt::OF_CLOCK))
     }
 }
 
@@ -80,15 +81,4 @@ pub(super) fn held_back(topic: &str, pending: PendingChange) -> PendingChange {
         ..Verdict::of(Outcome::Refused, Reason::Invalid, message)
     };
     PendingChange { verdict, ..pending }
-}
-
-/// Whether a policy keeps records for their age, so that a clock which is ahead would let them go.
-pub(super) fn goes_by_age(policy: &ReadersPolicy) -> bool {
-    policy.min_age_ms.is_some() || !policy.declared.is_empty()
-}
-
-pub(super) fn clock_in_doubt() -> NotApplied {
-    let why = "the wall clock jumped ahead, so it is unknown which records minAge or a declared reader keeps; the \
-               check goes on when the clock is back or confirmed, or after an hour";
-    NotApplied::new(Reason::ClockInDoubt, why)
 }

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tidemark_core::contract::{DesiredTopic, EngineEvent, EventKind, ObservedTrim, Outcome, Verdict};
+use tidemark_core::contract::{
+    DesiredTopic, EngineEvent, EventKind, ObservedTrim, Outcome, PartitionTrim, Verdict,
+};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
@@ -44,6 +46,8 @@ pub struct OneChange<'a> {
     pub former: &'a Overrides,
     /// With all overrides that it is to have. Only those that differ from `former` are written.
     pub desired: &'a DesiredTopic,
+    /// What the plan has said that trim deletes. It deletes no more, whatever is read meanwhile.
+    pub confirmed: Option<&'a [PartitionTrim]>,
 }
 
 /// What came of a change of settings.
@@ -292,6 +296,9 @@ impl<C: ClusterClient> OnceManager<C> {
             let annotated = AnnotatedTopic {
                 trim: change.desired.trim,
                 topic_id: Some(change.topic_id.to_owned()),
+                confirmed: change
+                    .confirmed
+                    .map(|all| all.iter().map(|one| (one.partition, one.start_after)).collect()),
                 ..AnnotatedTopic::default()
             };
             let (topic, readers) = (change.topic, change.desired.readers.clone());

@@ -5,6 +5,7 @@ use tidemark_core::contract::{
     ChangeHistory, DeleteTopic, DesiredTopic, EventKind, NotApplied, Outcome, PendingChange, ProblemCode,
     Verdict,
 };
+use tidemark_core::decision::{Doubt, decide};
 use tidemark_core::deletion::{DeletionEffect, describe_delay, describe_pending};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::counted_readers;
@@ -19,13 +20,13 @@ use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::known_topic;
 use super::lifetimes::LifetimeMemory;
-use super::objections::{clock_in_doubt, goes_by_age};
 use super::other_writers::Rival;
 use crate::apply::managed::ManagedTopic;
+use crate::check::plan::{gather, verdict_on};
 use crate::client::{ClusterClient, TopicMetadata};
 use crate::write::Authority as _;
 use crate::write::permit::{DeletionEvidence, DeletionObstacle, Permit};
-use crate::{CheckedChange, ClusterState, check};
+use crate::{CheckedChange, ClusterState};
 
 pub(super) struct Topics<'a, C> {
     pub cluster: &'a Cluster<C>,
@@ -161,34 +162,37 @@ impl<C: ClusterClient> Topics<'_, C> {
             let why = ": another client has created it anew since it was last declared";
             return self.release(topic, managed, request, why).await;
         }
+        let readers = request.readers.clone().unwrap_or_else(|| managed.readers.clone());
+        // Rules that came after the owner has gone are not stored, so that they count only while they exist.
+        if managed.owner.is_some() {
+            managed.readers.clone_from(&readers);
+        }
         if let (DeletionEffect::Delay(delay_ms), false) = (effect, request.dry_run) {
             return self.delay((topic, metadata), managed, delay_ms).await;
         }
         let (change, now_ms) = ((topic, CheckedChange::Deletion), self.cluster.now_ms());
         let is_clock_trusted = self.trusted_now_ms().is_some();
-        let policy = managed.readers.with_history(ChangeHistory {
+        let policy = readers.with_history(ChangeHistory {
             awaits_reader: managed.remembered.deletion_awaits_reader,
             sets_back: false,
         });
-        let mut verdict = Box::pin(check(self.cluster.client(), &state, change, &policy, now_ms)).await?;
-        if verdict.verdict != Outcome::Refused && !is_clock_trusted && goes_by_age(&policy) {
-            let why = clock_in_doubt();
-            verdict.refuse(why.reason, format!("{topic}: deletion blocked: {}", why.message));
-        }
+        let mut facts = Box::pin(gather(self.cluster.client(), &state, change, &policy, now_ms)).await?;
+        facts.doubts.extend((!is_clock_trusted).then_some(Doubt::Clock));
+        let decision = decide(facts);
+        let mut verdict = verdict_on(&decision, &state);
         if request.dry_run {
             return Ok(verdict);
         }
         managed.remembered.deletion_awaits_reader |=
             (verdict.verdict, verdict.reason) == (Outcome::Refused, Reason::NoReadersKnown);
         let evidence = DeletionEvidence {
-            checked: verdict.verdict,
             checked_at,
             read_to_end_since_ms: managed.read_to_end_since_ms,
             due_ms: managed.deletion_due_ms,
             now_ms,
             is_clock_trusted,
         };
-        managed.read_to_end_since_ms = match Permit::delete_topic((topic, metadata), evidence) {
+        managed.read_to_end_since_ms = match Permit::delete_topic(&decision, metadata, evidence) {
             Err(DeletionObstacle::NotDue(due_ms)) => {
                 let message = format!("{topic}: {}", describe_pending(due_ms, now_ms));
                 return Ok(Verdict::of(
@@ -199,10 +203,7 @@ impl<C: ClusterClient> Topics<'_, C> {
             }
             Err(DeletionObstacle::Blocked) => None,
             Err(DeletionObstacle::ReadToEndSince(since_ms)) => {
-                let message = format!(
-                    "{topic}: deletion pending: no counted reader has unread records; the topic is deleted if that is still true after a minute."
-                );
-                verdict.refuse(Reason::DeletionUnconfirmed, message);
+                decision.postpone(&mut verdict);
                 Some(since_ms)
             }
             Ok(permit) => {
@@ -211,7 +212,7 @@ impl<C: ClusterClient> Topics<'_, C> {
                 self.cluster.topics().remove(topic).await?;
                 self.cluster.observer.outdate(topic);
                 self.lifetimes.positions.deleted(self.cluster, topic, &managed);
-                let counted = counted_readers(state.readers(topic), &managed.readers);
+                let counted = counted_readers(state.readers(topic), &readers);
                 let logs = state.logs_of(topic).into_iter();
                 let logs = logs.map(|(partition, log)| (partition, log.log_start..log.high_watermark));
                 let record =

@@ -3,6 +3,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tidemark_core::contract::EventKind;
+use tidemark_core::decision::decide;
 use tidemark_core::telemetry::clock::millis;
 use tokio::time::Instant;
 
@@ -42,7 +43,7 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
                 excludes_changes: lock.is_ok(),
                 has_polled_settings: managed.note.is_none() && managed.last_applied_ms == polled_applied_ms,
             };
-            match Permit::trim(&topic, below, &evidence) {
+            match Permit::trim(&decide(declared.facts(&now.state, &topic, &below)), &evidence) {
                 Ok(permit) => permits.push(permit),
                 Err(why) => tracing::debug!(%topic, why = why.message, "a round of trim is put off"),
             }

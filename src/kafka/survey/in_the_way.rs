@@ -1,34 +1,34 @@
-//! What a verdict says of the readers at risk beside their losses: how far behind they are, and whether an open
+//! What is known of the readers at risk beside their losses: how far behind they are, and whether an open
 //! transaction stops them.
 use std::sync::Arc;
 
-use tidemark_core::contract::{ReaderTotal, ReadersPolicy, Verdict};
+use tidemark_core::contract::ReaderTotal;
+use tidemark_core::decision::Facts;
 
 use super::next_records::{NextRecord, NextRecords, UnreadFrom};
 use super::{SurveyProgress, positions, unread_from};
 use crate::client::ClusterClient;
 use crate::observe::state::ClusterState;
 
-/// Adds that to the readers of `verdict`. What cannot be fetched stays unknown.
+/// Adds that to `facts`. What cannot be fetched stays unknown.
 pub(crate) async fn describe_readers(
     client: &impl ClusterClient,
     state: &ClusterState,
-    topic: &Arc<str>,
-    policy: &ReadersPolicy,
-    verdict: &mut Verdict,
+    facts: &mut Facts,
     now_ms: i64,
 ) {
-    if verdict.readers.is_empty() {
+    let (topic, readers) = (&Arc::from(facts.topic.as_str()), &mut facts.readers);
+    if readers.listed.is_empty() {
         return;
     }
-    let surveyed = positions::topic(state, topic, policy);
+    let surveyed = positions::topic(state, topic, &facts.policy);
     let unread_of = |total: &ReaderTotal| -> Vec<UnreadFrom> {
         let named = surveyed.counted().filter(|reader| reader.name == total.name);
         let positions = named.flat_map(|reader| &reader.positions);
         let unread = positions.filter_map(|position| unread_from(topic, &surveyed.partitions, position));
         unread.take(ReaderTotal::MAX_AGED_PARTITIONS).collect()
     };
-    let unread: Vec<Vec<UnreadFrom>> = verdict.readers.iter().map(unread_of).collect();
+    let unread: Vec<Vec<UnreadFrom>> = readers.listed.iter().map(unread_of).collect();
     let mut known = NextRecords::default();
     known
         .fetch(
@@ -40,7 +40,7 @@ pub(crate) async fn describe_readers(
         )
         .await;
     let mut transaction = None;
-    for (total, unread) in verdict.readers.iter_mut().zip(&unread) {
+    for (total, unread) in readers.listed.iter_mut().zip(&unread) {
         for from in unread {
             if let Some(NextRecord::Stamped { at, .. }) = known.get(from)
                 && at.record_ms >= 0
@@ -59,8 +59,6 @@ pub(crate) async fn describe_readers(
             }
         }
     }
-    if let Some(sentence) = transaction.filter(|sentence| !verdict.explanation.next_steps.contains(sentence))
-    {
-        verdict.add_next_step(&sentence);
-    }
+    let steps = &mut readers.remarks.next_steps;
+    steps.extend(transaction.filter(|sentence| !steps.contains(sentence)));
 }

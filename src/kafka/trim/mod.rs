@@ -104,6 +104,15 @@ impl TrimRound {
 }
 
 impl TopicRound {
+    /// Deletes nothing from the `confirmed` offsets on, if there are any.
+    fn limit_to(&mut self, confirmed: Option<&BTreeMap<i32, i64>>) {
+        let Some(confirmed) = confirmed else { return };
+        self.deletions.retain(|partition, offsets| {
+            offsets.end = offsets.end.min(confirmed.get(partition).copied().unwrap_or(0));
+            !offsets.is_empty()
+        });
+    }
+
     fn fail(&mut self, partition: i32, error: ClusterError) {
         self.failure.get_or_insert((partition, error));
     }
@@ -169,6 +178,7 @@ impl Trimmer {
         let topics = self.topics.lock();
         for readers in &polled {
             if let (Some(round), Some(memory)) = (round.0.get_mut(readers.topic), topics.get(readers.topic)) {
+                round.limit_to(readers.declared.confirmed.as_ref());
                 round.is_active = memory.state(readers, None).is_active();
                 round.older_than_ms = readers.declared.policy.older_than_ms;
                 let counted = readers.counted.iter().map(|counted| &counted.reader);

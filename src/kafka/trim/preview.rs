@@ -3,8 +3,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemark_core::contract::{DesiredTopic, EffectiveValue, ObservedTrim, Outcome, ValueSource, Verdict};
+use tidemark_core::decision::decide;
 use tidemark_core::reason::Reason;
-use tidemark_core::remembered::Remembered;
 use tidemark_core::trim::trim_state;
 use tidemark_protocol::admin::ConfigEdit;
 
@@ -13,6 +13,7 @@ use super::examine::{TrimCandidate, examine};
 use super::memory::TrimMemory;
 use super::topic::{TrimReaders, TrimmedTopic};
 use crate::ages::{DeclaredMaxAge, LifetimeSettings};
+use crate::apply::managed::ManagedTopic;
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
 use crate::memory::{PolledTopic, TopicMemory};
 use crate::observe::declared::declared_readers;
@@ -29,7 +30,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         &self,
         verdict: &mut Verdict,
         (topic, edits): (&Arc<str>, &[ConfigEdit]),
-        (desired, stored): (&DesiredTopic, &Remembered),
+        (desired, managed): (&DesiredTopic, &ManagedTopic),
     ) -> Result<(), ClusterError> {
         if desired.trim.is_none() && desired.max_age_ms.is_none() {
             return Ok(());
@@ -74,7 +75,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             state: self.state,
             policy: &desired.readers,
             trims: true,
-            stored: Some(stored),
+            stored: Some(&managed.remembered),
             offsets_retention_ms: None,
             began_ms: self.now_ms,
             ended_ms: self.now_ms,
@@ -88,6 +89,14 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             Some(refusal) => trim_state(policy, Some(&refusal), &[]),
             None => Box::pin(self.first_trim(topic, &declared, settings.ok())).await,
         };
+        if exists && managed.trim != desired.trim {
+            let below = trim.partitions.iter().map(|one| (one.partition, one.start_after));
+            let mut facts = declared.facts(self.state, topic, &below.collect());
+            facts.logs.retention_ms = retention_ms;
+            // The plan's own trim says what is in doubt.
+            facts.doubts.clear();
+            decide(facts).add_warnings_to(verdict);
+        }
         verdict.trim = Some(Box::new(ObservedTrim { retention_ms, ..trim }));
         Ok(())
     }

@@ -3,6 +3,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemark_core::contract::{PartitionTrim, ReaderKind, ReadersPolicy, TrimPolicy};
+use tidemark_core::decision::{Doubt, Facts, PartitionCut, TrimFacts};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CLOCK_TOLERANCE_MS, CountedReader, PositionState, Reader, counted_readers};
 use tidemark_core::telemetry::defences::Defence;
@@ -29,6 +30,8 @@ pub struct TrimmedTopic {
     pub recorded_id: Option<String>,
     /// A `retention.ms` that another operator is about to apply.
     pub coming_retention_ms: Option<i64>,
+    /// By partition, the offset below which a person has agreed to a single trim. Nothing else goes.
+    pub confirmed: Option<BTreeMap<i32, i64>>,
     /// What earlier polls have shown of commits that are gone, or that lay beyond the end of their log.
     pub corrections: BTreeMap<GroupPartition, PositionState>,
     /// By declared reader and partition, the offset below which records arrived before its `behindAtMost`. A plan
@@ -45,6 +48,7 @@ impl TrimmedTopic {
             obstacle: None,
             recorded_id: None,
             coming_retention_ms: None,
+            confirmed: None,
             corrections: BTreeMap::new(),
             arrived: BTreeMap::new(),
         }
@@ -69,6 +73,76 @@ impl TrimmedTopic {
             corrections: memory.corrections(),
             ..self
         }
+    }
+
+    /// The facts of deleting the records of each partition `below` an offset, by the positions of a poll.
+    pub(crate) fn facts(&self, state: &ClusterState, topic: &Arc<str>, below: &BTreeMap<i32, i64>) -> Facts {
+        let cuts = below.iter().map(|(&partition, &below)| {
+            let log = state.logs.get(&TopicPartition::new(topic, partition));
+            // No position lies within a log that is unknown.
+            let log = log.and_then(|log| log.as_ref().ok());
+            let (log_start, log_end) = log.map_or((0, 0), |log| (log.log_start, log.high_watermark));
+            PartitionCut {
+                partition,
+                log_start,
+                log_end,
+                below,
+            }
+        });
+        let mut facts = Facts::from(TrimFacts {
+            topic,
+            topic_id: state
+                .metadata(topic)
+                .map(|found| format_id(found.id))
+                .unwrap_or_default(),
+            trim: self.policy,
+            policy: &self.readers,
+            retention_ms: None,
+            cuts: cuts.collect(),
+            readers: &self.all_readers(state, topic, state.declared.get(topic)),
+        });
+        facts.readers.restores_table |= state.groups.is_table_source(topic);
+        let obstacle = self.obstacle.iter();
+        facts
+            .doubts
+            .extend(obstacle.map(|obstacle| Doubt::Because(obstacle.reason, obstacle.cause.clone())));
+        if !state.groups.incomplete.is_empty() {
+            facts.doubts.push(Doubt::Because(
+                Reason::ReadersIncomplete,
+                "readers may be missing".to_owned(),
+            ));
+        }
+        facts
+    }
+
+    /// The readers of a poll, also those that are ignored or remembered, and the declared ones that were `located`.
+    fn all_readers(
+        &self,
+        state: &ClusterState,
+        topic: &Arc<str>,
+        located: Option<&Result<Vec<Reader>, ClusterError>>,
+    ) -> Vec<Reader> {
+        let partitions = state.metadata(topic).map_or(0, |found| found.partitions.len());
+        let mut readers = state.discovered_readers(topic);
+        correct(&mut readers, &self.corrections, partitions);
+        recall_expired(&mut readers, &self.readers, |partition| {
+            let log = state.logs.get(&TopicPartition::new(topic, partition))?.as_ref();
+            // Where the log is unknown, it may have the next record.
+            Some(log.map_or(0..i64::MAX, |log| log.log_start..log.high_watermark))
+        });
+        for (alias, partition) in state.mirrors.unproven(topic, &self.readers) {
+            let is_it = |reader: &&mut Reader| reader.kind == ReaderKind::Mirror && *reader.name == *alias;
+            let mirror = readers.iter_mut().find(is_it);
+            if let Some(position) =
+                mirror.and_then(|one| one.positions.get_mut(usize::try_from(partition).ok()?))
+                && matches!(position.state, PositionState::At(_))
+            {
+                position.state = PositionState::Assigned;
+            }
+        }
+        let located_readers = located.into_iter().flatten().flatten();
+        readers.extend(located_readers.map(|reader| by_arrival(reader.clone(), &self.arrived)));
+        readers
     }
 
     pub(super) fn headroom_ms(&self, settings: &LifetimeSettings) -> i64 {
@@ -148,31 +222,11 @@ impl<'a> TrimReaders<'a> {
         declared: &'a TrimmedTopic,
         located: Option<&'a Result<Vec<Reader>, ClusterError>>,
     ) -> Self {
-        let partitions = state.metadata(topic).map_or(0, |found| found.partitions.len());
-        let mut readers = state.discovered_readers(topic);
-        correct(&mut readers, &declared.corrections, partitions);
-        recall_expired(&mut readers, &declared.readers, |partition| {
-            let log = state.logs.get(&TopicPartition::new(topic, partition))?.as_ref();
-            // Where the log is unknown, it may have the next record.
-            Some(log.map_or(0..i64::MAX, |log| log.log_start..log.high_watermark))
-        });
-        for (alias, partition) in state.mirrors.unproven(topic, &declared.readers) {
-            let is_it = |reader: &&mut Reader| reader.kind == ReaderKind::Mirror && *reader.name == *alias;
-            let mirror = readers.iter_mut().find(is_it);
-            if let Some(position) =
-                mirror.and_then(|one| one.positions.get_mut(usize::try_from(partition).ok()?))
-                && matches!(position.state, PositionState::At(_))
-            {
-                position.state = PositionState::Assigned;
-            }
-        }
-        let located_readers = located.into_iter().flatten().flatten();
-        readers.extend(located_readers.map(|reader| by_arrival(reader.clone(), &declared.arrived)));
         Self {
             topic,
             state,
             declared,
-            counted: counted_readers(readers, &declared.readers),
+            counted: counted_readers(declared.all_readers(state, topic, located), &declared.readers),
             not_located: located.and_then(|located| located.as_ref().err()),
         }
     }

@@ -1,18 +1,22 @@
 //! Why each write to a Kafka cluster is allowed. Pure: evidence goes in, and a [`Permit`] or a refusal comes out.
 //!
+//! A write that deletes records takes a [`Decision`], which has its topic and its edits or offsets.
+//!
 //! Evidence comes from polls that all brokers have confirmed (`observe::agreement`). It ages, so a permit has a
 //! deadline. What can change until it is sent is checked again by [`Permit::admit`].
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::{NotApplied, Outcome, Verdict};
+use tidemark_core::contract::NotApplied;
+use tidemark_core::decision::{Action, Decision};
 use tidemark_core::keys::effects::only_raises;
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::defences::Defence;
-use tidemark_protocol::admin::{ConfigEdit, NewTopic};
+use tidemark_log::fs::checkpoints::format_id;
+use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};
 use tokio::time::Instant;
 
 use crate::apply::steps::edits;
@@ -79,7 +83,7 @@ pub struct Standing {
     pub against_lowering: Option<NotApplied>,
 }
 
-/// What a round of trim rests on, beside the offsets that `trim::decide` has named.
+/// What a round of trim rests on, beside its decision.
 #[derive(Debug)]
 pub struct TrimEvidence<'a> {
     pub declared: &'a TrimmedTopic,
@@ -91,11 +95,10 @@ pub struct TrimEvidence<'a> {
     pub has_polled_settings: bool,
 }
 
-/// What the deletion of a topic rests on.
+/// What the deletion of a topic rests on, beside its decision.
 #[derive(Debug, Clone, Copy)]
 pub struct DeletionEvidence {
-    /// The guard's verdict on a poll that began at `checked_at`.
-    pub checked: Outcome,
+    /// When the poll of the decision began.
     pub checked_at: Instant,
     /// When the guard first allowed the deletion, ms.
     pub read_to_end_since_ms: Option<i64>,
@@ -140,6 +143,18 @@ impl Permit {
     fn about(self, seen: &TopicMetadata) -> Self {
         let seen = Some(seen.clone());
         Self { seen, ..self }
+    }
+
+    /// `None` unless the `decision` allows its action, and is about the topic that was `seen`.
+    fn decided(
+        decision: &Decision,
+        seen: &TopicMetadata,
+        (write, grounds): (Write, &'static str),
+        read_at: Instant,
+    ) -> Option<Self> {
+        let facts = decision.facts();
+        (decision.is_allowed() && facts.topic_id == format_id(seen.id))
+            .then(|| Self::new(&Arc::from(facts.topic.as_str()), write, grounds, read_at).about(seen))
     }
 
     /// The brokers refuse it if the topic exists by then.
@@ -197,21 +212,35 @@ impl Permit {
         Ok((after != change.before).then(|| (permit.replacing(&change.before), after)))
     }
 
-    /// `None` unless the `verdict` on `state` allows it. The caller stores a [`Note`] first, and verifies afterwards.
+    /// `None` unless the `decision` allows an alteration of a topic that `state` has with the overrides `present`. The
+    /// caller stores a [`Note`] first, and verifies afterwards.
     pub fn lower(
-        topic: &Arc<str>,
-        change: &Note,
-        (verdict, state): (&Verdict, &ClusterState),
+        decision: &Decision,
+        state: &ClusterState,
+        present: &Overrides,
         checked_at: Instant,
     ) -> Option<Self> {
-        let grounds = match (verdict.verdict, verdict.reason) {
-            (Outcome::Refused | Outcome::Clamped, _) => return None,
-            (_, Reason::LossAccepted) => "its Topic accepts the loss",
+        let facts = decision.facts();
+        let alteration = facts.alteration().filter(|alteration| !alteration.is_made)?;
+        let edits = alteration.edits.iter().map(|(name, value)| ConfigEdit {
+            name: name.clone(),
+            operation: value
+                .as_ref()
+                .map_or(ConfigOperation::Delete, |_| ConfigOperation::Set),
+            value: value.clone(),
+        });
+        let grounds = match decision.reason() {
+            Reason::LossAccepted => "its Topic accepts the loss",
             _ => "a new poll proves that no counted reader loses a record",
         };
-        let write = Write::Alter(Alteration::Lower, edits(&change.before, &change.after));
-        let permit = Self::new(topic, write, grounds, checked_at).replacing(&change.before);
-        Some(permit.about(state.metadata(topic)?))
+        let write = Write::Alter(Alteration::Lower, edits.collect());
+        let permit = Self::decided(
+            decision,
+            state.metadata(&facts.topic)?,
+            (write, grounds),
+            checked_at,
+        )?;
+        Some(permit.replacing(present))
     }
 
     /// Sets back what another client has changed, and what the guard blocks or cannot check.
@@ -238,32 +267,29 @@ impl Permit {
 
     /// # Errors
     /// What the round lacks. It is made again with the next poll.
-    pub fn trim(
-        topic: &Arc<str>,
-        below: BTreeMap<i32, i64>,
-        evidence: &TrimEvidence<'_>,
-    ) -> Result<Self, NotApplied> {
-        let TrimEvidence { declared, state, .. } = evidence;
-        if let Some(obstacle) = &declared.obstacle {
-            return Err(refusal(obstacle.reason, &obstacle.cause));
-        }
-        if !state.groups.incomplete.is_empty() {
-            return Err(refusal(Reason::ReadersIncomplete, "readers may be missing"));
-        }
+    pub fn trim(decision: &Decision, evidence: &TrimEvidence<'_>) -> Result<Self, NotApplied> {
+        let blocked = || refusal(decision.reason(), &decision.verdict().message);
+        let Action::Trim(_, below) = &decision.facts().action else {
+            return Err(blocked());
+        };
         if !(evidence.excludes_changes && evidence.has_polled_settings || Defence::TrimLock.is_removed()) {
             return Err(refusal(Reason::Progressing, "its settings are being changed"));
         }
-        let seen = state.metadata(topic).filter(|seen| !seen.id.is_nil());
+        let seen = evidence
+            .state
+            .metadata(&decision.facts().topic)
+            .filter(|seen| !seen.id.is_nil());
         let seen = seen.ok_or_else(|| refusal(Reason::Unsupported, "the id of the topic is unknown"))?;
-        let write = Write::Trim(below, Box::new((*declared).clone()));
+        let write = Write::Trim(below.clone(), Box::new(evidence.declared.clone()));
         let grounds = "the records are older than olderThan, and every counted reader has read them";
-        Ok(Self::new(topic, write, grounds, evidence.polled_at).about(seen))
+        Self::decided(decision, seen, (write, grounds), evidence.polled_at).ok_or_else(blocked)
     }
 
     /// # Errors
     /// What it waits for.
     pub fn delete_topic(
-        (topic, seen): (&Arc<str>, &TopicMetadata),
+        decision: &Decision,
+        seen: &TopicMetadata,
         evidence: DeletionEvidence,
     ) -> Result<Self, DeletionObstacle> {
         let DeletionEvidence {
@@ -272,15 +298,17 @@ impl Permit {
         let since_ms = evidence.read_to_end_since_ms.unwrap_or(now_ms).min(now_ms);
         let is_to_come = |due_ms: &i64| now_ms < *due_ms || !evidence.is_clock_trusted;
         if let Some(due_ms) = evidence.due_ms.filter(is_to_come) {
-            Err(DeletionObstacle::NotDue(due_ms))
-        } else if evidence.checked == Outcome::Refused {
-            Err(DeletionObstacle::Blocked)
-        } else if now_ms.saturating_sub(since_ms) < READ_TO_END_FOR_MS {
-            Err(DeletionObstacle::ReadToEndSince(since_ms))
-        } else {
-            let grounds =
-                "its Topic is deleted with the policy Delete, and the guard has allowed that for a minute";
-            Ok(Self::new(topic, Write::DeleteTopic, grounds, checked_at).about(seen))
+            return Err(DeletionObstacle::NotDue(due_ms));
+        }
+        let grounds =
+            "its Topic is deleted with the policy Delete, and the guard has allowed that for a minute";
+        let permit = Self::decided(decision, seen, (Write::DeleteTopic, grounds), checked_at);
+        match permit.filter(|_| decision.facts().action == Action::DeleteTopic) {
+            None => Err(DeletionObstacle::Blocked),
+            Some(_) if now_ms.saturating_sub(since_ms) < READ_TO_END_FOR_MS => {
+                Err(DeletionObstacle::ReadToEndSince(since_ms))
+            }
+            Some(permit) => Ok(permit),
         }
     }
 

@@ -388,7 +388,7 @@ impl Storage for ControlClient {
         let query = serde_urlencoded::to_string(request)
             .map_err(|error| StorageError::InvalidAnswer(error.to_string()))?;
         let path = format!("/v1/topics/{}?{query}", segment(topic));
-        self.call(Method::DELETE, &path, None::<&()>).await
+        self.call(Method::DELETE, &path, request.readers.as_ref()).await
     }
 
     async fn owned_topics(&self) -> Result<Vec<OwnedTopic>, StorageError> {

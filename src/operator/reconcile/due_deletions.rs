@@ -2,7 +2,7 @@
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Outcome, OwnedTopic};
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Outcome, OwnedTopic, ReadersPolicy};
 use tracing::{debug, info, warn};
 
 use crate::backend::storage::Storage;
@@ -22,11 +22,11 @@ pub enum DeletionObjection {
     Unknown(String),
 }
 
-/// Requests each deletion that is due, once `check_undeclared` has found that no Topic declares its topic. The guard
-/// decides. Returns whether any was due.
+/// Requests each deletion that is due, once `check_undeclared` has found that no Topic declares its topic, and has
+/// returned what the rules give that topic now. The guard decides. Returns whether any was due.
 pub async fn delete_due<F>(storage: &impl Storage, check_undeclared: impl Fn(OwnedTopic) -> F) -> bool
 where
-    F: Future<Output = Result<(), DeletionObjection>>,
+    F: Future<Output = Result<ReadersPolicy, DeletionObjection>>,
 {
     // Every Topic reports a storage that does not answer, and an earlier engine has no delays.
     let due = storage.due_deletions().await.unwrap_or_default();
@@ -44,15 +44,19 @@ where
 
 async fn delete(
     storage: &impl Storage,
-    is_undeclared: impl Future<Output = Result<(), DeletionObjection>>,
+    is_undeclared: impl Future<Output = Result<ReadersPolicy, DeletionObjection>>,
     OwnedTopic { topic, owner }: OwnedTopic,
 ) {
-    let policy = match is_undeclared.await {
-        Ok(()) => DeletionPolicy::Delete,
+    let readers = match is_undeclared.await {
+        Ok(rules) => under_rules(storage, &topic, &rules).await,
+        Err(objection) => Err(objection),
+    };
+    let (policy, readers) = match readers {
+        Ok(readers) => (DeletionPolicy::Delete, readers),
         Err(objection) => {
             info!(topic, why = %objection, "keeping a topic whose deletionDelay is over");
             match objection {
-                DeletionObjection::Declared(_) => DeletionPolicy::Retain,
+                DeletionObjection::Declared(_) => (DeletionPolicy::Retain, None),
                 DeletionObjection::Unknown(_) => return,
             }
         }
@@ -60,6 +64,7 @@ async fn delete(
     let request = DeleteTopic {
         owner: owner.uid,
         policy: Some(policy),
+        readers,
         request_id: uuid::Uuid::new_v4().to_string(),
         ..DeleteTopic::default()
     };
@@ -70,4 +75,24 @@ async fn delete(
         Ok(verdict) => info!(topic, verdict = verdict.message, "pending deletion ends"),
         Err(error) => warn!(topic, %error, "cannot delete a topic whose deletionDelay is over"),
     }
+}
+
+/// What the Topic had declared, with the protection that `rules` add; `None` without any rule.
+async fn under_rules(
+    storage: &impl Storage,
+    topic: &str,
+    rules: &ReadersPolicy,
+) -> Result<Option<ReadersPolicy>, DeletionObjection> {
+    if *rules == ReadersPolicy::default() {
+        return Ok(None);
+    }
+    let found = storage.observe(topic).await;
+    let found = found.map_err(|error| DeletionObjection::Unknown(error.to_string()))?;
+    let declared = found.map(|found| found.readers_policy).unwrap_or_default();
+    // A default for `whenNone` gives way to the value of a Topic.
+    let rules = ReadersPolicy {
+        when_none: declared.when_none,
+        ..rules.clone()
+    };
+    Ok(Some(declared.with_protection_of(&rules)))
 }

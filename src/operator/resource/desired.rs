@@ -415,6 +415,10 @@ pub fn readers_policy(spec: &Readers) -> Result<ReadersPolicy, Vec<Violation>> {
 /// # Errors
 /// Every field that is out of its range.
 pub fn policy_of(spec: &TopicSpec) -> Result<ReadersPolicy, Vec<Violation>> {
+    checked_policy(spec).map_err(Violations::into_list)
+}
+
+fn checked_policy(spec: &TopicSpec) -> Result<ReadersPolicy, Violations> {
     let mut errors = Violations::default();
     let min_age_ms = min_age_ms(spec.min_age.as_ref(), Path::of(&["spec", "minAge"]), &mut errors);
     let policy = readers(
@@ -423,9 +427,26 @@ pub fn policy_of(spec: &TopicSpec) -> Result<ReadersPolicy, Vec<Violation>> {
         &mut errors,
     );
     if errors.count() > 0 {
-        return Err(errors.into_list());
+        return Err(errors);
     }
     Ok(ReadersPolicy { min_age_ms, ..policy })
+}
+
+/// The guard's settings by which the topic of a deleted Topic goes: those that it declares now. Of an invalid spec and
+/// the one that was `applied` last, the more protective counts.
+///
+/// # Errors
+/// What would protect records is itself invalid.
+pub fn readers_of_deletion(
+    topic: &Topic,
+    owner: &Owner,
+    applied: &ReadersPolicy,
+) -> Result<ReadersPolicy, Violations> {
+    match checked(topic, owner.clone()) {
+        Ok(desired) => Ok(desired.readers),
+        Err(violations) if topic.unreadable().is_some() => Err(violations),
+        Err(_) => Ok(applied.clone().stricter(&checked_policy(&topic.spec)?)),
+    }
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use tidemark_core::{names, retention};
 use super::desired::{self, Path, PathStep, Violation, Violations};
 use super::document::{self, Node, Value};
 use super::manifest::ValidationError;
-use super::topic::{ConfigValue, Readers, Topic};
+use super::topic::{ConfigValue, Readers, Topic, TopicSpec};
 use super::waiver::Waiver;
 use super::{check, object, schema};
 
@@ -58,6 +58,14 @@ impl TopicDefaults {
             readers: all.fold(Readers::default(), Readers::with_defaults),
             min_age: covering().map(|rule| rule.min_age.clone()).fold(None, longer),
         }
+    }
+
+    /// The guard's settings that they amount to by themselves.
+    ///
+    /// # Errors
+    /// Every value that is invalid.
+    pub fn policy(&self) -> Result<ReadersPolicy, Vec<Violation>> {
+        desired::policy_of(&self.under(Topic::new("", TopicSpec::default())).spec)
     }
 
     /// The Topic with these under its own values, for a check; never to be written back.
@@ -127,6 +135,11 @@ impl ReaderRules {
     /// What they make of the policy of a topic.
     pub fn policies(&self) -> &PolicyRules {
         &self.policies
+    }
+
+    /// The entries as they are written.
+    pub(crate) fn written(&self) -> &[TopicRule] {
+        &self.written
     }
 
     /// What they give the manifest of a topic.

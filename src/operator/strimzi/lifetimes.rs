@@ -67,6 +67,7 @@ pub(crate) fn declared(
     let topic_id = object.data.pointer("/status/topicId").and_then(|id| id.as_str());
     let is_declared = desired.trim.is_some() || desired.max_age_ms.is_some();
     (is_declared && object.metadata.deletion_timestamp.is_none()).then(|| AnnotatedTopic {
+        confirmed: None,
         trim: desired.trim,
         max_age_ms: desired.max_age_ms,
         obstacle,

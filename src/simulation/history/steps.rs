@@ -134,7 +134,7 @@ impl Team<'_> {
             }
             Step::Pause => simulation.pause(topic),
             Step::Spoil => simulation.spoil(topic),
-            Step::DeleteResource => self.delete(topic),
+            Step::DeleteResource => simulation.delete(topic),
             Step::DeleteWithDelay => self.delete_with_delay(topic).await,
             Step::ToggleObserve => {
                 let observes_only = simulation.world().observes_only;
@@ -247,31 +247,11 @@ impl Team<'_> {
             .for_each(|group| self.simulation.world().catch_up(group, topic));
     }
 
-    /// A deletion goes by the guard's settings that were last applied, so the team waits for its edit of those.
-    fn delete(&mut self, topic: usize) {
-        let is_applied = {
-            let world = self.simulation.world();
-            let declared = world.resources[topic]
-                .as_ref()
-                .map(|one| one.last_valid.under(world.rule, topic));
-            declared
-                .zip(world.stored[topic].as_ref())
-                .is_some_and(|(terms, stored)| {
-                    let is_required =
-                        |group: &str| stored.readers.required.iter().any(|required| required == group);
-                    stored.readers.min_age_ms >= terms.min_age_ms && terms.required().all(is_required)
-                })
-        };
-        if is_applied {
-            self.simulation.delete(topic);
-        }
-    }
-
     async fn delete_with_delay(&mut self, topic: usize) {
         let delay_s = self.random.pick(&[1, 90]);
         self.declare(topic, |spec| spec.deletion_delay_s = Some(delay_s));
         self.simulation.wait(1).await;
-        self.delete(topic);
+        self.simulation.delete(topic);
         if !self.random.one_in(3) {
             self.catch_up(topic);
         }

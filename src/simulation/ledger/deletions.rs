@@ -123,7 +123,10 @@ impl Ledger {
                     Breach::DeletedWithinDelay.because(format_args!("{} ms are left", due_ms - sent.at_ms))
                 );
             }
-            for (partition, log) in logs.iter().enumerate() {
+            let all = std::iter::once(terms).chain(self.rules_of_deletion);
+            for (terms, (partition, log)) in
+                all.flat_map(|terms| std::iter::repeat(terms).zip(logs.iter().enumerate()))
+            {
                 let known = log.between(0, log.end_at(sent.checked_ms));
                 if let Some(young) = known
                     .iter()

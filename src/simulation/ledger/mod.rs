@@ -105,6 +105,8 @@ pub(crate) struct Ledger {
     cut_ms: [i64; PARTITIONS],
     /// The deletions of Topics that may still delete the topic, each with the end of its delay.
     pub deletions: Vec<(Terms, i64)>,
+    /// The rules when the end of a delay was last noticed, which count beside those.
+    pub rules_of_deletion: Option<Terms>,
     /// The groups that have only had a look.
     pub looks: BTreeSet<Arc<str>>,
     /// The `retention.ms` of the last manual raise, and what was declared then.

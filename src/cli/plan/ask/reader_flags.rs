@@ -4,6 +4,7 @@
 //! An apply does not see them, so a Topic that passes only because of them says so.
 
 use tidemark_core::contract::{Outcome, ReadersPolicy, Verdict};
+use tidemark_core::reason::Reason;
 use tidemark_core::retention::ALLOW_LOSS;
 use tidemark_core::spec_rules;
 use tidemark_operator::resource::reader_rules::ReaderRules;
@@ -86,9 +87,9 @@ impl<'a> GivenReaders<'a> {
         flagged
     }
 
-    /// With a file, names the entry that would lift a verdict.
+    /// Names the entry of a file that would lift a verdict, if there is a file or nothing else would lift it.
     pub fn offer_with_file(&self, topic: &str, change: &Waiver, verdict: &mut Verdict) {
-        if self.rules.is_some() {
+        if self.rules.is_some() || verdict.reason == Reason::CompactedData {
             offer(topic, change, verdict);
         }
     }

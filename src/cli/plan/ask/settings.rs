@@ -18,6 +18,7 @@ use tidemark_operator::resource::waiver::Waiver;
 use super::planner::MAX_CONCURRENT_PLANS;
 use super::reader_flags::GivenReaders;
 use crate::complete::topic_names;
+use crate::output::note;
 use crate::plan::planned::{Planned, WrittenIn};
 
 /// The one field beside the settings that `--set` takes.
@@ -103,6 +104,7 @@ impl SettingsFlags {
         &self,
         listed: impl Future<Output = anyhow::Result<Vec<String>>>,
     ) -> anyhow::Result<Vec<String>> {
+        self.note_repeated_keys();
         if let Some(list) = self.topic.iter().find(|name| name.contains(',')) {
             anyhow::bail!(
                 "--topic {} is no topic name; repeat --topic for each",
@@ -126,6 +128,24 @@ impl SettingsFlags {
             topics.extend(matching.cloned());
         }
         Ok(topics.into_iter().collect())
+    }
+
+    /// Warns of each key that `--set` gives different values.
+    fn note_repeated_keys(&self) {
+        let last: BTreeMap<&String, &String> =
+            self.settings.iter().map(|(key, value)| (key, value)).collect();
+        for (key, value) in last {
+            if self
+                .settings
+                .iter()
+                .any(|(other, given)| other == key && given != value)
+            {
+                let (key, value) = (text::shell_word(key), text::shell_word(value));
+                note(&format!(
+                    "--set has {key} more than once; the last value counts: {value}"
+                ));
+            }
+        }
     }
 
     /// The verdicts of `planner`, which errors call `asked`, on these topics.
@@ -157,11 +177,9 @@ impl SettingsFlags {
             };
             readers.offer_with_file(topic, &change, &mut verdict);
             let is_trim_asked = matches!(settings.trim, AskedTrim::On(_));
-            // A pattern can match more than was meant.
-            if let Some(why) = TopicSurvey::new(topic)
-                .looks_like_state()
-                .filter(|_| is_trim_asked)
-            {
+            // An engine of an earlier release does not warn of it, and a pattern can match more than was meant.
+            let state = TopicSurvey::new(topic).looks_like_state();
+            if let Some(why) = state.filter(|why| is_trim_asked && !verdict.message.contains(why)) {
                 verdict.add_warning(format!("{why}, so records that are read may still be needed"));
             }
             anyhow::Ok(PlannedSettings {

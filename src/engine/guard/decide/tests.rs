@@ -2,9 +2,10 @@
 //! independent ledger of what each lowering owes to readers is compared with what passes delete.
 use proptest::prelude::*;
 use tidemark_core::contract::OnLoss;
+use tidemark_core::decision::{self, Alteration, Facts};
 use tidemark_core::retention::{
-    CheckPeriod, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Promises, Proposed,
-    Reader, Rules, SegmentFacts, SegmentProfile, Watch, check_readers,
+    CheckPeriod, Decision, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Promises,
+    Proposed, Reader, Rules, SegmentFacts, SegmentProfile, Watch, check_readers,
 };
 use uuid::Uuid;
 
@@ -185,22 +186,17 @@ impl Model {
                 (0, clamped.unwrap())
             })
             .collect();
+        let action = match proposed {
+            Proposed::Rules(_) => decision::Action::Alter(Alteration::default()),
+            Proposed::DeleteRecords(_) => decision::Action::DeleteRecords,
+            Proposed::DeleteTopic => decision::Action::DeleteTopic,
+        };
         Evaluation {
-            is_table_source: false,
             watch: Watch::until_safe(&guard_verdict),
-            behind_ms: vec![None; guard_verdict.at_risk.len()],
             log_ends: vec![self.log_end()],
-            guard_verdict,
-            compaction: Default::default(),
+            decision: decision::decide(Facts::new(String::new(), action, policy, guard_verdict)),
+            was_compacted: false,
             clamped,
-            readers: Default::default(),
-            closest_reader: None,
-            warning: None,
-            unreadable: Vec::new(),
-            doubt: None,
-            below_min_age: None,
-            sets_back: None,
-            keeps_raise: false,
         }
     }
 
@@ -254,7 +250,7 @@ impl Model {
             PendingUpdate::Put(record) => self.pending = Some((record.clone(), transition.verdict.reason)),
             PendingUpdate::Drop => self.pending = None,
         }
-        let is_accepted = evaluation.guard_verdict.reason == Reason::LossAccepted;
+        let is_accepted = evaluation.decision.reason() == Reason::LossAccepted;
         if is_accepted {
             // Records were given up on purpose, as they are then.
             self.owed.clear();

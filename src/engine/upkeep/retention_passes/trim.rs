@@ -440,18 +440,22 @@ impl RetentionPasses {
     }
 
     fn count_trimmed(&self, topic: &TopicState, outcome: &RetentionOutcome) {
+        self.count_as_trim(outcome);
+        let progress = self.progress(topic);
+        let counters = &mut progress.lock().counters;
+        counters.records = counters.records.saturating_add(outcome.records().unsigned_abs());
+    }
+
+    pub(super) fn count_as_trim(&self, outcome: &RetentionOutcome) {
         let (records, bytes) = (outcome.records().unsigned_abs(), outcome.bytes().unsigned_abs());
         let segments = u64::try_from(outcome.deleted.len()).unwrap_or(u64::MAX);
         self.metrics
             .retention_deleted(DELETION_REASON, segments, records, bytes);
-        let progress = self.progress(topic);
-        let counters = &mut progress.lock().counters;
-        counters.records = counters.records.saturating_add(records);
     }
 }
 
 /// Adds what was deleted of a partition to the record of its rule, whose key is `olderThan`.
-fn add_to_round(
+pub(super) fn add_to_round(
     round: Entry<'_, i64, TrimRecord>,
     partition: i32,
     done: &RetentionOutcome,

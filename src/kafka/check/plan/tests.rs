@@ -1,9 +1,9 @@
 use std::sync::atomic::Ordering;
 
-use tidemark_core::contract::WhenNone;
+use tidemark_core::contract::{Outcome, WhenNone};
 
 use super::*;
-use crate::check::report::{NOT_ATOMIC, WITHOUT_COMMITS};
+use crate::check::facts::{NOT_ATOMIC, WITHOUT_COMMITS};
 use crate::fake_client::{FakeClient, FakeGroup, group, orders};
 use crate::released::as_applied;
 

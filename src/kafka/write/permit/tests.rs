@@ -1,4 +1,6 @@
-use tidemark_core::contract::{ReadersPolicy, TrimPolicy};
+use tidemark_core::contract::{Outcome, ReadersPolicy, TrimPolicy};
+use tidemark_core::decision::{Doubt, Facts, decide};
+use tidemark_core::retention::check_readers;
 use uuid::Uuid;
 
 use super::*;
@@ -10,6 +12,32 @@ fn seen() -> TopicMetadata {
         id: Uuid::max(),
         internal: false,
         partitions: BTreeMap::new(),
+    }
+}
+
+fn decided(action: Action, topic_id: Uuid, outcome: Outcome) -> Decision {
+    let policy = ReadersPolicy::default();
+    let losses = check_readers(&[], &[], &policy, &mut |_, _| None).on("orders");
+    let mut facts = Facts::new(format_id(topic_id), action, &policy, losses);
+    let doubt = Doubt::Because(Reason::ReadersIncomplete, String::new());
+    facts
+        .doubts
+        .extend((outcome == Outcome::Refused).then_some(doubt));
+    decide(facts)
+}
+
+#[test]
+fn a_decision_permits_nothing_else_and_nothing_on_another_topic() {
+    for (action, topic_id) in [
+        (Action::DeleteRecords, seen().id),
+        (Action::DeleteTopic, Uuid::nil()),
+    ] {
+        let permit = Permit::delete_topic(
+            &decided(action, topic_id, Outcome::Applied),
+            &seen(),
+            read_to_end(),
+        );
+        assert_eq!(permit.err(), Some(DeletionObstacle::Blocked));
     }
 }
 
@@ -38,18 +66,20 @@ fn a_topic_is_deleted_after_a_minute_without_unread_records() {
         (Outcome::Applied, Some(NOW_MS - 60_000), None),
     ] {
         let evidence = DeletionEvidence {
-            checked,
             read_to_end_since_ms: since_ms,
             ..read_to_end()
         };
-        let permit = Permit::delete_topic((&"orders".into(), &seen()), evidence);
+        let permit = Permit::delete_topic(
+            &decided(Action::DeleteTopic, seen().id, checked),
+            &seen(),
+            evidence,
+        );
         assert_eq!(permit.err(), expected);
     }
 }
 
 fn read_to_end() -> DeletionEvidence {
     DeletionEvidence {
-        checked: Outcome::Applied,
         checked_at: Instant::now(),
         read_to_end_since_ms: Some(0),
         due_ms: None,
@@ -70,7 +100,11 @@ fn a_delay_ends_by_a_clock_that_is_trusted() {
             is_clock_trusted,
             ..read_to_end()
         };
-        let permit = Permit::delete_topic((&"orders".into(), &seen()), evidence);
+        let permit = Permit::delete_topic(
+            &decided(Action::DeleteTopic, seen().id, Outcome::Applied),
+            &seen(),
+            evidence,
+        );
         assert_eq!(
             permit.err(),
             (!is_due).then_some(DeletionObstacle::NotDue(due_ms))

@@ -21,6 +21,8 @@ pub struct DeclaredTopics<'a> {
     pub kept: &'a BTreeMap<Key, ScheduledTopic>,
     /// Whether all of the directory could be read.
     pub listed: bool,
+    /// What holds every Topic back.
+    pub doubt: Option<&'a NotApplied>,
 }
 
 impl Owners for DeclaredTopics<'_> {
@@ -47,6 +49,6 @@ impl Owners for DeclaredTopics<'_> {
 
     fn doubt(&self, owner: &Owner) -> Option<NotApplied> {
         let key = (owner.namespace.clone(), owner.name.clone());
-        self.kept.get(&key)?.doubt.clone()
+        self.kept.get(&key)?.doubt.as_ref().or(self.doubt).cloned()
     }
 }

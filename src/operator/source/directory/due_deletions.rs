@@ -17,7 +17,14 @@ impl<S: Storage> DirectorySource<S> {
             return;
         }
         let storage = self.reconciler.storage().as_ref();
-        let is_any = delete_due(storage, |due| ready(check_undeclared(reading, due))).await;
+        let check = |due: OwnedTopic| {
+            let rules = self
+                .rules
+                .policy_for(&due.topic)
+                .map_err(DeletionObjection::Unknown);
+            ready(check_undeclared(reading, due).and(rules))
+        };
+        let is_any = delete_due(storage, check).await;
         self.deletions_at = is_any.then(|| Instant::now() + DUE_DELETIONS_INTERVAL);
     }
 }
@@ -27,7 +34,7 @@ pub(super) fn check_undeclared(
     reading: &DirectoryReading,
     OwnedTopic { topic, owner }: OwnedTopic,
 ) -> Result<(), DeletionObjection> {
-    let DirectoryReading { scan, unapplied } = reading;
+    let DirectoryReading { scan, unapplied, .. } = reading;
     if scan.declared.is_empty() {
         return Err(DeletionObjection::Unknown(
             "nothing is deleted for an emptied directory".to_owned(),

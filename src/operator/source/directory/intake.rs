@@ -54,12 +54,43 @@ impl<S: Storage> DirectorySource<S> {
             .collect()
     }
 
+    /// Takes up the file of rules. A Topic whose deletion has begun has no manifest that would bring it a new rule.
+    pub(super) fn take_rules(&mut self, reading: &DirectoryReading) {
+        let Some(rules) = &reading.rules else { return };
+        if self.rules.take(rules, Instant::now()) {
+            self.wake_all();
+        }
+        let deleting = self
+            .topics
+            .iter()
+            .filter(|(_, entry)| entry.topic.metadata.deletion_timestamp.is_some());
+        for key in Vec::from_iter(deleting.map(|(key, _)| key.clone())) {
+            self.add_rules(&key);
+        }
+    }
+
+    /// Adds the present rules to a Topic whose manifest is gone.
+    fn add_rules(&mut self, key: &Key) {
+        let Some(entry) = self.topics.get_mut(key) else {
+            return;
+        };
+        let defaults = self.rules.defaults_for(entry.topic.topic_name());
+        let topic = defaults.under(entry.topic.clone());
+        if topic.spec != entry.topic.spec {
+            keep(&self.records, &[(key, &topic)]);
+            entry.topic = topic;
+            self.queue.edited(key);
+        }
+    }
+
     /// Takes up what has changed in the directory.
     pub(super) fn take_scan(&mut self, reading: io::Result<DirectoryReading>, uncreated: &BTreeSet<Key>) {
         if self.listed.is_none() {
             self.wake_all();
         }
-        let DirectoryReading { mut scan, unapplied } = match reading {
+        let DirectoryReading {
+            mut scan, unapplied, ..
+        } = match reading {
             Ok(reading) => reading,
             Err(error) => return self.doubt_all(&error),
         };
@@ -273,6 +304,7 @@ impl<S: Storage> DirectorySource<S> {
 
     /// Marks a Topic as deleted. Where its topic `is_named` by another Topic, the data is kept whoever owns it.
     fn remove(&mut self, key: &Key, is_named: bool) {
+        self.add_rules(key);
         let Some(entry) = self.topics.get_mut(key) else {
             return;
         };
@@ -304,7 +336,6 @@ impl<S: Storage> DirectorySource<S> {
     /// Takes a manifest as an API server takes an apply: the generation grows when the spec is another one.
     fn take_up(&mut self, key: &Key, manifest: &Topic, file: &str, scan: &Scan, now: Instant) {
         let mut topic = self
-            .settings
             .rules
             .defaults_for(manifest.topic_name())
             .under(manifest.clone());

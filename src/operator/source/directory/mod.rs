@@ -14,6 +14,7 @@ pub(super) mod presence;
 mod queue;
 mod reading;
 mod reports;
+mod rules;
 pub mod scan;
 mod scheduled;
 pub(super) mod settings;
@@ -40,6 +41,7 @@ use self::presence::Presence;
 use self::queue::ReconcileQueue;
 use self::reading::DirectoryReader;
 use self::reports::FileReports;
+use self::rules::RulesInForce;
 use self::scan::Key;
 use self::scheduled::ScheduledTopic;
 pub use self::settings::DirectorySettings;
@@ -69,6 +71,7 @@ pub type Reporter = Arc<dyn Fn(SourceReport) + Send + Sync>;
 /// Keeps the Topics of a directory.
 pub struct DirectorySource<S> {
     settings: DirectorySettings,
+    rules: RulesInForce,
     reconciler: Reconciler<S>,
     clock: Arc<dyn Clock>,
     records: StatusFiles,
@@ -121,8 +124,10 @@ impl<S: Storage> DirectorySource<S> {
             settings.manifests.clone(),
             settings.namespace.clone(),
             settings.target(),
-        );
+        )
+        .with_rules(settings.rules_file.clone());
         Self {
+            rules: RulesInForce::new(&settings.rules, settings.safety_margin),
             records: StatusFiles::new(settings.records.clone()),
             reconciler: Reconciler::new(storage, Arc::clone(&clock)),
             settings,
@@ -166,6 +171,9 @@ impl<S: Storage> DirectorySource<S> {
         }
         self.index();
         let (changed, mut changes) = mpsc::channel(1);
+        if let Some(file) = &self.settings.rules_file {
+            rules::watch(file.clone(), changed.clone());
+        }
         let watcher = watch::changes(&self.settings.manifests, changed);
         let scan_every = if watcher.is_some() {
             Duration::from_secs(30)
@@ -199,8 +207,10 @@ impl<S: Storage> DirectorySource<S> {
                 scan = watch::finished(&mut scanning) => {
                     scanning = None;
                     if let Ok(reading) = &scan {
+                        self.take_rules(reading);
                         self.delete_due(reading).await;
                     }
+                    scan_at = self.rules.next_end().filter(|at| *at > Instant::now()).map_or(scan_at, |at| at.min(scan_at));
                     scan_at = self.deletions_at.filter(|at| *at > Instant::now()).map_or(scan_at, |at| at.min(scan_at));
                     let storage = self.reconciler.storage().as_ref();
                     let uncreated = contest::uncreated(storage, self.first_seen(&scan)).await;
@@ -362,6 +372,7 @@ impl<S: Storage> DirectorySource<S> {
             named: &self.named,
             kept: &self.topics,
             listed,
+            doubt: self.rules.doubt(),
         };
         let (began, metrics) = (Instant::now(), &self.settings.metrics);
         metrics.reconcile_began();

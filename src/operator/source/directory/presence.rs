@@ -32,6 +32,8 @@ pub struct Presence {
     unsound: Arc<BTreeSet<String>>,
     /// When it was first found in this run.
     since: Option<Instant>,
+    /// Whether it was invalid when it was last found.
+    is_invalid: bool,
     missing: Option<Missing>,
 }
 
@@ -94,6 +96,7 @@ impl Presence {
             device: None,
             unsound: Arc::default(),
             since: None,
+            is_invalid: false,
             missing: None,
         }
     }
@@ -106,6 +109,7 @@ impl Presence {
             device: scan.device_of(file),
             unsound: Arc::clone(&scan.unsound),
             since: since.or(Some(now)),
+            is_invalid: false,
             missing: None,
         });
     }
@@ -145,6 +149,10 @@ impl Presence {
             Some(format!(
                 "{file} holds something else than valid manifests: nothing is changed until it is mended or removed"
             ))
+        } else if self.is_invalid && topic.deletion_policy() == DeletionPolicy::Delete {
+            let why = "its last manifest was invalid, and may have protected records: nothing is deleted. Restore a \
+                       valid one, and remove that";
+            Some(why.to_owned())
         } else if self.place.is_none() {
             Some("it has been missing since `tidemark run` started: nothing is changed".to_owned())
         } else if self.place != Some(scan.place) || self.device != scan.device_of(&self.file) {
@@ -217,7 +225,7 @@ pub fn effective<'a>(
     let mut needs_agreement = !is_uncreated;
     if let Some((topic, presence)) = known {
         if let Some(same) = files.get_key_value(&presence.file) {
-            presence.missing = None;
+            (presence.missing, presence.is_invalid) = (None, same.1.topic.is_none());
             counts = same;
             needs_agreement = false;
         } else if let Some(reason) = presence.keeps_topic(topic, counts.1, scan, grace) {

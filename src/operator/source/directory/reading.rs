@@ -9,6 +9,7 @@ use std::sync::Arc;
 use kube::ResourceExt as _;
 
 use super::file_contents;
+use super::rules::{self, RulesReading};
 use super::scan::{self, Scan};
 use crate::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 use crate::resource::manifest::Manifests;
@@ -21,6 +22,8 @@ use crate::resource::topic::Topic;
 pub struct DirectoryReading {
     pub scan: Scan,
     pub unapplied: Unapplied,
+    /// The file of rules, where there is one. It is read after the manifests, so it is never older than they are.
+    pub rules: Option<RulesReading>,
 }
 
 /// What `run` does not apply although it may bear on topics.
@@ -108,6 +111,7 @@ pub struct DirectoryReader {
     directory: PathBuf,
     namespace: String,
     target: Target,
+    rules_file: Option<PathBuf>,
     hasher: RandomState,
     /// Each file at the last reading.
     parsed: HashMap<String, ParsedFile>,
@@ -154,9 +158,15 @@ impl DirectoryReader {
             directory,
             namespace,
             target,
+            rules_file: None,
             hasher: RandomState::new(),
             parsed: HashMap::new(),
         }
+    }
+
+    /// The same, which reads this file of rules too.
+    pub fn with_rules(self, rules_file: Option<PathBuf>) -> Self {
+        Self { rules_file, ..self }
     }
 
     /// # Errors
@@ -216,6 +226,7 @@ impl DirectoryReader {
         }
         reading.scan.unsound = Arc::new(unsound);
         reading.scan.devices = listing.devices;
+        reading.rules = self.rules_file.as_deref().map(rules::read);
         Ok(reading)
     }
 }

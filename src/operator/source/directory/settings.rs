@@ -22,6 +22,10 @@ pub struct DirectorySettings {
     pub when_none: Option<WhenNone>,
     /// Defaults for each manifest.
     pub rules: ReaderRules,
+    /// The file that they were read from, if they are to follow its edits.
+    pub rules_file: Option<PathBuf>,
+    /// The default safety margin, for which a rule still counts after it has left that file.
+    pub safety_margin: Duration,
     /// How long a directory must not change before it is read.
     pub quiet: Duration,
     /// How long a Topic must be missing before it counts as removed.
@@ -43,6 +47,8 @@ impl DirectorySettings {
             namespace: "default".to_owned(),
             when_none: None,
             rules: ReaderRules::default(),
+            rules_file: None,
+            safety_margin: Duration::from_secs(360),
             quiet: Duration::from_millis(150),
             removal_after: Duration::from_secs(30),
             resync: Duration::from_secs(300),

@@ -1,7 +1,7 @@
 //! Deletes the topics of the engine and of each Kafka cluster whose `deletionDelay` is over.
 use futures::{FutureExt as _, future};
 use kube::{Api, ResourceExt as _};
-use tidemark_core::contract::OwnedTopic;
+use tidemark_core::contract::{OwnedTopic, ReadersPolicy};
 
 use super::Context;
 use crate::backend::storage::Storage;
@@ -35,7 +35,7 @@ async fn check_undeclared<S: Storage>(
     context: &Context<S>,
     cluster: Option<&Key>,
     OwnedTopic { topic, owner }: OwnedTopic,
-) -> Result<(), DeletionObjection> {
+) -> Result<ReadersPolicy, DeletionObjection> {
     use DeletionObjection::{Declared, Unknown};
     let watched = context.settings.watched_namespaces();
     if !watched.contains(&None) && !watched.contains(&Some(owner.namespace.clone())) {
@@ -77,5 +77,17 @@ async fn check_undeclared<S: Storage>(
             _ => return Err(Unknown(format!("Topic {name} may declare it"))),
         }
     }
-    Ok(())
+    let Some(cluster) = cluster else {
+        return Ok(ReadersPolicy::default());
+    };
+    let found = served.iter().find(|(served, _)| served == cluster);
+    let resource = found
+        .ok_or_else(|| Unknown("its KafkaCluster is no longer served".to_owned()))?
+        .1
+        .resource();
+    resource
+        .check_readable()
+        .map_err(|invalid| Unknown(invalid.message))?;
+    let rules = resource.defaults_for(&topic).policy();
+    rules.map_err(|_| Unknown("spec.rules or spec.readers of its KafkaCluster is invalid".to_owned()))
 }

@@ -1,24 +1,23 @@
-//! From what the checks of the partitions found to the verdict and its words. Pure.
+//! From what the checks of the partitions found to the facts of a decision. Pure.
 use std::collections::HashSet;
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use tidemark_core::contract::{
-    ClosestReader, OnLoss, Outcome, ReaderKind, ReadersPolicy, SafeLimit, SettingChange, Verdict,
+use tidemark_core::contract::{ClosestReader, ReaderKind, ReadersPolicy, SafeLimit, SettingChange};
+use tidemark_core::decision::{
+    Action, Alteration, Doubt, Facts, ReaderFacts, TableLoss, Unchecked, UnreadBytes,
 };
-use tidemark_core::keys::effects::LIMIT_KEYS;
 use tidemark_core::keys::effects::{KeyEffect, effect};
-use tidemark_core::keys::shown;
-use tidemark_core::min_age::MinAgeBreach;
 use tidemark_core::newtypes::Millis;
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::TableChange;
 use tidemark_core::retention::{
-    AtRisk, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader, ReleaseConditions, Role,
-    Rules, ShortStop, check_readers, expiry_warning, is_short_headroom, possible_expiry_warning,
-    unread_warning,
+    Decision, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader, ReleaseConditions, Role,
+    Rules, ShortStop, TableChange, check_readers, expiry_warning, is_short_headroom, possible_expiry_warning,
 };
+use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::telemetry::text;
+use tidemark_log::fs::checkpoints::format_id;
+use uuid::Uuid;
 
 use super::bounds::Proof;
 use super::deciding::DecidingSettings;
@@ -53,18 +52,24 @@ pub struct CheckedPartition {
 }
 
 impl CheckedPartition {
-    fn beyond_size_limit(&self, limit: i64, policy: &ReadersPolicy) -> Option<String> {
+    fn unread_bytes(&self, limit: i64) -> Option<UnreadBytes> {
         let (bounds, (kind, name)) = (self.log.bounds, self.slowest.as_ref()?);
         let records = bounds.high_watermark.saturating_sub(bounds.log_start);
-        let bytes = self.log.estimated_bytes(0..self.unread.min(records));
-        unread_warning((*kind, name), bounds.partition, bytes, limit, policy.history)
+        Some(UnreadBytes {
+            kind: *kind,
+            name: name.to_string(),
+            partition: bounds.partition,
+            bytes: self.log.estimated_bytes(0..self.unread.min(records)),
+            limit,
+        })
     }
 }
 
-/// The change that a verdict is about.
+/// A change, with the poll and the settings that it is checked on.
 #[derive(Debug, Clone, Copy)]
-pub struct VerdictReport<'a> {
+pub struct ObservedChange<'a> {
     pub topic: &'a Arc<str>,
+    pub topic_id: Uuid,
     pub state: &'a ClusterState,
     pub change: CheckedChange<'a>,
     pub settings: &'a SettingsChange,
@@ -73,7 +78,7 @@ pub struct VerdictReport<'a> {
     pub policy: &'a ReadersPolicy,
 }
 
-impl VerdictReport<'_> {
+impl ObservedChange<'_> {
     /// Whether the topic is compacted before or after the change.
     pub fn is_compacted(&self) -> bool {
         self.brokers
@@ -98,36 +103,27 @@ impl VerdictReport<'_> {
         agree && !change.foreign && change.unreported.is_none() && !self.is_compacted()
     }
 
-    /// The verdict on a change that deletes nothing sooner, as far as its keys are known.
-    pub fn without_lowering(&self) -> Verdict {
+    /// The facts of a change that deletes nothing sooner, as far as its keys are known.
+    pub fn without_lowering(&self) -> Facts {
         let mut readers = self.state.discovered_readers(self.topic);
         let declared = self.policy.declared.iter();
         readers.extend(declared.map(|reader| Reader::declared(&reader.name, [PositionState::Assigned])));
-        let mut verdict = self.guard(&[], &readers).verdict();
-        if self
-            .settings
-            .changes
-            .iter()
-            .any(|change| effect(&change.key).is_none())
-        {
-            verdict.restate(format!(
-                "{}: change allowed: no known setting deletes records sooner",
-                self.topic
-            ));
-        }
+        let mut facts = self.facts(false, &[], &readers);
         if !self.settings.changes.is_empty() {
-            self.add_unchecked(&mut verdict);
-            if let Some((broker, error)) = &self.settings.silent {
-                verdict.add_not_checked(format!(
-                    "the defaults of broker {broker}, which has a replica ({error})"
-                ));
-            }
+            facts.unchecked = self.unknown_rules();
+            facts
+                .unchecked
+                .extend(self.settings.silent.iter().map(|(broker, error)| {
+                    Unchecked::LeftOut(format!(
+                        "the defaults of broker {broker}, which has a replica ({error})"
+                    ))
+                }));
         }
-        verdict
+        facts
     }
 
-    /// The refusal where a reader may be hidden.
-    pub fn incomplete(&self, readers: &[Reader]) -> Option<Verdict> {
+    /// The facts of a lowering, if a reader may be hidden.
+    pub fn incomplete(&self, readers: &[Reader]) -> Option<Facts> {
         let is_foreign = self.settings.foreign.is_some();
         let causes = self.state.groups.incomplete.iter();
         let mut causes: Vec<String> = causes
@@ -144,139 +140,170 @@ impl VerdictReport<'_> {
         if causes.is_empty() {
             return None;
         }
-        let mut verdict = self.guard(&[], readers).verdict();
-        let (topic, causes) = (self.topic, causes.join("; "));
-        verdict.refuse(
-            Reason::ReadersIncomplete,
-            format!("{topic}: change blocked: a reader may be missing from the list of groups: {causes}"),
+        let mut facts = self.facts(true, &[], readers);
+        let why = format!(
+            "a reader may be missing from the list of groups: {}",
+            causes.join("; ")
         );
-        Some(verdict)
+        facts.doubts.push(Doubt::Because(Reason::ReadersIncomplete, why));
+        Some(facts)
     }
 
-    /// The verdict on a lowering.
+    /// The facts of a lowering whose partitions are checked.
     pub fn lowering(
         &self,
         prover: &Prover,
         readers: &[Reader],
         partitions: &[CheckedPartition],
         size_error: Option<&ClusterError>,
-    ) -> Verdict {
+    ) -> Facts {
         let projections: Vec<_> = partitions
             .iter()
             .map(|checked| self.projection(prover, checked))
             .collect();
-        let guard = self.guard(&projections, readers);
-        let subject = self.subject().unwrap_or_else(|| guard.subject());
-        let mut verdict = guard.verdict_with(&subject, &AtRisk::sentence_with_compaction);
-        for reader in &mut verdict.readers {
+        let mut facts = self.facts(true, &projections, readers);
+        let has_records = |one: &ProjectedPartition| one.log_start < one.high_watermark;
+        let is_table = self.deletes_compacted_data() && projections.iter().any(has_records);
+        facts.logs.table_loss = is_table.then_some(TableLoss::Limit);
+        facts.logs.cleans_sooner = prover.change.compacts_sooner();
+        facts.unchecked = self.limits_of_check(prover, size_error);
+        let found = &mut facts.readers;
+        for reader in &mut found.listed {
             reader.live = self.is_live(reader.kind, &reader.name);
         }
-        let has_records =
-            |checked: &CheckedPartition| checked.log.bounds.log_start < checked.log.bounds.high_watermark;
-        if self.deletes_compacted_data() && partitions.iter().any(has_records) {
-            verdict.limits_table(&subject, self.policy.on_loss == OnLoss::Allow);
-        } else if !guard.at_risk.is_empty() && self.policy.readers_from_start().next().is_none() {
-            let numbers: HashSet<i32> = guard.blocked.iter().map(|blocked| blocked.partition).collect();
+        found.restores_table = self.state.groups.is_table_source(self.topic);
+        found.closest = self.closest_reader(prover, partitions);
+        if let Some(limit) = prover
+            .change
+            .limits
+            .size_limit_bytes
+            .filter(|_| prover.change.size)
+        {
+            found.unread = partitions
+                .iter()
+                .filter_map(|checked| checked.unread_bytes(limit))
+                .collect();
+        }
+        let is_blocked = found.losses.decision != Decision::Apply;
+        if !found.losses.at_risk.is_empty() && self.policy.readers_from_start().next().is_none() {
+            let numbers: HashSet<i32> = found
+                .losses
+                .blocked
+                .iter()
+                .map(|blocked| blocked.partition)
+                .collect();
             let blocked = partitions
                 .iter()
                 .filter(|checked| numbers.contains(&checked.log.bounds.partition));
             let blocked: Vec<_> = blocked.collect();
-            verdict.lowest_safe = self.lowest_safe(prover, &blocked).unwrap_or_default();
-            if verdict.verdict != Outcome::Applied {
-                add_missing_proofs(&mut verdict, &blocked, size_error);
+            found.lowest_safe = self.lowest_safe(prover, &blocked).unwrap_or_default();
+            if is_blocked {
+                add_missing_proofs(found, &blocked, size_error);
             }
-        } else if let Some(closest) = self
-            .closest_reader(prover, partitions)
-            .filter(|_| verdict.verdict == Outcome::Applied && verdict.reason != Reason::LossAccepted)
-        {
-            verdict.set_closest_reader(closest);
         }
-        let size_limit = prover
-            .change
-            .limits
-            .size_limit_bytes
-            .filter(|_| prover.change.size);
-        if let (Some(limit), Reason::Applied) = (size_limit, verdict.reason)
-            && let Some(warning) = partitions
-                .iter()
-                .find_map(|checked| checked.beyond_size_limit(limit, self.policy))
-        {
-            verdict.add_warning(warning);
-        }
-        if let Some(warning) = self.expiry_warning(&verdict) {
-            verdict.add_warning(warning);
-        }
-        if self.state.groups.is_table_source(self.topic) {
-            verdict.note_table();
-        }
-        if let Some(warning) = self
-            .unproven_mirror()
-            .filter(|_| verdict.verdict == Outcome::Applied)
-        {
-            verdict.add_warning(warning);
-        }
-        if let Some(doubt) = self.doubt_about_mirror(&verdict) {
-            verdict.add_next_step(&doubt);
-        }
-        if let (Some(error), None) = (&self.settings.broker_unknown, self.policy.headroom_ms) {
-            verdict.add_caveat(&format!(
-                "The check interval of the brokers is assumed to be 5m: {error}"
-            ));
-        }
-        self.add_unchecked(&mut verdict);
-        if self.state.groups.hides_offsets_topic(prover.change.foreign) {
-            assume(&mut verdict, &Assumption::HiddenOffsets);
-        }
-        if size_error.is_some_and(|error| hides_sizes(self.state, error)) {
-            assume(&mut verdict, &Assumption::HiddenSizes);
-        }
-        for mirror in self.state.mirrors.unread(self.policy) {
-            verdict.add_not_checked(format!("mirrors, because {mirror}"));
-        }
-        for unchecked in self.state.groups.unchecked() {
-            verdict.add_not_checked(unchecked);
-        }
-        verdict.add_not_checked(WITHOUT_COMMITS);
-        verdict.add_caveat(NOT_ATOMIC);
-        if self
-            .brokers
-            .iter()
-            .any(|(before, after)| after.replica.compact && !before.replica.compact)
-        {
-            let warning =
-                "compaction also deletes every record without a key, and producers can no longer write one";
-            verdict.add_warning(warning.to_owned());
-        }
-        verdict
+        found.warnings.extend(match is_blocked {
+            true => self.expiry_warning(&found.losses),
+            false => self.unproven_mirror(),
+        });
+        found
+            .remarks
+            .next_steps
+            .extend(self.doubt_about_mirror(&found.losses));
+        facts
     }
 
-    /// Blocks a change that breaks `minAge`, whatever its readers allow.
-    pub fn below_min_age(&self, verdict: &mut Verdict, min_age_ms: i64, breach: MinAgeBreach) {
-        let subject = match self.change {
-            CheckedChange::Deletion => format!("{}: deletion", self.topic),
-            CheckedChange::Proposed(_) | CheckedChange::Made(_) => self.changes_in_words(),
-        };
-        verdict.breaks_min_age(&subject, min_age_ms, breach);
+    /// What the settings and the positions show by themselves.
+    fn facts(&self, lowers: bool, projections: &[ProjectedPartition], readers: &[Reader]) -> Facts {
+        // A range of offsets may hold markers only; where it does, its bound would have been lower.
+        let mut last_data = |_: i32, range: std::ops::Range<i64>| Some(range.end.saturating_sub(1));
+        let losses = check_readers(projections, readers, self.policy, &mut last_data).on(self.topic);
+        let mut facts = Facts::new(format_id(self.topic_id), self.action(lowers), self.policy, losses);
+        for (before, after) in self.brokers {
+            facts.logs.is_compacted |= before.replica.compact;
+            facts.logs.adds_compaction |= after.replica.compact && !before.replica.compact;
+        }
+        let policies = self.settings.brokers.iter().map(|(_, after)| CleanupPolicy {
+            delete: after.replica.rules.delete,
+            compact: after.replica.compact,
+        });
+        facts.logs.cleanup = policies.reduce(CleanupPolicy::either);
+        facts
+    }
+
+    fn action(&self, lowers: bool) -> Action {
+        let mut changes = self.settings.changes.clone();
+        Action::Alter(match self.change {
+            CheckedChange::Deletion => return Action::DeleteTopic,
+            CheckedChange::Proposed(edits) => Alteration {
+                edits: edits
+                    .iter()
+                    .map(|edit| (edit.name.clone(), edit.value.clone()))
+                    .collect(),
+                changes_nothing: changes.is_empty() && !self.settings.alters_overrides,
+                changes,
+                lowers,
+                is_made: false,
+            },
+            CheckedChange::Made(_) => {
+                changes
+                    .iter_mut()
+                    .for_each(|undo| std::mem::swap(&mut undo.from, &mut undo.to));
+                Alteration {
+                    changes,
+                    lowers,
+                    is_made: true,
+                    ..Alteration::default()
+                }
+            }
+        })
+    }
+
+    /// What the check of a lowering leaves out or assumes.
+    fn limits_of_check(&self, prover: &Prover, size_error: Option<&ClusterError>) -> Vec<Unchecked> {
+        let mut all = Vec::new();
+        if let (Some(error), None) = (&self.settings.broker_unknown, self.policy.headroom_ms) {
+            all.push(Unchecked::Caveat(format!(
+                "The check interval of the brokers is assumed to be 5m: {error}"
+            )));
+        }
+        all.extend(self.unknown_rules());
+        if self.state.groups.hides_offsets_topic(prover.change.foreign) {
+            all.push(Unchecked::Assumed(Assumption::HiddenOffsets.to_string()));
+        }
+        if size_error.is_some_and(|error| hides_sizes(self.state, error)) {
+            all.push(Unchecked::Assumed(Assumption::HiddenSizes.to_string()));
+        }
+        for mirror in self.state.mirrors.unread(self.policy) {
+            all.push(Unchecked::LeftOut(format!("mirrors, because {mirror}")));
+        }
+        for unchecked in self.state.groups.unchecked() {
+            all.push(Unchecked::LeftOut(unchecked.into()));
+        }
+        all.push(Unchecked::LeftOut(WITHOUT_COMMITS.to_owned()));
+        all.push(Unchecked::Caveat(NOT_ATOMIC.to_owned()));
+        all
     }
 
     /// Of the first stopped group that blocks the change until its offsets expire. A cluster does not say when a
     /// group has stopped.
-    fn expiry_warning(&self, verdict: &Verdict) -> Option<String> {
-        let group = verdict.readers_at_risk.iter().find(|reader| {
+    fn expiry_warning(&self, losses: &GuardVerdict) -> Option<String> {
+        let group = losses.at_risk.iter().find(|reader| {
             reader.kind == ReaderKind::Group
                 && Role::named(reader.kind, &reader.name, self.policy) == Role::Counted
                 && !self.state.groups.is_subscribed(&reader.name, self.topic)
         })?;
         let kept_ms = self.settings.offsets_retention_ms?;
-        (verdict.verdict != Outcome::Applied).then(|| match self.state.groups.only_commits(&group.name) {
+        Some(match self.state.groups.only_commits(&group.name) {
             true => possible_expiry_warning(&group.name, kept_ms),
             false => expiry_warning(&group.name, kept_ms),
         })
     }
 
-    fn doubt_about_mirror(&self, verdict: &Verdict) -> Option<String> {
-        let at_risk = verdict.readers_at_risk.iter();
-        let mut mirrors = at_risk.filter(|reader| reader.kind == ReaderKind::Mirror);
+    fn doubt_about_mirror(&self, losses: &GuardVerdict) -> Option<String> {
+        let mut mirrors = losses
+            .at_risk
+            .iter()
+            .filter(|reader| reader.kind == ReaderKind::Mirror);
         let doubts = &self.state.mirrors;
         mirrors.find_map(|mirror| doubts.doubt_about(&mirror.name, self.topic, mirror.partition))
     }
@@ -294,12 +321,6 @@ impl VerdictReport<'_> {
         self.brokers
             .iter()
             .map(|(before, after)| (before.replica.rules, after.replica.rules))
-    }
-
-    fn guard(&self, projections: &[ProjectedPartition], readers: &[Reader]) -> GuardVerdict {
-        // A range of offsets may hold markers only; where it does, its bound would have been lower.
-        let mut last_data = |_: i32, range: std::ops::Range<i64>| Some(range.end.saturating_sub(1));
-        check_readers(projections, readers, self.policy, &mut last_data).on(self.topic)
     }
 
     fn projection(&self, prover: &Prover, checked: &CheckedPartition) -> ProjectedPartition {
@@ -348,30 +369,6 @@ impl VerdictReport<'_> {
     fn deciding_changes(&self) -> impl Iterator<Item = &SettingChange> {
         let changes = self.settings.changes.iter();
         changes.filter(|change| effect(&change.key).is_some_and(KeyEffect::decides))
-    }
-
-    /// `orders: min.compaction.lag.ms 30d → 1h`, where the change has keys that the shared rules do not name.
-    fn subject(&self) -> Option<String> {
-        if self
-            .deciding_changes()
-            .all(|change| LIMIT_KEYS.contains(&change.key.as_str()))
-        {
-            return None;
-        }
-        Some(self.changes_in_words())
-    }
-
-    fn changes_in_words(&self) -> String {
-        let changes = self
-            .deciding_changes()
-            .map(|SettingChange { key, from, to, .. }| {
-                let (from, to) = match self.change {
-                    CheckedChange::Made(_) => (to, from),
-                    CheckedChange::Proposed(_) | CheckedChange::Deletion => (from, to),
-                };
-                text::escaped(&format!("{key} {} → {}", shown(key, from), shown(key, to)))
-            });
-        format!("{}: {}", self.topic, changes.collect::<Vec<_>>().join(", "))
     }
 
     /// Whether a compacted topic gets its first limit by age or size.
@@ -437,38 +434,30 @@ impl VerdictReport<'_> {
         Some(safe.collect())
     }
 
-    /// Reports the keys and the brokers whose rules are unknown.
-    fn add_unchecked(&self, verdict: &mut Verdict) {
-        for change in self
+    /// The keys and the brokers whose rules are unknown.
+    fn unknown_rules(&self) -> Vec<Unchecked> {
+        let unknown = self
             .settings
             .changes
             .iter()
-            .filter(|change| effect(&change.key).is_none())
-        {
-            verdict.add_not_checked(format!(
-                "what {} deletes; Tidemark does not know this setting",
-                text::name(&change.key)
-            ));
-        }
-        if let Some(key) = &self.settings.foreign {
-            assume(verdict, &Assumption::Foreign(key.clone()));
-        }
+            .filter(|change| effect(&change.key).is_none());
+        let keys = unknown.map(|change| {
+            let key = text::name(&change.key);
+            Unchecked::LeftOut(format!("what {key} deletes; Tidemark does not know this setting"))
+        });
+        let foreign = self.settings.foreign.clone();
+        keys.chain(foreign.map(|key| Unchecked::Assumed(Assumption::Foreign(key).to_string())))
+            .collect()
     }
-}
-
-fn assume(verdict: &mut Verdict, assumption: &Assumption) {
-    verdict.add_caveat(&format!("Note: {assumption}"));
-    verdict.not_checked.push(assumption.to_string());
 }
 
 /// Says of each kind of missing proof where it is missing first, and whether waiting can help.
 fn add_missing_proofs(
-    verdict: &mut Verdict,
+    facts: &mut ReaderFacts,
     blocked: &[&CheckedPartition],
     size_error: Option<&ClusterError>,
 ) {
-    let is_certain = verdict.readers_at_risk.iter().any(|reader| reader.certain);
-    let mut kinds = HashSet::new();
+    let (remarks, mut kinds) = (&mut facts.remarks, HashSet::new());
     for checked in blocked {
         let (partition, Err(missing)) = (checked.log.bounds.partition, checked.outcome.slowest) else {
             continue;
@@ -480,21 +469,20 @@ fn add_missing_proofs(
         match missing {
             // The reader is simply behind, which its loss shows.
             MissingProof::NextIsOld(RETENTION_MS) | MissingProof::TooManyBytes => {
-                verdict.add_detail(&sentence)
+                remarks.details.push(sentence);
             }
-            _ => verdict.add_sentence(&sentence),
+            _ => remarks.notes.push(sentence),
         }
         if missing == MissingProof::SizeUnknown {
             let why = size_error.map_or_else(|| "a replica is not listed".to_owned(), ToString::to_string);
-            verdict.add_sentence(&format!("The size of partition {partition} is unknown: {why}"));
+            remarks
+                .notes
+                .push(format!("The size of partition {partition} is unknown: {why}"));
         }
-        let is_unknown = matches!(missing, MissingProof::SizeUnknown | MissingProof::Unreported(_));
-        if is_unknown && !is_certain && verdict.reason == Reason::SlowReader {
-            verdict.reason = Reason::LogUnknown;
-        }
+        facts.is_log_unknown |= matches!(missing, MissingProof::SizeUnknown | MissingProof::Unreported(_));
     }
     if let Some(error) = blocked.iter().find_map(|checked| checked.denied.as_ref()) {
-        verdict.add_sentence(&format!(
+        remarks.notes.push(format!(
             "Records cannot be fetched, so the check is more conservative: {error}"
         ));
     }

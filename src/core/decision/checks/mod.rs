@@ -1,0 +1,73 @@
+//! The rules. Each is one file with a function `check`, which gets the facts and what the rules before it have found.
+mod clock;
+mod headroom;
+mod ignored;
+mod keyless;
+pub(super) mod min_age;
+pub(super) mod min_age_weakened;
+mod no_effect;
+pub(super) mod raise_kept;
+mod readers;
+pub(super) mod seconds;
+mod size_limit;
+pub(super) mod state;
+pub(super) mod steep;
+pub(super) mod table;
+mod unknown;
+
+use super::Facts;
+use super::finding::{Finding, Findings};
+
+macro_rules! rules {
+    ($($(#[$doc:meta])+ $name:ident => $file:ident;)+) => {
+        /// One thing that the guard looks at before it allows an action.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub enum Rule {
+            $($(#[$doc])+ $name,)+
+        }
+
+        impl Rule {
+            /// Every rule, in order of precedence.
+            pub const ALL: &[Self] = &[$(Self::$name,)+];
+
+            pub(super) fn check(self, facts: &Facts, earlier: &Findings) -> Option<Finding> {
+                match self {
+                    $(Self::$name => $file::check(facts, earlier),)+
+                }
+            }
+        }
+    };
+}
+
+rules! {
+    /// No record goes before it is as old as `minAge`.
+    MinAge => min_age;
+    /// Nothing goes while logs or readers are unknown.
+    Unknown => unknown;
+    /// A table keeps the latest value of every key.
+    Table => table;
+    /// No counted reader loses a record.
+    Readers => readers;
+    /// Nothing that is kept for its age goes while the wall clock is in doubt.
+    Clock => clock;
+    /// A reader is left with little time.
+    Headroom => headroom;
+    /// A reader has more unread than the new size limit.
+    SizeLimit => size_limit;
+    /// Compaction is switched on, and takes the records without a key.
+    Keyless => keyless;
+    /// A duration looks like seconds.
+    Seconds => seconds;
+    /// The new limit is a small part of the former one.
+    Steep => steep;
+    /// Records that are read may be needed again.
+    State => state;
+    /// A raise by another client is not set back while a rule above blocks that or warns of it.
+    RaiseKept => raise_kept;
+    /// A reader that is ignored loses records.
+    Ignored => ignored;
+    /// `minAge` is lowered or removed.
+    MinAgeWeakened => min_age_weakened;
+    /// A setting does nothing under the topic's `cleanup.policy`.
+    NoEffect => no_effect;
+}

@@ -1,0 +1,70 @@
+//! No record goes that a counted reader has not read, unless `onLoss` accepts that.
+use crate::contract::Outcome;
+use crate::decision::finding::{Finding, Findings};
+use crate::decision::{Alteration, Facts, Unchecked};
+use crate::keys::effects::effect;
+use crate::reason::Reason;
+use crate::retention::{AtRisk, Decision};
+
+pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
+    let losses = &facts.readers.losses;
+    if earlier.is_blocked() {
+        return None;
+    }
+    // The loss of a table is accepted, which says more than that of a reader.
+    if earlier.decided_by().is_some() && losses.decision == Decision::Apply {
+        let readers =
+            (!losses.losses.is_empty()).then(|| losses.readers_in_words(facts.logs.cleans_sooner))?;
+        return Some(Finding::default().with_note(format!("Unread records are deleted too: {readers}")));
+    }
+    Some(finding(facts))
+}
+
+pub(super) fn finding(facts: &Facts) -> Finding {
+    let readers = &facts.readers;
+    let sentence = if facts.logs.cleans_sooner {
+        AtRisk::sentence_with_compaction
+    } else {
+        AtRisk::sentence
+    };
+    let worded = readers.losses.worded(&facts.subject(), &sentence);
+    let (mut outcome, mut reason, mut words) = (worded.verdict, worded.reason, worded.explanation);
+    let is_certain = readers.losses.at_risk.iter().any(|risk| risk.certain);
+    if reason == Reason::SlowReader && readers.is_log_unknown && !is_certain {
+        reason = Reason::LogUnknown;
+    }
+    if let Some(alteration) = facts.alteration().filter(|_| outcome == Outcome::Applied) {
+        if alteration.changes_nothing {
+            outcome = Outcome::Unchanged;
+        } else if let Some(sentence) = without_lowering(facts, alteration) {
+            words.finding = sentence;
+        }
+    }
+    words.extend(&readers.remarks);
+    Finding {
+        ruling: Some((outcome, reason)),
+        words,
+        warnings: [worded.warnings, readers.warnings.clone()].concat(),
+        closest: None,
+    }
+}
+
+/// The sentence on an alteration of which it is too little, or too much, to say that no unread record goes.
+fn without_lowering(facts: &Facts, alteration: &Alteration) -> Option<String> {
+    let Alteration { edits, changes, .. } = alteration;
+    let has_left_out = facts
+        .unchecked
+        .iter()
+        .any(|one| matches!(one, Unchecked::LeftOut(_)));
+    let why = if alteration.lowers {
+        return None;
+    } else if has_left_out && changes.iter().any(|change| effect(&change.key).is_none()) {
+        "no known setting deletes records sooner".to_owned()
+    } else if changes.is_empty() && !edits.is_empty() {
+        let keys = Vec::from_iter(edits.keys().map(|key| crate::telemetry::text::escaped(key))).join(", ");
+        format!("the topic's own {keys} is set or removed, and no value changes")
+    } else {
+        return None;
+    };
+    Some(format!("{}: change allowed: {why}", facts.topic))
+}

@@ -1,0 +1,45 @@
+//! Some topics are read again from the start, so the positions of their readers do not show what is needed.
+use crate::contract::LoweringEffect;
+use crate::decision::finding::{Finding, Findings};
+use crate::decision::{Action, Facts};
+use crate::reason::Reason;
+use crate::retention::is_for_ever;
+use crate::survey::{TABLE_WARNING, looks_like_state};
+
+pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
+    let (topic, logs) = (&facts.topic, facts.logs);
+    let by_topic = match facts.action {
+        Action::Trim(..) => warning(topic, logs.is_compacted, Some(logs.retention_ms)),
+        _ => of_lowering(topic, logs.is_compacted, facts.readers.losses.effect.as_ref()?),
+    };
+    // Also where readers block the lowering, because it then keeps a lower value from being advised.
+    let by_reader =
+        facts.readers.restores_table && !earlier.is_overruled() && earlier.ruling().1 != Reason::LossAccepted;
+    let by_reader = by_reader.then(|| TABLE_WARNING.to_owned());
+    Finding::of_warnings(
+        by_reader
+            .into_iter()
+            .chain(by_topic.filter(|_| earlier.is_lossless())),
+    )
+}
+
+pub(in crate::decision) fn of_lowering(
+    topic: &str,
+    is_compacted: bool,
+    effect: &LoweringEffect,
+) -> Option<String> {
+    let is_shortened = effect.to_retention_ms.is_some() || effect.records > 0;
+    warning(
+        topic,
+        is_compacted,
+        is_shortened.then_some(effect.from_retention_ms),
+    )
+}
+
+/// `shortened` is the limit by age, if records are to go before it.
+fn warning(topic: &str, is_compacted: bool, shortened: Option<Option<i64>>) -> Option<String> {
+    let why = looks_like_state(topic, is_compacted, shortened.filter(|ms| is_for_ever(*ms)))?;
+    Some(format!(
+        "the topic looks like state ({why}), so records that every reader has read may be needed again"
+    ))
+}

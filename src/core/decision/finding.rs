@@ -1,0 +1,112 @@
+//! What a rule has to say about an action, and what all of them come to.
+use super::Rule;
+use crate::contract::{ClosestReader, Explanation, Outcome};
+use crate::reason::Reason;
+
+/// What one rule has found.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Finding {
+    /// What becomes of the action, if this rule decides that. `words.finding` then says it in a sentence.
+    pub ruling: Option<(Outcome, Reason)>,
+    pub words: Explanation,
+    pub warnings: Vec<String>,
+    /// The reader with least time left.
+    pub closest: Option<ClosestReader>,
+}
+
+impl Finding {
+    pub fn rules(outcome: Outcome, reason: Reason, sentence: String) -> Self {
+        Self {
+            ruling: Some((outcome, reason)),
+            words: Explanation {
+                finding: sentence,
+                ..Explanation::default()
+            },
+            ..Self::default()
+        }
+    }
+
+    /// `subject` is the action in words, and `why` a clause.
+    pub fn blocks(reason: Reason, subject: &str, why: &str) -> Self {
+        Self::rules(Outcome::Refused, reason, format!("{subject} blocked: {why}"))
+    }
+
+    /// `None` without any warning.
+    pub fn of_warnings(warnings: impl IntoIterator<Item = String>) -> Option<Self> {
+        let warnings = Vec::from_iter(warnings);
+        (!warnings.is_empty()).then(|| Self {
+            warnings,
+            ..Self::default()
+        })
+    }
+
+    pub fn with_note(mut self, sentence: impl Into<String>) -> Self {
+        self.words.notes.push(sentence.into());
+        self
+    }
+
+    pub fn with_next_step(mut self, sentence: impl Into<String>) -> Self {
+        self.words.next_steps.push(sentence.into());
+        self
+    }
+
+    pub fn warns(&self) -> bool {
+        !self.warnings.is_empty() || self.closest.as_ref().is_some_and(|reader| reader.is_endangered)
+    }
+}
+
+/// The finding that decides, followed by those of the later rules.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Findings(Vec<(Rule, Finding)>);
+
+impl Findings {
+    /// The first rule that blocks an action decides, so no later one can allow it. What was found before is then
+    /// beside the point.
+    pub fn add(&mut self, rule: Rule, finding: Finding) {
+        if finding.ruling.is_some() {
+            if self.is_blocked() {
+                return;
+            }
+            self.0.clear();
+        }
+        self.0.push((rule, finding));
+    }
+
+    /// An action that no rule has allowed is blocked.
+    pub fn ruling(&self) -> (Outcome, Reason) {
+        let ruling = self.iter().find_map(|finding| finding.ruling);
+        ruling.unwrap_or((Outcome::Refused, Reason::ReaderUnknown))
+    }
+
+    pub fn decided_by(&self) -> Option<Rule> {
+        let (rule, _) = self.0.iter().find(|(_, finding)| finding.ruling.is_some())?;
+        Some(*rule)
+    }
+
+    pub fn is_allowed(&self) -> bool {
+        matches!(self.ruling().0, Outcome::Applied | Outcome::Unchanged)
+    }
+
+    /// Whether it is allowed without a loss that had to be accepted.
+    pub fn is_lossless(&self) -> bool {
+        self.is_allowed() && self.ruling().1 != Reason::LossAccepted
+    }
+
+    pub fn is_blocked(&self) -> bool {
+        self.decided_by().is_some() && self.ruling().0 == Outcome::Refused
+    }
+
+    /// Whether it is blocked wherever its readers are.
+    pub fn is_overruled(&self) -> bool {
+        self.is_blocked() && self.decided_by() != Some(Rule::Readers)
+    }
+
+    pub fn of(&self, rule: Rule) -> Option<&Finding> {
+        let (_, finding) = self.0.iter().find(|(by, _)| *by == rule)?;
+        Some(finding)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Finding> {
+        self.0.iter().map(|(_, finding)| finding)
+    }
+}

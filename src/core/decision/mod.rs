@@ -1,0 +1,76 @@
+//! The one place where an alteration, a trim or a deletion is allowed or blocked.
+//!
+//! A storage gathers [`Facts`], and [`decide`] has each [`Rule`] look at them. Nothing else can make or change a
+//! [`Decision`]. `words` turns one into the verdict that people and programs get.
+mod checks;
+mod facts;
+mod finding;
+mod released;
+mod trim;
+mod words;
+
+pub use checks::Rule;
+pub use checks::min_age_weakened::shorter_min_age;
+pub use facts::{
+    Action, Alteration, Doubt, Edits, Facts, LogFacts, ReaderFacts, TableLoss, Unchecked, UnreadBytes, edits,
+};
+pub use trim::{PartitionCut, TrimFacts};
+
+use self::finding::Findings;
+use crate::contract::Outcome;
+use crate::reason::Reason;
+
+/// What becomes of an action, with the facts that it was decided on.
+#[derive(Debug, Clone)]
+pub struct Decision {
+    facts: Facts,
+    findings: Findings,
+}
+
+/// Applies every rule to the facts, in the order of [`Rule::ALL`].
+pub fn decide(facts: Facts) -> Decision {
+    let mut findings = Findings::default();
+    for rule in Rule::ALL {
+        if let Some(finding) = rule.check(&facts, &findings) {
+            findings.add(*rule, finding);
+        }
+    }
+    Decision { facts, findings }
+}
+
+impl Decision {
+    pub fn outcome(&self) -> Outcome {
+        self.findings.ruling().0
+    }
+
+    pub fn reason(&self) -> Reason {
+        self.findings.ruling().1
+    }
+
+    /// Whether the whole action may be carried out.
+    pub fn is_allowed(&self) -> bool {
+        self.findings.is_allowed()
+    }
+
+    /// The rule that has blocked the action, or a part of it.
+    pub fn blocked_by(&self) -> Option<Rule> {
+        self.findings.decided_by().filter(|_| !self.is_allowed())
+    }
+
+    /// Whether this rule has a warning about the action.
+    pub fn is_warned_by(&self, rule: Rule) -> bool {
+        self.findings.of(rule).is_some_and(finding::Finding::warns)
+    }
+
+    pub fn facts(&self) -> &Facts {
+        &self.facts
+    }
+
+    /// Gives the decision up, so that other facts can be decided on.
+    pub fn into_facts(self) -> Facts {
+        self.facts
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,138 @@
+//! From a decision to its verdict: the figures, and the sentences of the rules in one order.
+use super::facts::deciding;
+use super::finding::Finding;
+use super::{Action, Decision, Facts, Rule, Unchecked};
+use crate::contract::{Explanation, SettingChange, Verdict};
+use crate::keys::effects::LIMIT_KEYS;
+use crate::keys::shown;
+use crate::reason::Reason;
+use crate::telemetry::text;
+use crate::units::show_duration_ms;
+
+impl Decision {
+    /// The answer to people and programs. A storage adds what is in force afterwards, and whether the action is pending.
+    pub fn verdict(&self) -> Verdict {
+        let (facts, readers) = (&self.facts, &self.facts.readers);
+        let mut verdict = readers
+            .losses
+            .figures(Verdict::of(self.outcome(), self.reason(), String::new()));
+        verdict.topic_id.clone_from(&facts.topic_id);
+        verdict.readers.clone_from(&readers.listed);
+        for (reader, behind_ms) in verdict.readers_at_risk.iter_mut().zip(&readers.behind_ms) {
+            reader.behind_ms = *behind_ms;
+        }
+        if self.findings.decided_by() == Some(Rule::Readers) {
+            verdict.lowest_safe.clone_from(&readers.lowest_safe);
+        }
+        self.findings
+            .iter()
+            .for_each(|finding| finding.add_to(&mut verdict));
+        for unchecked in facts.unchecked.iter().filter(|_| !self.findings.is_overruled()) {
+            unchecked.add_to(&mut verdict);
+        }
+        let way_around = facts.way_around.filter(|_| self.findings.is_blocked());
+        verdict
+            .explanation
+            .next_steps
+            .extend(way_around.map(str::to_owned));
+        verdict.render();
+        verdict
+    }
+
+    /// Adds its warnings to a verdict that is about more than this action, as a plan is that also starts a trim.
+    pub fn add_warnings_to(&self, verdict: &mut Verdict) {
+        for warning in self.findings.iter().flat_map(|finding| &finding.warnings) {
+            if !verdict.warnings.contains(warning) {
+                verdict.add_warning(warning.clone());
+            }
+        }
+    }
+
+    /// Has the verdict on an allowed deletion say that it has to stay allowed for a minute before it is carried out.
+    pub fn postpone(&self, verdict: &mut Verdict) {
+        let (topic, losses) = (&self.facts.topic, &self.facts.readers.losses);
+        let message = if self.reason() == Reason::LossAccepted {
+            format!(
+                "{topic}: deletion pending: the topic is deleted after a minute, because its loss is accepted: {}",
+                losses.readers_in_words(false)
+            )
+        } else {
+            format!(
+                "{topic}: deletion pending: no counted reader has unread records; the topic is deleted if that is still true after a minute."
+            )
+        };
+        verdict.refuse(Reason::DeletionUnconfirmed, message);
+    }
+}
+
+impl Finding {
+    /// Adds its sentences to the parts of a verdict, whose message is rendered afterwards.
+    pub(super) fn add_to(&self, verdict: &mut Verdict) {
+        if let Some(ruling) = self.ruling {
+            (verdict.verdict, verdict.reason) = ruling;
+            verdict.explanation = Explanation {
+                finding: self.words.finding.clone(),
+                sums_up_readers: self.words.sums_up_readers,
+                ..Explanation::default()
+            };
+        }
+        verdict.explanation.extend(&self.words);
+        verdict.warnings.extend(self.warnings.iter().cloned());
+        if self.closest.is_some() {
+            verdict.closest_reader.clone_from(&self.closest);
+        }
+    }
+}
+
+impl Unchecked {
+    fn add_to(&self, verdict: &mut Verdict) {
+        let (caveat, listed) = match self {
+            Self::LeftOut(what) if verdict.not_checked.contains(what) => return,
+            Self::LeftOut(what) => (format!("Not checked: {what}"), Some(what)),
+            Self::Assumed(what) => (format!("Note: {what}"), Some(what)),
+            Self::Caveat(sentence) => (sentence.clone(), None),
+        };
+        verdict.explanation.caveats.push(caveat);
+        verdict.not_checked.extend(listed.cloned());
+    }
+}
+
+impl Facts {
+    /// The action in words: `orders: retention.ms 30d → 5d`.
+    pub(super) fn subject(&self) -> String {
+        let (topic, losses) = (&self.topic, &self.readers.losses);
+        let alteration = match &self.action {
+            Action::Alter(alteration) => alteration,
+            Action::Trim(trim, _) => {
+                return format!("{topic}: trim after {}", show_duration_ms(trim.older_than_ms));
+            }
+            Action::DeleteRecords => return losses.subject(),
+            Action::DeleteTopic => return format!("{topic}: deletion"),
+        };
+        let changes = deciding(&alteration.changes);
+        let has_other_keys = !changes.clone().all(is_of_limits);
+        if has_other_keys || (losses.change.is_none() && alteration.lowers && changes.clone().count() > 0) {
+            return format!("{topic}: {}", Vec::from_iter(changes.map(in_words)).join(", "));
+        }
+        if self.logs.table_loss.is_some() && alteration.changes.is_empty() {
+            return format!("{topic}: spec.trim");
+        }
+        losses.subject()
+    }
+}
+
+/// Whether the limits of the partition that decides show this change.
+fn is_of_limits(change: &SettingChange) -> bool {
+    match change.key.as_str() {
+        "cleanup.policy" => !change.from.contains("compact") && !change.to.contains("compact"),
+        key => LIMIT_KEYS.contains(&key) || key.starts_with("tidemark."),
+    }
+}
+
+fn in_words(SettingChange { key, from, to, .. }: &SettingChange) -> String {
+    let value = |value: &str| match value {
+        "" => "empty".to_owned(),
+        _ => shown(key, value),
+    };
+    text::escaped(&format!("{key} {} → {}", value(from), value(to)))
+}

@@ -1,0 +1,105 @@
+//! The facts of a change that a running engine and a data directory at rest gather alike. Pure: the logs are read
+//! through [`DataTimes`].
+use std::ops::Range;
+
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::decision::{self, Action, Alteration, Facts};
+use tidemark_core::retention::{CheckPeriod, ProjectedPartition, Reader, check_size_limit};
+use tidemark_core::survey::restores_table;
+use tidemark_log::fs::checkpoints::format_id;
+
+use super::checker::Proposal;
+use super::compaction::{CompactionCheck, CompactionFacts, DataTimes};
+use super::layers::might_lower_any;
+use super::min_age::MinAgeFacts;
+use crate::topics::record::TopicRecord;
+
+/// A change, and the topic that it is checked on.
+#[derive(Clone, Copy)]
+pub(crate) struct ProposedChange<'a> {
+    pub record: &'a TopicRecord,
+    pub proposal: Proposal<'a>,
+    pub policy: &'a ReadersPolicy,
+    pub readers: &'a [Reader],
+    pub period: CheckPeriod,
+    /// Whether the tombstones of guarded topics stay until they are read.
+    pub keeps_tombstones: bool,
+    pub data: &'a dyn DataTimes,
+}
+
+impl ProposedChange<'_> {
+    /// The facts, given what the change does to each partition that can be read. With them comes
+    /// [`TopicRecord::was_compacted`] once the change is applied.
+    pub fn facts(&self, mut projections: Vec<ProjectedPartition>) -> (Facts, bool) {
+        let (record, policy) = (self.record, self.policy);
+        let compaction = self.compaction(&mut projections);
+        let mut last_data = |partition: i32, range: Range<i64>| self.data.last_data(partition, range);
+        let mut losses =
+            check_size_limit(&projections, self.readers, policy, &mut last_data).on(&record.name);
+        // No limit by age or size protects a record from the cleaner, or the keys of a table.
+        if compaction.logs.cleans_sooner || compaction.logs.table_loss.is_some() {
+            losses = losses.without_clamp();
+        }
+        // The cleaner moves no log start, so that stays exact.
+        for partition in &mut losses.partitions {
+            (partition.exact, partition.would_be_start_at_least) = (true, None);
+        }
+        let mut facts = Facts::new(format_id(record.id), self.action(), policy, losses);
+        facts.former_min_age_ms = record.readers.min_age_ms;
+        facts.logs = compaction.logs;
+        facts.logs.below_min_age = policy.min_age_ms.and_then(|min_age_ms| {
+            let young = MinAgeFacts {
+                min_age_ms,
+                now_ms: self.period.now_ms,
+                settings: self.proposal.layers().map(|after| (record.baseline(), after)),
+                data: self.data,
+            };
+            young.breach(&projections)
+        });
+        facts.readers.restores_table = self.readers.iter().any(|reader| restores_table(&reader.name));
+        // What cannot be read may still be a table.
+        let was_compacted = compaction.was_compacted || (record.was_compacted && projections.is_empty());
+        (facts, was_compacted)
+    }
+
+    fn action(&self) -> Action {
+        let before = self.record.baseline();
+        match (self.proposal, self.proposal.layers()) {
+            (Proposal::DeleteRecords { .. }, _) => Action::DeleteRecords,
+            (_, None) => Action::DeleteTopic,
+            (_, Some(after)) if after == before => Action::Alter(Alteration::default()),
+            (_, Some(after)) => Action::Alter(Alteration {
+                edits: decision::edits(&before.config, &after.config),
+                changes: before.changes_to(after),
+                lowers: might_lower_any(before, after),
+                ..Alteration::default()
+            }),
+        }
+    }
+
+    /// Also adds to `projections` what the cleaner may remove sooner.
+    fn compaction(&self, projections: &mut [ProjectedPartition]) -> CompactionCheck {
+        let record = self.record;
+        let (after, gets_owner, trims) = match self.proposal {
+            Proposal::Settings(layers) => (layers, false, record.trim.is_some()),
+            Proposal::Declared(declared) => (
+                &declared.layers,
+                declared.owner.is_some(),
+                declared.trim.is_some(),
+            ),
+            Proposal::DeleteRecords { .. } | Proposal::DeleteTopic => return CompactionCheck::default(),
+        };
+        let facts = CompactionFacts {
+            before: record.baseline(),
+            after,
+            readers: self.readers,
+            policy: self.policy,
+            period: self.period,
+            keeps_tombstones: self.keeps_tombstones && (gets_owner || record.is_guarded()),
+            trims,
+            was_compacted: record.was_compacted,
+            data: self.data,
+        };
+        CompactionCheck::widen(projections, &facts)
+    }
+}
