@@ -4,8 +4,10 @@
 //! start is an upper bound, and check and change are not atomic.
 pub mod ages;
 pub mod apply;
+mod batcher;
 mod check;
 pub mod client;
+mod edits;
 mod event_facts;
 pub mod exporter;
 #[cfg(any(test, feature = "test-support"))]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{
     DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, Verdict,
 };
+use tidemark_core::decision::Fate;
 use tidemark_core::decision::{Facts, TableLoss, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::TableChange;
@@ -13,10 +14,10 @@ use tidemark_core::spec_rules::{self, CurrentTopic, DeclaredPolicies, Review, Sp
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 
-use crate::apply::managed::ManagedTopic;
-use crate::apply::steps::edits;
 use crate::check::plan::{gather, verdict_on};
 use crate::client::{ClusterClient, ClusterError, Setting, TopicMetadata};
+use crate::edits::edits;
+use crate::memory::managed::ManagedTopic;
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::survey::in_the_way::describe_readers;
 use crate::trim::compacted::TableEdit;
@@ -308,8 +309,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             verdict.add_not_checked(not_validated(error, "AlterConfigs"));
         }
         if policy.clamps() && can_clamp(&verdict) {
-            (verdict.verdict, verdict.reason) = (Outcome::Clamped, Reason::Clamped);
-            verdict.lead_with("would be applied as far as readers allow");
+            verdict.meet(Fate::WouldBeClamped);
         }
         Ok(verdict)
     }

@@ -9,6 +9,7 @@ use serde::{Serialize, Serializer};
 use tidemark_core::contract::{
     DesiredTopic, NotApplied, OnLoss, Outcome, ReaderKind, ReadersPolicy, SettingChange, Verdict,
 };
+use tidemark_core::decision::Fate;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::survey::{
@@ -305,8 +306,7 @@ pub fn as_applied(mut verdict: Verdict, desired: &DesiredTopic) -> Verdict {
         }]);
     }
     if can_clamp(&verdict) && desired.readers.on_loss == OnLoss::Clamp {
-        (verdict.verdict, verdict.reason) = (Outcome::Clamped, Reason::Clamped);
-        verdict.lead_with("would be applied as far as readers allow");
+        verdict.meet(Fate::WouldBeClamped);
     } else if verdict.verdict != Outcome::Refused
         && let Some(part) = partition_decrease(desired.partitions.unwrap_or(count), count)
     {

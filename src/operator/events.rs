@@ -5,7 +5,9 @@ use tidemark_core::telemetry::text::truncated;
 
 use super::plan::ReconcilePlan;
 use crate::backend::storage::StorageError;
-use crate::resource::conditions::{CAPACITY_OK, MAX_AGE_OK, READY, RETENTION_APPLIED, TRIM_ACTIVE};
+use crate::resource::conditions::{
+    CAPACITY_OK, MAX_AGE_OK, READY, RECONCILING, RETENTION_APPLIED, STALLED, TRIM_ACTIVE,
+};
 use crate::resource::status::{Condition, TopicStatus};
 
 /// An event about a Topic.
@@ -68,7 +70,7 @@ pub fn events(
     }
     // It may come from a file of rules or a KafkaCluster, where no plan has shown it.
     if let Some(warning) = plan.weakened_min_age().filter(|_| verdict.is_some()) {
-        all.push(TopicEvent::warning("MinAgeWeakened", "Apply", &warning));
+        all.push(min_age_weakened(&warning));
     }
     if let Some(verdict) = verdict.filter(|verdict| verdict.reason == Reason::LossAccepted) {
         all.push(TopicEvent::warning(
@@ -83,7 +85,7 @@ pub fn events(
     };
     if let Some((old, new)) = changed(RETENTION_APPLIED) {
         let was_pending = before.is_some_and(|status| status.plan.is_some());
-        all.extend(retention(old, new, was_pending, applied));
+        all.extend(retention(old, new, was_pending, applied).map(|event| shortened(event, after)));
     }
     if let Some((old, new)) = changed(READY) {
         all.extend(not_ready(old, new));
@@ -147,12 +149,32 @@ fn retention(
     }
 }
 
+/// An event about `RetentionApplied` with only the start of its verdict, as another condition has it. A warning is kept,
+/// because nothing else draws the eye to a Topic that is ready.
+fn shortened(event: TopicEvent, status: &TopicStatus) -> TopicEvent {
+    let others = [STALLED, RECONCILING, READY]
+        .into_iter()
+        .filter_map(|kind| status.condition(kind));
+    let mut starts = others.map(|other| &other.message);
+    match starts.find(|start| !start.is_empty() && event.note.starts_with(*start)) {
+        Some(start) if event.warning || !event.note.contains("Warning: ") => TopicEvent {
+            note: start.clone(),
+            ..event
+        },
+        _ => event,
+    }
+}
+
 /// A Topic stopped being ready for a reason that is not about readers.
 fn not_ready(old: Option<&Condition>, new: &Condition) -> Option<TopicEvent> {
     let reason = new.known_reason();
     let same = old.is_some_and(|old| old.reason == new.reason);
     (reason.severity() == Severity::Error && new.status != "True" && !same)
         .then(|| TopicEvent::warning(reason.as_str(), "Reconcile", &new.message))
+}
+
+pub(crate) fn min_age_weakened(warning: &str) -> TopicEvent {
+    TopicEvent::warning("MinAgeWeakened", "Apply", warning)
 }
 
 pub fn deletion_blocked(verdict: &Verdict) -> TopicEvent {

@@ -19,5 +19,6 @@ pub mod reconcile;
 pub mod resource;
 pub mod source;
 pub mod status;
+mod status_of_capacity;
 mod status_of_trim;
 pub mod strimzi;

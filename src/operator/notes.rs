@@ -1,7 +1,9 @@
 //! Notes on valid settings that may not do what their author expects, at the end of the message of
 //! `RetentionApplied`.
 use tidemark_core::contract::{DesiredTopic, ObservedTopic};
+use tidemark_core::decision::{TrimFacts, decide};
 use tidemark_core::spec_rules::{self, StorageKind};
+use tidemark_core::telemetry::text;
 
 use crate::plan::ReconcilePlan;
 use crate::resource::conditions::RETENTION_APPLIED;
@@ -13,6 +15,38 @@ const BEGIN: &str = ". Note: ";
 pub fn appended(storage: StorageKind, desired: &DesiredTopic) -> String {
     let single_copy = spec_rules::single_copy(desired).filter(|_| storage == StorageKind::Engine);
     let notes = of(storage, desired).into_iter().chain(single_copy);
+    notes.map(|note| format!("{BEGIN}{note}")).collect()
+}
+
+/// The same for what the rules have to say about the trim of a topic, for as long as that is declared.
+pub fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> String {
+    let Some(trim) = desired.trim else {
+        return String::new();
+    };
+    let retention = found.in_force.config.get("retention.ms");
+    let facts = TrimFacts {
+        topic: &found.name,
+        topic_id: found.id.clone(),
+        trim,
+        policy: &desired.readers,
+        retention_ms: retention
+            .and_then(|one| one.value.parse().ok())
+            .filter(|ms| *ms >= 0),
+        cuts: Vec::new(),
+        readers: &[],
+    };
+    let ignored = desired.readers.ignored.first().map(|first| {
+        let more = if desired.readers.ignored.len() > 1 {
+            " and the others"
+        } else {
+            ""
+        };
+        format!(
+            "trim does not wait for ignored group {}{more}",
+            text::name(&first.group)
+        )
+    });
+    let notes = decide(facts.into()).verdict().warnings.into_iter().chain(ignored);
     notes.map(|note| format!("{BEGIN}{note}")).collect()
 }
 

@@ -1,7 +1,7 @@
 //! What a change of a Topic would come to, before it is applied: the one question behind `tidemark plan` and
 //! the admission webhook.
 use tidemark_core::contract::{
-    DeleteTopic, DeletionPolicy, DesiredTopic, ObservedTopic, Outcome, Owner, Verdict,
+    DeleteTopic, DeletionPolicy, DesiredTopic, ObservedTopic, Outcome, Owner, ReadersPolicy, Verdict,
 };
 use tidemark_core::deletion::describe_delay;
 use tidemark_core::reason::Reason;
@@ -41,13 +41,20 @@ pub async fn verdict(storage: &impl Storage, change: ManifestChange<'_>) -> Resu
         }
         ManifestChange::Deleted(topic) => match kept(topic) {
             Some(verdict) => Ok(verdict),
-            None => deletion(storage, topic).await,
+            None => deletion(storage, topic, desired::policy_of(&topic.spec).ok().as_ref()).await,
         },
     }
 }
 
-/// The verdict on the deletion of a Topic with the policy `Delete`.
-async fn deletion(storage: &impl Storage, topic: &Topic) -> Result<Verdict, StorageError> {
+/// The verdict on the deletion of a Topic with the policy `Delete`, which has `declared` its readers so.
+///
+/// # Errors
+/// Storage cannot answer.
+pub async fn deletion(
+    storage: &impl Storage,
+    topic: &Topic,
+    declared: Option<&ReadersPolicy>,
+) -> Result<Verdict, StorageError> {
     let found = storage.observe(topic.topic_name()).await?;
     if found
         .as_ref()
@@ -60,11 +67,12 @@ async fn deletion(storage: &impl Storage, topic: &Topic) -> Result<Verdict, Stor
         return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
     }
     // A manifest lacks the rules that the operator adds, so it can only add to what was applied.
-    let declared = desired::policy_of(&topic.spec).ok().zip(found);
     let request = DeleteTopic {
         policy: Some(DeletionPolicy::Delete),
         dry_run: true,
-        readers: declared.map(|(declared, found)| found.readers_policy.with_protection_of(&declared)),
+        readers: declared
+            .zip(found)
+            .map(|(declared, found)| found.readers_policy.with_protection_of(declared)),
         ..DeleteTopic::default()
     };
     Ok(if_delayed(

@@ -18,11 +18,12 @@ use tidemark_core::units;
 use super::plan::{
     DRIFT_REQUEST, Observation, PAUSED_MESSAGE, ReconcilePlan, blocked_by_error, differences, is_in_force,
 };
+use super::status_of_capacity::{capacity, fits, number};
 use super::{notes, status_of_trim};
 use crate::backend::storage::StorageError;
 use crate::resource::conditions::{
-    self, CAPACITY_OK, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RECONCILING, RETENTION_APPLIED,
-    STALLED, STORAGE_HEALTHY,
+    self, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RECONCILING, RETENTION_APPLIED, STALLED,
+    STORAGE_HEALTHY,
 };
 use crate::resource::status::{
     MOST_LISTED, StatusCapacity, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition,
@@ -57,16 +58,13 @@ impl Facts<'_> {
         by_plan || matches!(self.answer, Some(Err(error)) if !matches!(error, StorageError::Refused(_)))
     }
 
-    /// Whether nothing was applied, for a reason that can end without another edit.
+    /// Whether nothing was applied, for a reason that can end without another edit. A spec can be invalid by the
+    /// rules alone.
     fn is_deferred(&self) -> bool {
         let needs_edit = |reason| {
             matches!(
                 reason,
-                Reason::Invalid
-                    | Reason::Immutable
-                    | Reason::Conflict
-                    | Reason::NameCollision
-                    | Reason::Unsupported
+                Reason::Immutable | Reason::Conflict | Reason::NameCollision | Reason::Unsupported
             )
         };
         self.blocked().is_some_and(|blocked| !needs_edit(blocked.reason))
@@ -210,16 +208,6 @@ fn size(bytes: i64) -> String {
     }
 }
 
-/// A setting in force on a partition, where it is a number.
-fn number(found: &ObservedTopic, key: &str, partition: i32) -> Option<i64> {
-    let mut overridden = found.in_force.partition_config.iter();
-    let value = overridden
-        .find(|entry| entry.partition == partition)
-        .and_then(|entry| entry.config.get(key))
-        .or_else(|| found.in_force.config.get(key))?;
-    value.value.parse().ok()
-}
-
 fn in_force(in_force: &InForce) -> StatusInForce {
     let shown = in_force
         .config
@@ -292,22 +280,6 @@ fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<
     }
 }
 
-/// Partitions x (retention.bytes + segment.bytes): the size that the topic can reach before a retention pass.
-fn capacity(found: &ObservedTopic) -> Option<StatusCapacity> {
-    if found.volume.total_bytes <= 0 {
-        return None;
-    }
-    let worst = found.partitions.iter().try_fold(0_i64, |sum, partition| {
-        let limit = number(found, "retention.bytes", partition.partition).filter(|limit| *limit >= 0)?;
-        let segment = number(found, "segment.bytes", partition.partition).unwrap_or(1 << 30);
-        Some(sum.saturating_add(limit).saturating_add(segment))
-    });
-    Some(StatusCapacity {
-        worst_case_bytes: worst,
-        volume_bytes: found.volume.total_bytes,
-    })
-}
-
 /// The conditions, without their times.
 fn findings(facts: &Facts<'_>) -> Vec<Finding> {
     let (retention, storage) = (retention(facts), storage(facts));
@@ -323,7 +295,6 @@ fn findings(facts: &Facts<'_>) -> Vec<Finding> {
         all.extend(kind.map(|kind| Finding {
             kind,
             state: ConditionStatus::True,
-            message: finding_of_pending(facts, ready.reason).unwrap_or_else(|| ready.message.clone()),
             ..ready.clone()
         }));
     }
@@ -353,10 +324,21 @@ fn findings(facts: &Facts<'_>) -> Vec<Finding> {
     all
 }
 
-/// The first sentence of the verdict on the pending change, if it has this reason.
-fn finding_of_pending(facts: &Facts<'_>, reason: Reason) -> Option<String> {
-    let verdict = &facts.own_topic()?.pending.as_ref()?.verdict;
-    (verdict.reason == reason).then(|| facts.topic.without_name(&verdict.parts().finding).to_owned())
+/// The start of the message of `RetentionApplied`, which alone has the whole verdict.
+fn brief(facts: &Facts<'_>, retention: &Finding) -> String {
+    let pending = facts
+        .own_topic()
+        .and_then(|found| Some(&found.pending.as_ref()?.verdict));
+    let verdict = pending.or_else(|| facts.answer?.as_ref().ok());
+    // Without a verdict, the message is carried over from the status before.
+    let earlier = || facts.topic.condition(READY).map(|ready| ready.message.clone());
+    let brief = verdict.map(Verdict::brief).into_iter().chain(earlier());
+    let mut starts = brief.filter_map(|brief| {
+        let brief = facts.topic.without_name(&brief).trim_end_matches('.');
+        let (lead, rest) = retention.message.split_once(brief)?;
+        (!brief.is_empty() && rest.starts_with(". ")).then(|| format!("{lead}{brief}"))
+    });
+    starts.next().unwrap_or_else(|| retention.message.clone())
 }
 
 fn exposed(topic: &ObservedTopic) -> Option<Finding> {
@@ -372,26 +354,6 @@ fn with_page(mut ready: Finding) -> Finding {
         ready.message = conditions::with_advice(&ready.message, ready.reason);
     }
     ready
-}
-
-fn fits(worst: i64, volume: i64) -> Finding {
-    let (worst_text, volume_text) = (units::about_bytes(worst), units::about_bytes(volume));
-    let sum = "partitions x (retention.bytes + segment.bytes)";
-    if worst > volume {
-        let message = format!(
-            "worst case {worst_text} ({worst} bytes: {sum}) exceeds the volume of {volume_text} ({volume} bytes); lower \
-             retention.bytes or enlarge the volume"
-        );
-        Finding::new(
-            CAPACITY_OK,
-            ConditionStatus::False,
-            Reason::WorstCaseExceedsVolume,
-            message,
-        )
-    } else {
-        let message = format!("worst case {worst_text} ({sum}) fits on the volume of {volume_text}");
-        Finding::new(CAPACITY_OK, ConditionStatus::True, Reason::Fits, message)
-    }
 }
 
 fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
@@ -424,9 +386,16 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
             facts.topic.without_name(&part.message),
         );
     }
-    Finding {
-        kind: READY,
-        ..failed.unwrap_or(retention).clone()
+    match failed.filter(|failed| failed.kind != RETENTION_APPLIED) {
+        Some(failed) => Finding {
+            kind: READY,
+            ..failed.clone()
+        },
+        None => Finding {
+            kind: READY,
+            message: brief(facts, retention),
+            ..retention.clone()
+        },
     }
 }
 
@@ -466,6 +435,7 @@ fn retention(facts: &Facts<'_>) -> Finding {
         && state != ConditionStatus::Unknown
     {
         message.push_str(&notes::of_min_age(facts.topic, facts.plan, &message));
+        message.push_str(&notes::of_trim(found, desired));
         message.push_str(&notes::appended(
             notes::storage_of(facts.topic, Some(found)),
             desired,

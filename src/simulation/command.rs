@@ -1,9 +1,15 @@
 //! `tidemark apply --kafka` after its plan: one change of settings, or one trim.
 use std::sync::Arc;
 
-use tidemark_core::contract::{DesiredTopic, TrimPolicy};
+use tidemark_core::contract::{
+    DesiredTopic, IgnoredReader, PartitionTrim, ReadersPolicy, TrimPolicy, Verdict,
+};
 use tidemark_core::settings::Overrides;
+use tidemark_core::telemetry::clock::Clock as _;
+use tidemark_kafka::ClusterState;
+use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, OneChange, TrimEnd};
+use tidemark_kafka::planned::TopicPlanner;
 use tidemark_log::fs::checkpoints::format_id;
 use tokio_util::sync::CancellationToken;
 
@@ -23,6 +29,8 @@ pub struct Command {
     /// The overrides at the time of the plan.
     pub former: Overrides,
     terms: Terms,
+    /// The value of `--ignore-group`.
+    pub ignored: Option<&'static str>,
     /// Ctrl-C.
     pub stop: CancellationToken,
 }
@@ -41,16 +49,48 @@ impl Command {
             topic_id: format_id(present.id),
             former: present.overrides,
             terms,
+            ignored: None,
             stop: CancellationToken::new(),
         })
     }
 
     fn desired(&self, config: Overrides) -> DesiredTopic {
+        let ignored = self.ignored.map(|group| IgnoredReader {
+            group: group.to_owned(),
+            reason: String::new(),
+        });
         DesiredTopic {
             config,
-            readers: self.terms.policy(),
+            readers: ReadersPolicy {
+                ignored: Vec::from_iter(ignored),
+                ..self.terms.policy()
+            },
             ..DesiredTopic::default()
         }
+    }
+
+    fn trimmed(&self) -> DesiredTopic {
+        let older_than_ms = self.terms.spec.older_than_days.unwrap() * DAY_MS;
+        DesiredTopic {
+            trim: Some(TrimPolicy { older_than_ms }),
+            ..self.desired(self.former.clone())
+        }
+    }
+
+    /// What its plan says of these overrides, or of its trim without any.
+    pub async fn verdict(&self, config: Option<Overrides>) -> Verdict {
+        let (client, topic) = (self.manager.client(), Arc::from(TOPICS[self.topic]));
+        let state = ClusterState::observe(client, Some(&[Arc::clone(&topic)].into())).await;
+        let planner = TopicPlanner {
+            client,
+            state: &state.unwrap(),
+            now_ms: self.host.wall_ms(),
+        };
+        let desired = config.map_or_else(|| self.trimmed(), |config| self.desired(config));
+        planner
+            .plan(&topic, &ManagedTopic::default(), &desired)
+            .await
+            .unwrap()
     }
 
     fn one<'a>(&'a self, desired: &'a DesiredTopic) -> OneChange<'a> {
@@ -69,14 +109,17 @@ impl Command {
     }
 
     pub async fn trim(&self) -> Vec<TrimEnd> {
-        let older_than_ms = self.terms.spec.older_than_days.unwrap() * DAY_MS;
-        let desired = DesiredTopic {
-            trim: Some(TrimPolicy { older_than_ms }),
-            ..self.desired(self.former.clone())
+        self.trim_as(None).await
+    }
+
+    /// Trims no more than is `confirmed`.
+    pub async fn trim_as(&self, confirmed: Option<&[PartitionTrim]>) -> Vec<TrimEnd> {
+        let desired = self.trimmed();
+        let one = OneChange {
+            confirmed,
+            ..self.one(&desired)
         };
-        self.manager
-            .trim(&[self.one(&desired)], &self.stop, &|_| {})
-            .await
+        self.manager.trim(&[one], &self.stop, &|_| {}).await
     }
 }
 

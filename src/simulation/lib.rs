@@ -7,7 +7,7 @@
 //! | [`hidden`] | a mirror and a share group |
 //! | `manager`, `command`, `process` | the processes of Tidemark, which can be killed or frozen at any await |
 //! | `ledger` | what must hold, checked with every write, event and poll |
-//! | [`history`] | random steps of a careless team, by a seed |
+//! | [`history`] | random steps of a careless team, or plans that have to come true, by a seed |
 //! | [`search`] | many histories on all cores |
 //!
 //! Real brokers stay the judge of what Kafka does: `tests/cluster/trim/faults.rs` shows each fault there.

@@ -134,7 +134,7 @@ async fn a_declared_reader_has_read_what_is_older_than_its_delay() {
         .apply_expecting("t", &safe, Outcome::Applied, "Applied")
         .await;
     let closest = "Closest to a loss: declared reader spark, partition 0, with 1d 12h left (retention.ms)";
-    assert!(verdict.message.ends_with(closest), "{}", verdict.message);
+    assert!(verdict.message.contains(closest), "{}", verdict.message);
     scene.pass().await;
     assert_eq!(scene.log_start("t", 0).await, 50);
     let invalid = scene.try_apply("t", &declaring("spark", 0)).await.unwrap_err();

@@ -40,6 +40,7 @@ mod outages;
 mod overlays;
 mod permissions;
 mod releases;
+mod rules;
 mod scale;
 mod scenes;
 mod schema;

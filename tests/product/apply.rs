@@ -215,11 +215,11 @@ fn a_trim_is_made_once_and_leaves_nothing_behind() {
     let before = scene.stored("clicks");
     let trim = "tidemark apply ENGINE --topic clicks --set trim.olderThan=5d --ignore-group old --yes";
 
-    for signal in [Signal::INT, Signal::HUP] {
+    // The commands of one shell share a log.
+    let watches = |log: String| log.matches("Watching the readers").count();
+    for (signal, count) in [(Signal::INT, 1), (Signal::HUP, 2)] {
         let mut waiting = scene.shell.serve(&format!("{trim} --headroom 1h"));
-        until("the watch", TIMEOUT, || {
-            waiting.log().contains("Watching the readers")
-        });
+        until("the watch", TIMEOUT, || watches(waiting.log()) == count);
         waiting.signal(signal);
         assert_eq!(waiting.wait(TIMEOUT).code(), Some(1));
         assert!(
@@ -249,9 +249,7 @@ fn a_trim_is_made_once_and_leaves_nothing_behind() {
     );
 
     let mut killed = scene.shell.serve(&format!("{trim} --headroom 1h"));
-    until("the watch", TIMEOUT, || {
-        killed.log().contains("Watching the readers")
-    });
+    until("the watch", TIMEOUT, || watches(killed.log()) == 3);
     killed.kill();
     assert_eq!(scene.stored("clicks"), before);
 }
@@ -404,4 +402,41 @@ mod needs_peers {
         assert!(code == 2 && printed.contains("Change 1 topic?"), "{printed}");
         assert_eq!([scene.days("a"), scene.days("b")], [7, 30]);
     }
+}
+
+#[test]
+fn one_topic_is_answered_in_a_breath_and_a_pattern_in_a_table() {
+    let names = Vec::from_iter((0..14).map(|number| format!("logs.{number}")));
+    let mut topics = vec![("consents", 1_000), ("orders", 250), ("visits", 1_000)];
+    topics.extend(names.iter().map(|name| (name.as_str(), 1_000)));
+    let scene = Scene::new(&topics);
+    commit(scene.engine.bootstrap(), "etl", "visits", 125);
+    scene.run(
+        "tidemark apply ENGINE --topic consents --set retention.ms=180d --yes",
+        0,
+        "verified",
+    );
+    let plan = |topic: &str, code| {
+        let script =
+            format!("tidemark plan ENGINE --topic '{topic}' --set retention.ms=5d --ignore-group 'etl*'");
+        let printed = scene.run(&script, code, "");
+        println!("{printed}");
+        Vec::from_iter(printed.split_whitespace().map(str::to_owned))
+    };
+    for (topic, code, most) in [("consents", 0, 50), ("orders", 2, 70)] {
+        let words = plan(topic, code);
+        assert!(words.len() <= most, "{words:?}");
+        assert_eq!(words.iter().filter(|word| word.starts_with(topic)).count(), 1);
+    }
+    let table = plan("*", 2).join(" ");
+    let rows = [
+        "✗ orders 30d → 5d 600 (60 %)",
+        "billing (stopped): 350",
+        "! visits 30d → 5d",
+        "etl (ignored): 475",
+        "✓ consents 180d → 5d",
+        "✓ 7 others 30d → 5d 4200 (60 %)",
+    ];
+    let places = rows.map(|row| table.find(row));
+    assert!(places[0].is_some() && places.is_sorted(), "{places:?}: {table}");
 }

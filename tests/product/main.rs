@@ -24,6 +24,7 @@ mod plan_rules;
 mod plan_trim;
 mod readme;
 mod reasons;
+mod run_rules;
 mod runner;
 mod selftest;
 mod snapshot;

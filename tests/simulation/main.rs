@@ -8,6 +8,7 @@
 
 mod clamps;
 mod common;
+mod declarations;
 mod defences;
 mod deletion_delay;
 mod faults;

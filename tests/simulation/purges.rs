@@ -2,7 +2,7 @@
 use tidemark_core::contract::EventKind;
 use tidemark_simulation::{Simulation, Spec};
 
-use crate::common::{UNTRIMMED, commit, play};
+use crate::common::{UNTRIMMED, after_requests, commit, play};
 
 const KEPT: Spec = Spec {
     min_age_days: Some(15),
@@ -108,4 +108,20 @@ fn a_longer_min_age_watches_earlier_records() {
         simulation.wait(20).await;
         assert_eq!(simulation.events(EventKind::MinAgeCut).len(), 1);
     });
+}
+
+#[test]
+fn a_purge_during_the_first_poll_after_an_election_is_reported() {
+    for requests in 1..40 {
+        play(KEPT, async |simulation| {
+            simulation.world().produce(0, 5, 10);
+            simulation.world().catch_up("billing", 0);
+            simulation.wait(20).await;
+            simulation.world().cluster.elect_leader(0.into());
+            after_requests(simulation, requests).await;
+            simulation.world().purge(0, 15);
+            simulation.wait(30).await;
+            assert_eq!(simulation.events(EventKind::MinAgeCut).len(), 1, "{requests}");
+        });
+    }
 }

@@ -231,16 +231,6 @@ impl ApplyCommand {
             let tip = Tip("add --yes to apply this plan".to_owned());
             return Err(anyhow!("nothing was applied: there is no terminal to ask on").context(tip));
         }
-        let mut stored = Vec::from_iter(due.iter().filter(|one| one.trims()));
-        if !applier.stores_trim(&stored).await {
-            stored.clear();
-        }
-        narrator.ways_back(&self.repeated, A::TARGET, &due, &stored)?;
-        if A::TARGET == Target::Kafka && due.iter().any(Candidate::changes_settings) {
-            note(
-                "whatever manages a topic, such as Strimzi, Terraform or a Topic, may set its settings back",
-            );
-        }
         if A::TARGET == Target::Kafka && due.iter().any(Candidate::trims) {
             note("no Topic or KafkaTopic counts here; give their minAge and readers with --readers FILE");
         }
@@ -255,6 +245,16 @@ impl ApplyCommand {
             if self.gives_up(status, &due, &narrator) {
                 return Ok(status);
             }
+        }
+        let mut stored = Vec::from_iter(due.iter().filter(|one| one.trims()));
+        if !applier.stores_trim(&stored).await {
+            stored.clear();
+        }
+        narrator.ways_back(&self.repeated, A::TARGET, &due, &stored)?;
+        if A::TARGET == Target::Kafka && due.iter().any(Candidate::changes_settings) {
+            note(
+                "whatever manages a topic, such as Strimzi, Terraform or a Topic, may set its settings back",
+            );
         }
         let progress = Progress::new(&narrator, self.skip_blocked);
         Ok(match progress.run(applier, &due).await? {

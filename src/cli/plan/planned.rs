@@ -101,6 +101,9 @@ impl Planned {
     pub fn title(&self) -> String {
         let changes = self.changes();
         let separator = if changes.is_empty() { "" } else { ": " };
+        if self.written_in == WrittenIn::Flags {
+            return format!("{}{separator}{changes}", self.resource);
+        }
         // The overlay adds nothing to a file in its own folder.
         let overlay = self
             .overlay
@@ -159,7 +162,12 @@ impl Planned {
             return None;
         }
         let whom = if readers.len() == 1 { "it" } else { "them" };
-        let mut steps = vec![format!("Wait for {whom}")];
+        let is_idle = self.written_in == WrittenIn::Flags
+            && matches!(readers.as_slice(), [one] if one.live == Some(false));
+        let mut steps = vec![match is_idle {
+            true => "It has no members: wait".to_owned(),
+            false => format!("Wait for {whom}"),
+        }];
         if readers
             .iter()
             .any(|reader| reader.kind.can_be_listed() && reader.kind != ReaderKind::Required)

@@ -14,6 +14,9 @@ use crate::spec_rules::{broken_max_age, is_policy_field};
 pub struct Explanation {
     /// The change and what becomes of it.
     pub finding: String,
+    /// Why the change is blocked or allowed: the end of the finding, for a place that has named the change already.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub cause: String,
     /// Whether the finding says no more than `readers` of the verdict does.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub sums_up_readers: bool,
@@ -32,6 +35,15 @@ pub struct Explanation {
 }
 
 impl Explanation {
+    /// A finding of two parts: the change with its outcome, and the cause.
+    pub(crate) fn because(lead: &str, cause: &str) -> Self {
+        Self {
+            finding: format!("{lead} {cause}"),
+            cause: cause.to_owned(),
+            ..Self::default()
+        }
+    }
+
     /// Adds all sentences of `other` but its finding.
     pub(crate) fn extend(&mut self, other: &Self) {
         self.notes.extend_from_slice(&other.notes);
@@ -103,6 +115,42 @@ impl Verdict {
         self.reword("", |verdict| {
             verdict.explanation.next_steps.retain(|step| step != sentence)
         });
+    }
+
+    /// Takes out a note that does not hold for this user.
+    pub fn remove_sentence(&mut self, sentence: &str) {
+        self.reword("", |verdict| {
+            verdict.explanation.notes.retain(|note| note != sentence)
+        });
+    }
+
+    /// Calls the fields of a Topic by the names that they have for this user. The first of the `names` that fits counts.
+    pub fn rename_fields(&mut self, names: &[(&str, &str)]) {
+        let rename = |text: &mut String| {
+            for (field, name) in names {
+                *text = text.replace(field, name);
+            }
+        };
+        let words = &mut self.explanation;
+        let lists = [
+            &mut words.notes,
+            &mut words.next_steps,
+            &mut words.details,
+            &mut self.warnings,
+        ];
+        lists.into_iter().flatten().for_each(rename);
+        [&mut words.finding, &mut words.cause, &mut self.message]
+            .into_iter()
+            .for_each(rename);
+    }
+
+    /// The start of the message: the change, what becomes of it, and why.
+    pub fn brief(&self) -> String {
+        let Explanation { finding, cause, .. } = self.parts();
+        match self.message.split_once(&cause).filter(|_| !cause.is_empty()) {
+            Some((start, _)) => format!("{start}{cause}"),
+            None => finding,
+        }
     }
 
     pub fn add_detail(&mut self, sentence: &str) {

@@ -329,6 +329,9 @@ pub struct Verdict {
     /// Readers left out by name, with the reason given for it.
     #[serde(default)]
     pub ignored: Vec<IgnoredReader>,
+    /// Those of them that would lose records, with most to lose first, at most [`MOST_READERS_LISTED`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignored_losses: Vec<ReaderTotal>,
     /// What is in force after this call.
     #[serde(default)]
     pub in_force: InForce,
@@ -457,6 +460,7 @@ impl Verdict {
             readers_at_risk: Vec::new(),
             more_readers_at_risk: 0,
             ignored: Vec::new(),
+            ignored_losses: Vec::new(),
             in_force: InForce::default(),
             pending: false,
             created: false,

@@ -15,20 +15,18 @@ pub(super) struct Finding {
 }
 
 impl Finding {
-    pub fn rules(outcome: Outcome, reason: Reason, sentence: String) -> Self {
+    /// `lead` has the action and its outcome in words, and `cause` is a clause.
+    pub fn rules(outcome: Outcome, reason: Reason, lead: &str, cause: &str) -> Self {
         Self {
             ruling: Some((outcome, reason)),
-            words: Explanation {
-                finding: sentence,
-                ..Explanation::default()
-            },
+            words: Explanation::because(lead, cause),
             ..Self::default()
         }
     }
 
-    /// `subject` is the action in words, and `why` a clause.
-    pub fn blocks(reason: Reason, subject: &str, why: &str) -> Self {
-        Self::rules(Outcome::Refused, reason, format!("{subject} blocked: {why}"))
+    /// `subject` is the action in words.
+    pub fn blocks(reason: Reason, subject: &str, cause: &str) -> Self {
+        Self::rules(Outcome::Refused, reason, &format!("{subject} blocked:"), cause)
     }
 
     /// `None` without any warning.

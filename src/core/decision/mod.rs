@@ -4,6 +4,7 @@
 //! [`Decision`]. `words` turns one into the verdict that people and programs get.
 mod checks;
 mod facts;
+mod fate;
 mod finding;
 mod released;
 mod trim;
@@ -14,7 +15,9 @@ pub use checks::min_age_weakened::shorter_min_age;
 pub use facts::{
     Action, Alteration, Doubt, Edits, Facts, LogFacts, ReaderFacts, TableLoss, Unchecked, UnreadBytes, edits,
 };
+pub use fate::Fate;
 pub use trim::{PartitionCut, TrimFacts};
+pub use words::{NOT_ATOMIC, WITHOUT_COMMITS};
 
 use self::finding::Findings;
 use crate::contract::Outcome;

@@ -175,6 +175,10 @@ fn row(rule: Rule) -> (fn(&mut Scene), [Cell; 3]) {
             |scene| scene.found = |facts| facts.former_min_age_ms = Some(DAY_MS),
             [Warns; 3],
         ),
+        Rule::SizeUnderMinAge => (
+            |scene| (scene.policy.min_age_ms, scene.found) = (Some(DAY_MS), limit_size),
+            of_limits(Warns),
+        ),
         Rule::NoEffect => (
             |scene| scene.found = |facts| facts.logs.cleanup = "compact".parse::<CleanupPolicy>().ok(),
             of_limits(Warns),
@@ -192,6 +196,12 @@ fn endanger(facts: &mut Facts) {
         is_endangered: true,
         live: None,
     });
+}
+
+fn limit_size(facts: &mut Facts) {
+    if let Action::Alter(alteration) = &mut facts.action {
+        alteration.changes[0].key = "retention.bytes".to_owned();
+    }
 }
 
 fn exceed_size_limit(facts: &mut Facts) {

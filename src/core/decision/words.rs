@@ -2,12 +2,17 @@
 use super::facts::deciding;
 use super::finding::Finding;
 use super::{Action, Decision, Facts, Rule, Unchecked};
-use crate::contract::{Explanation, SettingChange, Verdict};
+use crate::contract::{Explanation, MOST_READERS_LISTED, ReaderTotal, SettingChange, Verdict};
 use crate::keys::effects::LIMIT_KEYS;
 use crate::keys::shown;
 use crate::reason::Reason;
 use crate::telemetry::text;
 use crate::units::show_duration_ms;
+
+/// What no check on a Kafka cluster sees.
+pub const WITHOUT_COMMITS: &str = "readers without commits, unless readers.declared names them";
+/// The caveat of every lowering on a Kafka cluster.
+pub const NOT_ATOMIC: &str = "On a Kafka cluster check and change are not atomic: a reader whose offset is reset in between is not covered";
 
 impl Decision {
     /// The answer to people and programs. A storage adds what is in force afterwards, and whether the action is pending.
@@ -18,6 +23,7 @@ impl Decision {
             .figures(Verdict::of(self.outcome(), self.reason(), String::new()));
         verdict.topic_id.clone_from(&facts.topic_id);
         verdict.readers.clone_from(&readers.listed);
+        verdict.ignored_losses = self.ignored_losses();
         for (reader, behind_ms) in verdict.readers_at_risk.iter_mut().zip(&readers.behind_ms) {
             reader.behind_ms = *behind_ms;
         }
@@ -41,11 +47,19 @@ impl Decision {
 
     /// Adds its warnings to a verdict that is about more than this action, as a plan is that also starts a trim.
     pub fn add_warnings_to(&self, verdict: &mut Verdict) {
+        if verdict.ignored_losses.is_empty() {
+            verdict.ignored_losses = self.ignored_losses();
+        }
         for warning in self.findings.iter().flat_map(|finding| &finding.warnings) {
             if !verdict.warnings.contains(warning) {
                 verdict.add_warning(warning.clone());
             }
         }
+    }
+
+    fn ignored_losses(&self) -> Vec<ReaderTotal> {
+        let totals = self.facts.readers.losses.ignored_losses.totals().into_iter();
+        totals.take(MOST_READERS_LISTED).cloned().collect()
     }
 
     /// Has the verdict on an allowed deletion say that it has to stay allowed for a minute before it is carried out.
@@ -65,6 +79,13 @@ impl Decision {
     }
 }
 
+impl Verdict {
+    /// Whether a warning says no more than `ignored_losses` does.
+    pub fn is_about_ignored(&self, warning: &str) -> bool {
+        !self.ignored_losses.is_empty() && warning.starts_with(super::checks::ignored::LEAD)
+    }
+}
+
 impl Finding {
     /// Adds its sentences to the parts of a verdict, whose message is rendered afterwards.
     pub(super) fn add_to(&self, verdict: &mut Verdict) {
@@ -72,6 +93,7 @@ impl Finding {
             (verdict.verdict, verdict.reason) = ruling;
             verdict.explanation = Explanation {
                 finding: self.words.finding.clone(),
+                cause: self.words.cause.clone(),
                 sums_up_readers: self.words.sums_up_readers,
                 ..Explanation::default()
             };

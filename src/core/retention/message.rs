@@ -214,7 +214,9 @@ impl GuardVerdict {
             true => &AtRisk::sentence_with_size_limit,
             false => sentence,
         };
-        let mut verdict = Verdict::of(outcome, self.reason, self.finding(subject, sentence));
+        let (fate, cause) = self.finding(sentence);
+        let mut verdict = Verdict::of(outcome, self.reason, format!("{subject} {fate} {cause}"));
+        verdict.explanation.cause = cause;
         if let Some(worst) = self.at_risk.first().filter(|_| self.losses.len() > 1) {
             verdict.explanation.sums_up_readers = self.reason != Reason::NoReadersKnown;
             verdict.add_detail(&format!("Most at risk: {}", sentence(worst)));
@@ -236,7 +238,9 @@ impl GuardVerdict {
                 unread_records(lost)
             ));
         }
-        if let Some((partition, bytes)) = self.arrivals {
+        let sets_size_limit = matches!(self.change, Some((old, Proposed::Rules(new)))
+            if old.size_limit_bytes() != new.size_limit_bytes());
+        if let Some((partition, bytes)) = self.arrivals.filter(|_| sets_size_limit) {
             verdict.add_detail(&format!(
                 "The check of retention.bytes includes {} that may arrive on partition {partition} within readers.headroom",
                 about_bytes(bytes)
@@ -248,60 +252,48 @@ impl GuardVerdict {
         verdict
     }
 
-    fn finding(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> String {
-        let mut text = subject.to_owned();
-        _ = match (self.decision, self.reason) {
-            (Decision::Apply, Reason::NoReadersKnown) if self.readers_checked > 0 => {
-                write!(text, " allowed: {ONLY_PASSING} are known to read this topic")
+    /// What becomes of the change, and why.
+    fn finding(&self, sentence: &dyn Fn(&AtRisk) -> String) -> (&'static str, String) {
+        let (allowed, blocked, has_readers) = ("allowed:", "blocked:", self.readers_checked > 0);
+        match (self.decision, self.reason) {
+            (Decision::Apply, Reason::NoReadersKnown) if has_readers => {
+                (allowed, format!("{ONLY_PASSING} are known to read this topic"))
             }
-            (Decision::Refuse, Reason::NoReadersKnown) if self.readers_checked > 0 && self.awaits_reader => {
-                write!(
-                    text,
-                    " blocked: no lasting reader was known when it was first checked, and spec.readers.whenNone is Refuse; a \
-                 group that has appeared since may only have had a look, so list the readers under spec.readers.required"
-                )
-            }
-            (Decision::Refuse, Reason::NoReadersKnown) if self.readers_checked > 0 => write!(
-                text,
-                " blocked: {ONLY_PASSING} are known to read this topic, and spec.readers.whenNone is Refuse; if they \
-                 are all its readers, list them under spec.readers.required or declared"
+            (Decision::Refuse, Reason::NoReadersKnown) if has_readers && self.awaits_reader => (
+                blocked,
+                "no lasting reader was known when it was first checked, and spec.readers.whenNone is Refuse; a group that has \
+                 appeared since may only have had a look, so list the readers under spec.readers.required"
+                    .to_owned(),
+            ),
+            (Decision::Refuse, Reason::NoReadersKnown) if has_readers => (
+                blocked,
+                format!(
+                    "{ONLY_PASSING} are known to read this topic, and spec.readers.whenNone is Refuse; if they are all its \
+                     readers, list them under spec.readers.required or declared"
+                ),
             ),
             (Decision::Apply, Reason::NoReadersKnown) => {
-                write!(text, " allowed without a check: no reader of this topic is known")
+                ("allowed without a check:", "no reader of this topic is known".to_owned())
             }
-            (Decision::Refuse, Reason::NoReadersKnown) => write!(
-                text,
-                " blocked: no reader of this topic is known, and spec.readers.whenNone is Refuse"
+            (Decision::Refuse, Reason::NoReadersKnown) => (
+                blocked,
+                "no reader of this topic is known, and spec.readers.whenNone is Refuse".to_owned(),
             ),
-            (Decision::Apply, Reason::LossAccepted) => write!(
-                text,
-                " allowed although unread records are deleted, because spec.readers.onLoss is Allow: {}",
-                self.list(sentence)
+            (Decision::Apply, Reason::LossAccepted) => (
+                "allowed although unread records are deleted,",
+                format!("because spec.readers.onLoss is Allow: {}", self.list(sentence)),
             ),
             (Decision::Apply, _) => {
-                let readers = if self.readers_checked == 1 {
-                    "reader"
-                } else {
-                    "readers"
-                };
+                let plural = if self.readers_checked == 1 { "" } else { "s" };
                 let loss = match self.ignored_losses.is_empty() {
                     true => "no unread record would be deleted",
                     false => "no counted reader would lose a record",
                 };
-                write!(
-                    text,
-                    " allowed: {} {readers} checked, {loss}",
-                    self.readers_checked
-                )
+                (allowed, format!("{} reader{plural} checked, {loss}", self.readers_checked))
             }
-            (Decision::Refuse, _) => write!(text, " blocked: {}", self.list(sentence)),
-            (Decision::Clamp, _) => write!(
-                text,
-                " applied in part, the rest follows as readers commit: {}",
-                self.list(sentence)
-            ),
-        };
-        text
+            (Decision::Refuse, _) => (blocked, self.list(sentence)),
+            (Decision::Clamp, _) => ("applied in part, the rest follows as readers commit:", self.list(sentence)),
+        }
     }
 
     /// What is risky about the new settings, whatever the decision.

@@ -55,6 +55,7 @@ pub use rules::{Rules, is_for_ever, is_lower};
 pub use size_limit::check_size_limit;
 pub use table::{ALLOW_LOSS, KeyRetention, TableChange};
 pub use vanished::{
-    LastPosition, VanishCause, VanishedGroup, expiry_warning, possible_expiry_warning, released_by_absence,
+    LastPosition, VanishCause, VanishedGroup, expiry_warning, is_expiry_warning, possible_expiry_warning,
+    released_by_absence,
 };
 pub use watch::Watch;

@@ -81,10 +81,16 @@ pub fn possible_expiry_warning(group: &str, offsets_retention_ms: i64) -> String
     expiry_after(group, "has no members; if it has stopped,", offsets_retention_ms)
 }
 
+/// Whether a warning is one of those two.
+pub fn is_expiry_warning(warning: &str) -> bool {
+    warning.contains(EXPIRES)
+}
+
+const EXPIRES: &str = "after that (offsets.retention.minutes); it then blocks no change";
+
 fn expiry_after(group: &str, stop: &str, offsets_retention_ms: i64) -> String {
     format!(
-        "group {} {stop} its offsets expire {} after that (offsets.retention.minutes); it then blocks no \
-         change, unless it is listed under spec.readers.required",
+        "group {} {stop} its offsets expire {} {EXPIRES}, unless it is listed under spec.readers.required",
         text::name(group),
         show_duration_ms(offsets_retention_ms)
     )

@@ -193,7 +193,9 @@ pub(super) fn unkept_min_age(min_age_ms: Option<i64>, verdict: &Verdict) -> Opti
             .map(|change| &change.to)
             .or(verdict.in_force.config.get(key).map(|one| &one.value))
     };
-    let limits = RetentionLimits::of(value("cleanup.policy")?, value("retention.ms")?.parse().ok()?, -1);
+    // The engine leaves Kafka's default out of what is in force.
+    let policy = value("cleanup.policy").map_or("delete", String::as_str);
+    let limits = RetentionLimits::of(policy, value("retention.ms")?.parse().ok()?, -1);
     below_min_age(min_age_ms, limits.age_ms)
 }
 

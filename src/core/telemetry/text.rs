@@ -62,15 +62,30 @@ pub fn escaped_json(json: &str) -> String {
     escaped
 }
 
-/// The text as one word of a command that is meant to be pasted into a shell: [`escaped`], and quoted where
-/// it has to be.
+/// The text as one word of a command that is meant to be pasted into a shell, which makes exactly this text of it. The
+/// word has only printable characters, and no mark that the log of a CI job takes for a command.
 pub fn shell_word(text: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./:@+,".contains(character);
     if !text.is_empty() && text.chars().all(is_plain) {
         return text.to_owned();
     }
-    let parts: Vec<String> = text.split('\'').map(escaped).collect();
-    format!("'{}'", parts.join(r"'\''"))
+    let mut word = String::from("'");
+    for character in text.chars() {
+        match character {
+            '\'' => word.push_str(r"'\''"),
+            '[' if word.ends_with("##") || word.ends_with("##vso") => word.push_str("''["),
+            // A command substitution would drop it.
+            '\n' => word.push_str(r"'$'\n''"),
+            _ if is_printable(character) => word.push(character),
+            _ => {
+                word.push_str("'\"$(printf '");
+                let bytes = character.to_string().into_bytes();
+                word.extend(bytes.into_iter().map(|byte| format!("\\{byte:03o}")));
+                word.push_str("')\"'");
+            }
+        }
+    }
+    word + "'"
 }
 
 /// Whether the character shows as itself.
@@ -121,9 +136,14 @@ mod tests {
             "~",
             "*",
             "\"\\",
+            "a\nb\n",
+            "tab\t\u{1b}[31m\u{202e}'%s",
+            "##[error] ##vso[task]",
         ] {
             let line = format!("printf %s. {}", shell_word(text));
-            let output = std::process::Command::new("sh")
+            assert!(line.chars().all(is_printable) && !line.contains("#[") && !line.contains("vso["));
+            // Not every `sh` can write a line break in one line.
+            let output = std::process::Command::new(if text.contains('\n') { "bash" } else { "sh" })
                 .args(["-c", &line])
                 .output()
                 .unwrap();
@@ -134,6 +154,5 @@ mod tests {
             );
         }
         assert_eq!(shell_word("./data"), "./data");
-        assert_eq!(shell_word("a\nb"), r"'a\nb'");
     }
 }

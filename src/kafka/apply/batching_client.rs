@@ -12,8 +12,8 @@ use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
-use super::batcher::Batcher;
 use crate::LogMemory;
+use crate::batcher::Batcher;
 use crate::client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, FetchedBatches,
     GroupDescription, GroupListing, GroupType, ListedOffset, OffsetAt, Positions, ReplicaOnDisk, Setting,

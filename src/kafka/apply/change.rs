@@ -7,7 +7,6 @@ use futures::future::try_join_all;
 use tidemark_core::contract::{OnLoss, Outcome, Verdict};
 use tidemark_core::decision::{Decision, decide};
 use tidemark_core::keys::effects::is_deciding;
-use tidemark_core::keys::shortened;
 use tidemark_core::note::{Note, NotedLog};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
@@ -17,19 +16,21 @@ use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
-use super::batcher::Batcher;
 use super::lockstep::{Lockstep, Member};
-use super::managed::{ManagedTopic, ManagedTopics, NotDurable};
 use super::rollback::{lost_since, noted_logs};
 use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification, edits};
+use crate::batcher::Batcher;
 use crate::check::error::PlanError;
 use crate::check::plan::{CheckedChange, gather, verdict_on};
 use crate::check::settings::SettingsChange;
 use crate::client::{ClusterClient, ClusterError};
+use crate::memory::managed::{ManagedTopic, ManagedTopics};
+use crate::observe::noted::NotedTopics;
 pub use crate::observe::settings::overrides;
 use crate::observe::settings::{SettingsByBroker, describe_topic};
 use crate::observe::state::ClusterState;
 use crate::observe::verdict_counts::VerdictCounts;
+pub use crate::write::error::{ChangeError, confirm_cluster};
 use crate::write::permit::Permit;
 use crate::write::{Sender, WriteError};
 
@@ -39,23 +40,6 @@ const RETRY_FOR: Duration = Duration::from_secs(15);
 const BROKERS_AGREE_WITHIN: Duration = Duration::from_secs(5);
 const READ_AGAIN_AFTER: Duration = Duration::from_millis(25);
 const PAUSE: Duration = Duration::from_millis(200);
-
-/// Why a change could not be ended.
-#[derive(Debug, Clone, thiserror::Error)]
-pub enum ChangeError {
-    /// There is no verdict on it.
-    #[error(transparent)]
-    Plan(#[from] PlanError),
-    /// The cluster does not take it, or does not answer.
-    #[error(transparent)]
-    Cluster(#[from] ClusterError),
-    /// The address leads to the cluster with this id by now.
-    #[error("this address leads to the cluster {0}, but the managed topics belong to another cluster")]
-    OtherCluster(String),
-    /// It cannot be noted.
-    #[error(transparent)]
-    Durable(#[from] NotDurable),
-}
 
 /// What came of a change.
 #[derive(Debug, Clone)]
@@ -77,6 +61,17 @@ pub struct Changed {
 pub struct SharedPolls {
     states: Batcher<Arc<str>, Result<Arc<ClusterState>, ClusterError>>,
     changes: Lockstep,
+    /// What each poll is completed with.
+    noted: Arc<NotedTopics>,
+}
+
+impl SharedPolls {
+    pub(crate) fn recalling(noted: Arc<NotedTopics>) -> Self {
+        Self {
+            noted,
+            ..Self::default()
+        }
+    }
 }
 
 /// What the steps of one change share.
@@ -344,7 +339,9 @@ impl<C: ClusterClient> Changing<'_, C> {
     ) -> Result<(Decision, Arc<ClusterState>), PlanError> {
         let state = polls
             .states
-            .call(Arc::clone(self.topic), |topics| self.observe(topics))
+            .call(Arc::clone(self.topic), |topics| {
+                self.observe(topics, &polls.noted)
+            })
             .await?;
         let (asked, now_ms) = ((self.topic, change), self.clock.wall_ms());
         let facts = Box::pin(gather(self.client, &state, asked, &managed.policy(), now_ms)).await?;
@@ -352,13 +349,18 @@ impl<C: ClusterClient> Changing<'_, C> {
     }
 
     /// One poll, for each of these topics.
-    async fn observe(&self, topics: Vec<Arc<str>>) -> Vec<Result<Arc<ClusterState>, ClusterError>> {
+    async fn observe(
+        &self,
+        topics: Vec<Arc<str>>,
+        noted: &NotedTopics,
+    ) -> Vec<Result<Arc<ClusterState>, ClusterError>> {
         let count = topics.len();
         let topics: BTreeSet<Arc<str>> = topics.into_iter().collect();
         let state = ClusterState::observe(self.client, Some(&topics))
             .await
             .map(|mut state| {
                 state.verdicts = Arc::clone(self.verdicts);
+                state.recall(noted);
                 Arc::new(state)
             });
         vec![state; count]
@@ -468,17 +470,6 @@ impl<C: ClusterClient> Changing<'_, C> {
             up.extend(cluster.brokers.into_iter().map(|broker| broker.id));
         }
         Ok((metadata.brokers(), up))
-    }
-}
-
-/// Checks that `topics` are those of the cluster with this id.
-///
-/// # Errors
-/// When they are not, or the first id cannot be stored.
-pub async fn confirm_cluster(topics: &ManagedTopics, id: &str) -> Result<(), ChangeError> {
-    match topics.is_about(id).await? {
-        true => Ok(()),
-        false => Err(ChangeError::OtherCluster(shortened(id))),
     }
 }
 

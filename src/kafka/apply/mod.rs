@@ -1,9 +1,17 @@
 //! Applying a change: its steps, its verification and its rollback.
-pub mod batcher;
 pub mod batching_client;
 pub mod change;
 pub mod clamp_mark;
 mod lockstep;
-pub mod managed;
 pub(crate) mod rollback;
 pub mod steps;
+
+/// Joins calls that are made at the same time into one.
+pub mod batcher {
+    pub use crate::batcher::Batcher;
+}
+
+/// What a cluster does not store about the topics that are managed on it.
+pub mod managed {
+    pub use crate::memory::managed::{ClampedLimits, DurableTopics, ManagedTopic, ManagedTopics, NotDurable};
+}

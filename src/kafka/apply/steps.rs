@@ -6,7 +6,9 @@
 //! where the change may be in force ([`Apply::resume`]).
 pub use tidemark_core::note::Note;
 use tidemark_core::settings::Overrides;
-use tidemark_protocol::admin::{ConfigEdit, ConfigOperation};
+use tidemark_protocol::admin::ConfigEdit;
+
+pub use crate::edits::edits;
 
 /// The next thing to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -220,27 +222,6 @@ impl Apply {
         back.retain(|edit| now.get(&edit.name) == self.note.after.get(&edit.name));
         back
     }
-}
-
-/// The edits that turn one set of overrides into another.
-pub fn edits(from: &Overrides, to: &Overrides) -> Vec<ConfigEdit> {
-    let set = to
-        .iter()
-        .filter(|(key, value)| from.get(*key) != Some(value))
-        .map(|(key, value)| ConfigEdit {
-            name: key.clone(),
-            operation: ConfigOperation::Set,
-            value: Some(value.clone()),
-        });
-    let unset = from
-        .keys()
-        .filter(|key| !to.contains_key(*key))
-        .map(|key| ConfigEdit {
-            name: key.clone(),
-            operation: ConfigOperation::Delete,
-            value: None,
-        });
-    set.chain(unset).collect()
 }
 
 #[cfg(test)]

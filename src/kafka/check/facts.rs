@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{ClosestReader, ReaderKind, ReadersPolicy, SafeLimit, SettingChange};
 use tidemark_core::decision::{
-    Action, Alteration, Doubt, Facts, ReaderFacts, TableLoss, Unchecked, UnreadBytes,
+    Action, Alteration, Doubt, Facts, NOT_ATOMIC, ReaderFacts, TableLoss, Unchecked, UnreadBytes,
+    WITHOUT_COMMITS,
 };
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::newtypes::Millis;
@@ -14,7 +15,6 @@ use tidemark_core::retention::{
     Decision, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader, ReleaseConditions, Role,
     Rules, ShortStop, TableChange, check_readers, expiry_warning, is_short_headroom, possible_expiry_warning,
 };
-use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::telemetry::text;
 use tidemark_log::fs::checkpoints::format_id;
 use uuid::Uuid;
@@ -33,8 +33,6 @@ use crate::observe::assumptions::{Assumption, hides_sizes};
 use crate::observe::state::ClusterState;
 
 /// What every verdict on a lowering says.
-pub(super) const WITHOUT_COMMITS: &str = "readers without commits, unless readers.declared names them";
-pub(super) const NOT_ATOMIC: &str = "On a Kafka cluster check and change are not atomic: a reader whose offset is reset in between is not covered";
 
 /// A partition after its check.
 #[derive(Debug, Clone)]
@@ -222,11 +220,7 @@ impl ObservedChange<'_> {
             facts.logs.is_compacted |= before.replica.compact;
             facts.logs.adds_compaction |= after.replica.compact && !before.replica.compact;
         }
-        let policies = self.settings.brokers.iter().map(|(_, after)| CleanupPolicy {
-            delete: after.replica.rules.delete,
-            compact: after.replica.compact,
-        });
-        facts.logs.cleanup = policies.reduce(CleanupPolicy::either);
+        facts.logs.cleanup = self.settings.cleanup();
         facts
     }
 

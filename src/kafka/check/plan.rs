@@ -16,8 +16,8 @@ use super::settings::SettingsChange;
 use super::support::check_support;
 use super::tightening::Tightening;
 use super::topic::TopicCheck;
-use crate::apply::steps::edits;
 use crate::client::{ClusterClient, ClusterError};
+use crate::edits::edits;
 use crate::observe::state::ClusterState;
 
 /// The way around the block of an edit that [`SettingsChange::in_transition`] makes a lowering.

@@ -1,10 +1,14 @@
 //! A topic's settings as each broker that holds a replica has them, before and after a change.
 use std::collections::BTreeSet;
 
+use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::contract::SettingChange;
+use tidemark_core::decision::{Action, Alteration, Edits, Facts};
 use tidemark_core::keys;
 use tidemark_core::keys::InvalidValue;
 use tidemark_core::keys::effects::is_deciding;
+use tidemark_core::retention::check_readers;
+use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
@@ -99,6 +103,28 @@ impl SettingsChange {
             change.add_broker(on_broker, edits)?;
         }
         Ok(change)
+    }
+
+    /// The rules that delete on any broker afterwards.
+    pub fn cleanup(&self) -> Option<CleanupPolicy> {
+        let policies = self.brokers.iter().map(|(_, after)| CleanupPolicy {
+            delete: after.replica.rules.delete,
+            compact: after.replica.compact,
+        });
+        policies.reduce(CleanupPolicy::either)
+    }
+
+    /// The facts of this change if it deletes nothing sooner, which needs no reader to be known.
+    pub fn facts_of_raise(&self, topic: &str, edits: Edits, policy: &ReadersPolicy) -> Facts {
+        let alteration = Alteration {
+            edits,
+            changes: self.changes.clone(),
+            ..Alteration::default()
+        };
+        let losses = check_readers(&[], &[], policy, &mut |_, _| None).on(topic);
+        let mut facts = Facts::new(String::new(), Action::Alter(alteration), policy, losses);
+        facts.logs.cleanup = self.cleanup();
+        facts
     }
 
     fn add_broker(&mut self, settings: &SettingsOnBroker, edits: &[ConfigEdit]) -> Result<(), InvalidValue> {

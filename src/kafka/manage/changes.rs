@@ -2,6 +2,7 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, OnLoss, Outcome, ProblemCode, ReadersPolicy, Verdict};
+use tidemark_core::decision::{self, Facts, Fate, decide};
 use tidemark_core::keys::effects::{effect, only_raises};
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
@@ -14,8 +15,8 @@ use tokio::time::Instant;
 
 use super::cluster::Cluster;
 use super::decide::{
-    CLEANUP_POLICY, ChangeAction, DeclaredChange, DeclaredSettings, decide_change, history, is_clamped,
-    recognise_clamp, settle,
+    ChangeAction, DeclaredChange, DeclaredSettings, decide_change, history, is_clamped, recognise_clamp,
+    settle,
 };
 use super::describe;
 use super::drift::Drift;
@@ -23,16 +24,21 @@ use super::lifetimes::LifetimeMemory;
 use super::objections::LoweringBasis;
 use super::queue::LoweringQueue;
 use crate::apply::change::Changed;
-use crate::apply::managed::ManagedTopic;
 use crate::apply::rollback::describe_losses;
-use crate::apply::steps::{Apply, ApplyOutcome, edits};
+use crate::apply::steps::{Apply, ApplyOutcome};
+use crate::check::settings::SettingsChange;
 use crate::check::tightening::Tightening;
 use crate::client::ClusterClient;
+use crate::edits::{config_edits, edits};
 use crate::event_facts::{EventFacts, TopicEvent};
+use crate::memory::managed::ManagedTopic;
 use crate::trim::compacted::{TableEdit, guard_compacted_data};
 use crate::write::Sender;
 use crate::write::permit::Permit;
 use crate::{CheckedChange, ClusterState, PlanError, check, lost_since};
+
+/// The note on a lowering that has not gone in, and stays pending.
+pub(super) const CHECKED_AGAIN: &str = "It will be checked again";
 
 /// How a change is run if it is a lowering.
 #[derive(Debug, Clone, Copy)]
@@ -131,9 +137,8 @@ impl<C: ClusterClient> Changes<'_, C> {
         declared: DeclaredSettings<'_>,
         run: LoweringRun<'_>,
     ) -> Result<(Verdict, Option<EventKind>), StorageError> {
-        self.lifetimes
-            .positions
-            .share(self.cluster.client(), topic, &managed.remembered);
+        let noted = self.lifetimes.positions.noted(topic, &managed.remembered);
+        self.cluster.noted.set(topic, noted);
         let read_at = Instant::now();
         let before = Drift {
             cluster: self.cluster,
@@ -312,12 +317,11 @@ impl<C: ClusterClient> Changes<'_, C> {
         self.cluster.alter(permit).await?;
         self.applied(topic, managed, note);
         let change = describe(&note.before, &note.after);
-        let changes_limit = edits.iter().any(|edit| edit.name.starts_with("retention."));
         edits.retain(|edit| effect(&edit.name).is_none());
-        let known = match note.after.get(CLEANUP_POLICY).map(String::as_str) {
-            _ if !edits.is_empty() => "",
-            Some("compact") if changes_limit => ": no limit deletes records while cleanup.policy is compact",
-            _ => ": retention is not lowered",
+        let known = if edits.is_empty() {
+            ": retention is not lowered"
+        } else {
+            ""
         };
         let message = format!("{topic}: {change} applied{known}");
         let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);
@@ -325,7 +329,28 @@ impl<C: ClusterClient> Changes<'_, C> {
             let key = text::name(&unknown.name);
             verdict.add_not_checked(format!("what {key} deletes; Tidemark does not know this setting"));
         }
+        if let Some(facts) = Box::pin(self.facts_of_raise(topic, managed, note)).await {
+            decide(facts).add_warnings_to(&mut verdict);
+        }
         Ok(verdict)
+    }
+
+    /// By the defaults of the last poll, if that has the topic. `None` where they cannot be read, which stops no raise.
+    async fn facts_of_raise(&self, topic: &Arc<str>, managed: &ManagedTopic, note: &Note) -> Option<Facts> {
+        let before = Arc::new(note.before.clone());
+        let settings = match self.cluster.observer.settings().of(topic) {
+            Ok(polled) => polled.with_overrides(&before),
+            Err(_) => self
+                .cluster
+                .changing(topic)
+                .settings()
+                .await
+                .ok()?
+                .with_overrides(&before),
+        };
+        let edits = decision::edits(&note.before, &note.after);
+        let change = SettingsChange::of(&settings, &config_edits(&edits)).ok()?;
+        Some(change.facts_of_raise(topic, edits, &managed.readers))
     }
 
     async fn lower_or_clamp(
@@ -434,8 +459,7 @@ impl<C: ClusterClient> Changes<'_, C> {
         if verdict.verdict != Outcome::Refused {
             let change = describe(&note.before, &note.after);
             let why = self.cluster.mode.why_unchanged().unwrap_or_default();
-            (verdict.verdict, verdict.reason) = (Outcome::Refused, Reason::ObserveOnly);
-            verdict.lead_with(&format!("{topic}: {change} would be applied, but {why}"));
+            verdict.meet(Fate::OnlyObserved(&format!("{topic}: {change}"), &why));
         }
         Ok(verdict)
     }
@@ -483,7 +507,7 @@ fn verdict_after(topic: &str, changed: Changed) -> Verdict {
     let rolled_back = changed.outcome == ApplyOutcome::RolledBack;
     match changed.verdict {
         Some(mut verdict) if rolled_back && verdict.verdict == Outcome::Refused => {
-            verdict.lead_with("the change was in force for a moment and was rolled back");
+            verdict.meet(Fate::RolledBack);
             verdict
         }
         Some(verdict) if matches!(changed.outcome, ApplyOutcome::Applied | ApplyOutcome::Blocked) => verdict,
@@ -496,8 +520,10 @@ fn verdict_after(topic: &str, changed: Changed) -> Verdict {
                 ApplyOutcome::Rejected => "not sent",
                 _ => "rolled back",
             };
-            let message = format!("{topic}: the change was {fate} and will be checked again: {cause}");
-            Verdict::of(Outcome::Refused, Reason::Progressing, message)
+            let message = format!("{topic}: the change was {fate}: {cause}");
+            let mut verdict = Verdict::of(Outcome::Refused, Reason::Progressing, message);
+            verdict.add_sentence(CHECKED_AGAIN);
+            verdict
         }
     }
 }

@@ -2,9 +2,9 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, Outcome, Verdict};
+use tidemark_core::decision::Fate;
 use tidemark_core::keys::effects::LIMIT_KEYS;
 use tidemark_core::note::Note;
-use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tokio::time::Instant;
@@ -12,8 +12,8 @@ use tokio::time::Instant;
 use super::changes::Changes;
 use super::decide::{ClampFacts, FormerLimits, decide_clamp};
 use super::describe;
-use crate::apply::managed::{ClampedLimits, ManagedTopic};
 use crate::client::ClusterClient;
+use crate::memory::managed::{ClampedLimits, ManagedTopic};
 use crate::{ClusterState, least_retention_ms};
 
 impl<C: ClusterClient> Changes<'_, C> {
@@ -68,12 +68,8 @@ impl<C: ClusterClient> Changes<'_, C> {
             }
             _ => {}
         }
-        let mut clamped = Verdict {
-            verdict: Outcome::Clamped,
-            reason: Reason::Clamped,
-            ..blocked
-        };
-        clamped.lead_with("applied as far as readers allow");
+        let mut clamped = blocked;
+        clamped.meet(Fate::Clamped);
         Ok(clamped)
     }
 

@@ -12,10 +12,11 @@ use super::mode::ManagingMode;
 use super::other_writers::{OtherWriters, Rival};
 use crate::apply::batching_client::BatchingClient;
 use crate::apply::change::{Changing, SharedPolls};
-use crate::apply::managed::{ManagedTopic, ManagedTopics};
 use crate::client::ClusterClient;
 use crate::event_facts::{EventFacts, EventListener, TopicEvent};
 use crate::exporter::metrics::ClusterMetrics;
+use crate::memory::managed::{ManagedTopic, ManagedTopics};
+use crate::observe::noted::NotedTopics;
 use crate::observe::observer::Observer;
 use crate::survey::Surveyor;
 use crate::write::permit::{Permit, Standing};
@@ -27,6 +28,8 @@ pub(super) struct Cluster<C> {
     pub observer: Observer<C, DeclaredTopics>,
     /// New polls, for the checks around a change.
     pub checks: SharedPolls,
+    /// What both kinds of poll are completed with.
+    pub noted: Arc<NotedTopics>,
     pub surveyor: Surveyor,
     pub mode: ManagingMode,
     pub locks: TopicLocks,
@@ -42,9 +45,11 @@ pub(super) struct Cluster<C> {
 
 impl<C: ClusterClient> Cluster<C> {
     pub fn new(client: C, topics: ManagedTopics, clock: Arc<dyn Clock>) -> Self {
+        let noted = Arc::default();
         Self {
-            observer: Observer::new(client, DeclaredTopics::new(topics), clock),
-            checks: SharedPolls::default(),
+            observer: Observer::new(client, DeclaredTopics::new(topics), Arc::clone(&noted), clock),
+            checks: SharedPolls::recalling(Arc::clone(&noted)),
+            noted,
             surveyor: Surveyor::default(),
             mode: ManagingMode::default(),
             locks: TopicLocks::default(),

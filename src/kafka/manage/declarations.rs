@@ -9,7 +9,7 @@ use tidemark_core::storage::StorageError;
 use tidemark_core::trim::TrimObstacle;
 
 use crate::apply::change::confirm_cluster;
-use crate::apply::managed::{ManagedTopic, ManagedTopics};
+use crate::memory::managed::{ManagedTopic, ManagedTopics};
 use crate::observe::declared::DeclaredByTopic;
 use crate::observe::observer::PollScope;
 use crate::observe::state::ClusterState;

@@ -11,14 +11,14 @@ use tidemark_protocol::admin::ConfigEdit;
 use tokio::time::Instant;
 
 use super::cluster::Cluster;
-use super::decide::{CLEANUP_POLICY, OutsideFacts, RepairAction, decide_repair, restore_policy};
+use super::decide::{CLEANUP_POLICY, OutsideFacts, RepairAction, decide_repair};
 use super::describe;
-use crate::apply::managed::ManagedTopic;
 use crate::apply::rollback::describe_losses;
-use crate::apply::steps::edits;
 use crate::check::prover::{COMPACTION_LAG, TOMBSTONES};
-use crate::check::settings::{SettingsChange, with_raises};
+use crate::check::settings::SettingsChange;
 use crate::client::ClusterClient;
+use crate::edits::edits;
+use crate::memory::managed::ManagedTopic;
 use crate::observe::settings::SettingsByBroker;
 use crate::observe::snapshot::Snapshot;
 use crate::outside::LogStarts;
@@ -211,23 +211,21 @@ impl<C: ClusterClient> Drift<'_, C> {
         let lowers = SettingsChange::of(&settings, &undo)
             .map_err(PlanError::from)?
             .raises();
-        let mut restored = with_raises(&settings, present, &undo).map_err(PlanError::from)?;
-        restore_policy(&mut restored, change.former);
+        let repair = Permit::repair(topic, (change.former, present), &undo, &settings, change.read_at)?;
         let verdict = self.verdict(topic, managed, &undo).await;
         let has_cost = lowers && verdict.losses.is_some() && managed.readers.on_loss != OnLoss::Allow;
         let action = decide_repair(OutsideFacts {
             lowers,
             is_blocked: verdict.is_blocked.map(|is_blocked| is_blocked || has_cost),
-            is_reversible: restored != *present,
+            is_reversible: repair.is_some(),
             repairs: self.repairs(topic, managed),
         });
-        let altered = match action {
-            RepairAction::Nothing => return Ok(None),
-            RepairAction::Restore => {
-                let permit = Permit::repair(topic, present, &restored, change.read_at);
+        let altered = match (action, repair) {
+            (RepairAction::Nothing, _) => return Ok(None),
+            (RepairAction::Restore, Some((permit, restored))) => {
                 self.cluster.alter(permit).await.map(|()| Some(restored))
             }
-            RepairAction::Count | RepairAction::Warn => Ok(None),
+            _ => Ok(None),
         };
         let (kind, effect) = match altered {
             _ if action == RepairAction::Count => {

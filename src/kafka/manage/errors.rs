@@ -5,8 +5,8 @@ use tidemark_core::storage::StorageError;
 
 use crate::PlanError;
 use crate::apply::change::ChangeError;
-use crate::apply::managed::NotDurable;
 use crate::client::ClusterError;
+use crate::memory::managed::NotDurable;
 use crate::write::WriteError;
 
 impl From<ClusterError> for StorageError {

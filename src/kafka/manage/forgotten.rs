@@ -11,10 +11,11 @@ use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::lifetimes::{Lifetimes, PollStart};
 use crate::ages::LifetimeSettings;
-use crate::apply::managed::ManagedTopic;
 use crate::client::ClusterClient;
+use crate::memory::managed::ManagedTopic;
 use crate::memory::{PolledTopic, TopicMemory, TopicNews};
 use crate::observe::agreement::confirm_missing;
+use crate::observe::noted::NotedTopic;
 use crate::observe::observer::PollScope as _;
 use crate::observe::snapshot::Snapshot;
 
@@ -112,15 +113,9 @@ impl PositionMemory {
         losses
     }
 
-    /// Lets every check of a topic know when its records arrived, and which commits are no positions.
-    pub fn share(&self, client: &impl ClusterClient, topic: &str, stored: &Remembered) {
-        let Some(memory) = client.memory() else { return };
-        let noted = self.read(topic, stored, TopicMemory::noted);
-        if noted.arrivals.0.is_empty() && noted.beyond_end.is_empty() {
-            memory.noted.lock().remove(topic);
-        } else {
-            memory.noted.lock().insert(topic.to_owned(), noted);
-        }
+    /// What the polls of a topic have to know: when its records arrived, and which commits are no positions.
+    pub fn noted(&self, topic: &str, stored: &Remembered) -> NotedTopic {
+        self.read(topic, stored, TopicMemory::noted)
     }
 
     /// What is to be stored of a topic; `None` before its first poll.
@@ -184,8 +179,6 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
                 all.insert(topic, known);
             }
         }
-        if let Some(memory) = cluster.client().memory() {
-            memory.noted.lock().retain(|topic, _| all.contains_key(topic));
-        }
+        cluster.noted.retain(|topic| all.contains_key(topic));
     }
 }

@@ -72,9 +72,9 @@ use self::poller::PollMemory;
 use self::queue::LoweringQueue;
 use self::reader_events::ReaderEvents;
 use self::topics::Topics;
-use crate::apply::managed::{ManagedTopics, NoRecords};
 use crate::client::{ClusterClient, ClusterError, TopicMetadata};
 use crate::exporter::metrics::ClusterMetrics;
+use crate::memory::managed::{ManagedTopics, NoRecords};
 use crate::{ClusterState, EventListener, Leadership};
 
 /// The managed topics of one cluster: what all jobs share, and what each remembers.
@@ -213,6 +213,16 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// The client.
     pub fn client(&self) -> &C {
         &self.cluster.client().inner
+    }
+
+    /// A new poll of these topics, with what is remembered of their readers.
+    ///
+    /// # Errors
+    /// When the cluster as a whole cannot be asked.
+    pub async fn observe_now(&self, topics: &BTreeSet<Arc<str>>) -> Result<ClusterState, ClusterError> {
+        let mut state = ClusterState::observe(self.client(), Some(topics)).await?;
+        state.recall(&self.cluster.noted);
+        Ok(state)
     }
 
     /// The topics, as they are stored.

@@ -6,10 +6,10 @@ use tidemark_core::reason::Reason;
 
 use super::cluster::Cluster;
 use super::lifetimes::LifetimeMemory;
-use crate::apply::managed::ManagedTopic;
-use crate::apply::steps::edits;
 use crate::check::prover::RETENTION_MS;
 use crate::client::ClusterClient;
+use crate::edits::edits;
+use crate::memory::managed::ManagedTopic;
 use crate::write::Authority;
 use crate::write::permit::Standing;
 

@@ -27,9 +27,9 @@ use super::queue::MAX_CONCURRENT_CHANGES;
 use super::{AnnotatedTopic, ClusterStorage, describe, known_topic};
 use crate::ages::LifetimeSettings;
 use crate::apply::change::confirm_cluster;
-use crate::apply::managed::{DurableTopics, ManagedTopic, ManagedTopics, NotDurable};
-use crate::apply::steps::edits;
 use crate::client::ClusterClient;
+use crate::edits::edits;
+use crate::memory::managed::{DurableTopics, ManagedTopic, ManagedTopics, NotDurable};
 use crate::observe::observer::POLL_INTERVAL;
 
 /// The polls that a trim gives an obstacle to pass, once its safety margin is over.
@@ -393,9 +393,7 @@ fn standing(report: &ObservedTrim, began_ms: i64) -> TrimStanding {
 /// A blocked change that nothing tries again, with what its rollback has cost.
 fn given_up(mut verdict: Verdict, topic: &str, events: &[EngineEvent]) -> Verdict {
     verdict.pending = false;
-    if verdict.reason == Reason::Progressing {
-        verdict.restate(verdict.message.replace(" and will be checked again", ""));
-    }
+    verdict.remove_sentence(super::changes::CHECKED_AGAIN);
     let is_rollback = |event: &&EngineEvent| event.topic == topic && event.kind == EventKind::RolledBack;
     for event in events.iter().filter(is_rollback) {
         verdict.add_sentence(&event.message);

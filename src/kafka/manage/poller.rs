@@ -19,8 +19,8 @@ use super::declarations::PolledTopics;
 use super::drift::Drift;
 use super::other_writers::Rival;
 use super::queue::MAX_CONCURRENT_CHANGES;
-use crate::apply::managed::ManagedTopic;
 use crate::client::ClusterClient;
+use crate::memory::managed::ManagedTopic;
 use crate::observe::observed::surveyed_readers;
 use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
 use crate::observe::snapshot::Snapshot;
@@ -190,9 +190,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
             topics.entry(topic).or_default();
         }
         for (topic, managed) in &topics {
-            self.lifetimes
-                .positions
-                .share(self.cluster.client(), topic, &managed.remembered);
+            let noted = self.lifetimes.positions.noted(topic, &managed.remembered);
+            self.cluster.noted.set(topic, noted);
         }
         self.cluster.observer.poll().await
     }

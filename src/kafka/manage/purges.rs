@@ -36,6 +36,9 @@ struct TopicPurges {
     young_from_ms: i64,
     /// By partition, the first record that is watched for `minAge`.
     first_young: BTreeMap<i32, YoungRecord>,
+    /// The ones that the last poll has replaced. They count once more, because a purge may have come between that poll's
+    /// offsets and its search for their successors.
+    replaced: BTreeMap<i32, YoungRecord>,
     /// By reader and partition, the offsets that the reader has either read or skipped.
     passed: Unreported<(ReaderKind, String, i32)>,
     /// By partition, the deleted offsets from a young record on.
@@ -170,12 +173,16 @@ impl TopicPurges {
             let Ok(offsets) = &log.offsets else { continue };
             let watched = self.first_young.get(&log.partition).copied();
             let is_gone = |record: &YoungRecord| record.offset < offsets.log_start;
-            if let Some(record) = watched.filter(is_gone) {
+            let known = self.replaced.remove(&log.partition).into_iter().chain(watched);
+            if let Some(record) = known
+                .filter(is_gone)
+                .find(|record| record.timestamp_ms >= young_from_ms)
+            {
                 // A limit that cuts into `minAge` has an event of its own.
                 let by_age = limits.age_ms.is_some_and(|limit_ms| limit_ms < self.min_age_ms);
                 let by_size = (limits.size_bytes.zip(log.size_bytes))
                     .is_some_and(|(limit, size)| log.above_start(size) >= limit);
-                if record.timestamp_ms >= young_from_ms && !by_age && !by_size {
+                if !by_age && !by_size {
                     let deleted = record.offset..offsets.log_start;
                     let listed = list_offsets(&BTreeMap::from([(log.partition, deleted.clone())]));
                     tracing::warn!(topic = %topic.name, "records below minAge were deleted, from these: {listed}");
@@ -190,7 +197,13 @@ impl TopicPurges {
             {
                 continue;
             }
-            self.first_young.remove(&log.partition);
+            if let Some(record) = self
+                .first_young
+                .remove(&log.partition)
+                .filter(|record| !is_gone(record))
+            {
+                self.replaced.insert(log.partition, record);
+            }
             if offsets.count() > 0 {
                 // The record that is found lasts for a quarter more, so that not every poll has to ask.
                 let from_ms = watched_from_ms.saturating_add((watched_from_ms - young_from_ms) / 4);

@@ -15,8 +15,8 @@ use super::changes::LoweringRun;
 use super::decide::DeclaredSettings;
 use super::other_writers::Rival;
 use super::{ClusterStorage, known_topic};
-use crate::apply::managed::ManagedTopic;
 use crate::client::ClusterClient;
+use crate::memory::managed::ManagedTopic;
 use crate::observe::observed::observed;
 use crate::planned::{TopicPlanner, review};
 

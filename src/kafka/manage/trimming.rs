@@ -37,7 +37,7 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
             let managed = self.cluster.topics().get(&topic);
             let polled_applied_ms = start.last_applied_ms.get(&*topic).copied().flatten();
             let evidence = TrimEvidence {
-                declared,
+                declared: declared.declared(),
                 state: &now.state,
                 polled_at: start.at,
                 excludes_changes: lock.is_ok(),
@@ -109,7 +109,7 @@ impl<C: ClusterClient> Authority for Lifetimes<'_, C> {
         let unobstructed = declared.filter(|declared| declared.obstacle.is_none());
         Standing {
             observes: self.cluster.mode.why_unchanged(),
-            trim: unobstructed,
+            trim: unobstructed.map(|trim| trim.declared()),
             ..Standing::default()
         }
     }

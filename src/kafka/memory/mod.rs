@@ -1,6 +1,7 @@
 //! What a cluster forgets between two polls, and Tidemark must not: the offsets of groups, topics that others have
 //! deleted, and when records arrived. Pure: a [`TopicMemory`] takes a poll in, and returns what is to be reported.
 pub(crate) mod arrivals;
+pub(crate) mod managed;
 pub(crate) mod positions;
 pub(crate) mod sent;
 
@@ -20,7 +21,7 @@ use self::arrivals::Arrivals;
 use self::positions::{GroupPartition, LastPositions, PolledPositions};
 use crate::ClusterState;
 use crate::event_facts::{EventFacts, TopicEvent};
-use crate::observe::memory::NotedTopic;
+use crate::observe::noted::NotedTopic;
 
 /// How often positions that have only moved are stored, ms. An old one keeps more.
 const STORE_INTERVAL_MS: i64 = 3_600_000;

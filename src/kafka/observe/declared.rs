@@ -25,7 +25,7 @@ impl ClusterState {
 }
 
 /// Where they are: at the first record that is not older than `behindAtMost`, at the high watermark where
-/// there is none, and at the log start for -1. A backfill that the client has seen arrive is unread too. One request a
+/// there is none, and at the log start for -1. A backfill that a manager has seen arrive is unread too. One request a
 /// broker for each place in the lists, however many topics there are.
 pub async fn declared_readers(
     client: &impl ClusterClient,
@@ -51,9 +51,7 @@ pub async fn declared_readers(
         let asked = asked.collect();
         let mut found = first_since(client, state, &asked).await;
         for (topic, reader) in here() {
-            let known = client.memory().zip(state.metadata(topic));
-            let noted = known.and_then(|(memory, metadata)| memory.noted_of(topic, metadata.id));
-            let arrivals = noted.unwrap_or_default().arrivals;
+            let arrivals = state.groups.arrivals.get(topic).cloned().unwrap_or_default();
             let positions = partitions(state, topic).map(|partition| {
                 if reader.is_from_start() {
                     return Ok(Position::from(PositionState::Assigned));

@@ -22,6 +22,7 @@ use crate::client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, GroupListing, GroupType,
     NeededAcl, Positions, TopicMetadata, TopicPartition,
 };
+use crate::memory::arrivals::Arrivals;
 use crate::memory::positions::GroupPartition;
 
 /// The topic whose partitions divide the groups among the brokers.
@@ -104,6 +105,8 @@ pub struct ClusterGroups {
     pub(super) lacks_epoch_ends: bool,
     /// The topics that streams groups restore their stores from.
     changelogs: BTreeSet<Arc<str>>,
+    /// By topic, when its records arrived, where that is remembered. Declared readers are located by it.
+    pub(super) arrivals: BTreeMap<Arc<str>, Arrivals>,
     /// Why the list is not complete, if so: the first reason of each kind of request.
     pub incomplete: Vec<ReadersIncomplete>,
 }
@@ -204,6 +207,7 @@ impl ClusterGroups {
             .values()
             .filter(|group| !group.subscribes && !has_members(group));
         let mut observed = Self {
+            arrivals: BTreeMap::new(),
             by_topic: by_topic(groups, &listings),
             live: live.collect(),
             moving: BTreeMap::new(),

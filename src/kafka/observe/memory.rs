@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_core::retention::CommitMoves;
-use tidemark_log::fs::checkpoints::format_id;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -14,8 +13,6 @@ use super::mirrors::MirrorMemory;
 use super::truncation::EpochEnds;
 use crate::check::survey::LogSamples;
 use crate::client::TopicPartition;
-use crate::memory::arrivals::Arrivals;
-use crate::memory::positions::GroupPartition;
 use crate::survey::next_records::NextRecords;
 
 /// The shortest time over which growth is measured.
@@ -36,17 +33,6 @@ pub struct LogMemory {
     /// What the last survey knew of the records that readers read next.
     pub(crate) next_records: Mutex<Arc<NextRecords>>,
     first_used: OnceLock<Instant>,
-    /// By topic, where there is anything.
-    pub(crate) noted: Mutex<HashMap<String, NotedTopic>>,
-}
-
-/// What the manager of a topic knows from earlier polls, also from those of an earlier process.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct NotedTopic {
-    pub topic_id: String,
-    pub arrivals: Arrivals,
-    /// The commits that lay beyond the end of their log, each with its offset.
-    pub beyond_end: Vec<(GroupPartition, i64)>,
 }
 
 #[derive(Debug, Default)]
@@ -76,15 +62,6 @@ impl LogMemory {
     /// A monotonic time.
     pub(super) fn uptime(&self) -> Duration {
         self.first_used.get_or_init(Instant::now).elapsed()
-    }
-
-    /// What is noted of the topic with this id.
-    pub(crate) fn noted_of(&self, topic: &str, id: Uuid) -> Option<NotedTopic> {
-        let noted = self.noted.lock();
-        noted
-            .get(topic)
-            .filter(|noted| noted.topic_id == format_id(id))
-            .cloned()
     }
 
     /// Notes the high watermarks of a topic, which were read just now.

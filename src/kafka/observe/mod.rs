@@ -7,6 +7,7 @@ pub(crate) mod groups;
 pub(crate) mod growth;
 pub(crate) mod memory;
 pub(crate) mod mirrors;
+pub(crate) mod noted;
 pub mod observed;
 pub mod observer;
 pub mod settings;

@@ -13,8 +13,8 @@ use super::memory::LogMemory;
 use super::settings::{describe_topic, overrides, source};
 use super::sizes::{PartitionSizes, Replicas};
 use super::state::ClusterState;
-use crate::apply::managed::ManagedTopic;
 use crate::client::{ClusterClient, ClusterError, Setting, TopicMetadata, TopicPartition};
+use crate::memory::managed::ManagedTopic;
 use crate::survey::{add_next_records, positions};
 
 /// The topic with the settings in effect, read now, and readers as of `state`.

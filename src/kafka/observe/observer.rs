@@ -12,12 +12,13 @@ use tidemark_core::telemetry::clock::Clock;
 use tokio::time::Instant;
 
 use super::declared::DeclaredByTopic;
+use super::noted::NotedTopics;
 use super::settings::ClusterSettings;
 use super::snapshot::Snapshot;
 use super::state::ClusterState;
 use super::verdict_counts::VerdictCounts;
-use crate::apply::batcher::Batcher;
 use crate::apply::batching_client::BatchingClient;
+use crate::batcher::Batcher;
 use crate::client::ClusterClient;
 
 /// How often a cluster is polled by default, and how old a poll may be for a status.
@@ -63,6 +64,8 @@ pub(crate) struct Observer<C, S> {
     pub scope: S,
     /// Where the checks on its polls count what they find.
     pub verdicts: Arc<VerdictCounts>,
+    /// What each poll is completed with.
+    noted: Arc<NotedTopics>,
     last: tokio::sync::Mutex<Option<TimedPoll>>,
     /// Of the last poll that was answered.
     settings: Mutex<Arc<ClusterSettings>>,
@@ -102,8 +105,9 @@ enum Also<'a> {
 }
 
 impl<C: ClusterClient, S: PollScope> Observer<C, S> {
-    pub fn new(client: C, scope: S, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(client: C, scope: S, noted: Arc<NotedTopics>, clock: Arc<dyn Clock>) -> Self {
         Self {
+            noted,
             client: BatchingClient::new(client),
             clock,
             scope,
@@ -237,6 +241,7 @@ impl<C: ClusterClient, S: PollScope> Observer<C, S> {
         };
         self.scope.confirm_cluster(&state.cluster.id).await?;
         state.verdicts = Arc::clone(&self.verdicts);
+        state.recall(&self.noted);
         state
             .read_declared(&self.client, &declared, self.clock.wall_ms())
             .await;

@@ -109,15 +109,6 @@ impl ClusterState {
                     .epoch_ends
                     .forget_unconfirmed(&after.topics, &groups, &logs);
                 remember(memory, &after.topics, &logs);
-                for (topic, metadata) in &after.topics {
-                    if let Some(noted) = metadata
-                        .as_ref()
-                        .ok()
-                        .and_then(|found| memory.noted_of(topic, found.id))
-                    {
-                        groups.doubt(topic, &noted.beyond_end);
-                    }
-                }
             }
             groups.settle_shares(&logs);
             Box::pin(mirrors.compare_with_logs(client, &logs)).await;

@@ -7,9 +7,9 @@ use tokio::time::Instant;
 
 use crate::PlanError;
 use crate::apply::change::{ChangeError, Changed, Changing, SharedPolls, confirm_cluster};
-use crate::apply::managed::ManagedTopic;
 use crate::apply::steps::Apply;
 use crate::client::{ClusterClient, ClusterError};
+use crate::memory::managed::ManagedTopic;
 use crate::write::permit::{Permit, Standing};
 use crate::write::{Authority, Sender, WriteError, Writer};
 

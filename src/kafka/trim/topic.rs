@@ -18,6 +18,7 @@ use crate::client::{ClusterError, TopicPartition};
 use crate::memory::TopicMemory;
 use crate::memory::positions::GroupPartition;
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
+use crate::write::permit::DeclaredTrim;
 
 /// What a resource declares, and what its manager knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,12 +55,14 @@ impl TrimmedTopic {
         }
     }
 
-    /// Whether its resource says the same.
-    pub(crate) fn is_declared_as(&self, other: &Self) -> bool {
-        self.policy == other.policy
-            && self.readers == other.readers
-            && self.recorded_id == other.recorded_id
-            && self.coming_retention_ms == other.coming_retention_ms
+    /// The part of it that its resource declares.
+    pub(crate) fn declared(&self) -> DeclaredTrim {
+        DeclaredTrim {
+            policy: self.policy,
+            readers: self.readers.clone(),
+            recorded_id: self.recorded_id.clone(),
+            coming_retention_ms: self.coming_retention_ms,
+        }
     }
 
     /// With the groups that have vanished, unless the memory of them cannot be relied on.

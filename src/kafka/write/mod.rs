@@ -4,6 +4,7 @@
 //! the cluster's id, the topic's id and leaders, the values that are replaced, the mode, a pause, a rival, the lease
 //! and the deadline. A process that only reads has no [`Writer`], and so no sender.
 #![allow(clippy::disallowed_methods, reason = "this is where writes are sent")]
+pub(crate) mod error;
 pub(crate) mod permit;
 mod replaced;
 
@@ -19,16 +20,16 @@ use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
+use self::error::{ChangeError, confirm_cluster};
 use self::permit::{Permit, Standing, Write};
 use self::replaced::ReplacedValues;
-use crate::apply::batcher::Batcher;
-use crate::apply::change::{ChangeError, confirm_cluster};
-use crate::apply::managed::ManagedTopics;
+use crate::batcher::Batcher;
 use crate::client::deadline::{has_passed, send_by};
 use crate::client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, NeededAcl, TopicMetadata, TopicPartition,
 };
 use crate::leadership::Leadership;
+use crate::memory::managed::ManagedTopics;
 use crate::memory::sent::SentWrites;
 use crate::observe::state::leader_changed;
 

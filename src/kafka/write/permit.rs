@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::NotApplied;
+use tidemark_core::contract::{NotApplied, ReadersPolicy, TrimPolicy};
 use tidemark_core::decision::{Action, Decision};
 use tidemark_core::keys::effects::only_raises;
 use tidemark_core::note::Note;
@@ -16,14 +16,13 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_log::fs::checkpoints::format_id;
-use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};
+use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tokio::time::Instant;
 
-use crate::apply::steps::edits;
 use crate::check::settings::{SettingsChange, with_raises};
 use crate::client::TopicMetadata;
+use crate::edits::{config_edits, edits, restore_policy};
 use crate::observe::settings::SettingsByBroker;
-use crate::trim::TrimmedTopic;
 use crate::{ClusterState, PlanError};
 
 /// How long evidence counts, from when it began to be read.
@@ -40,7 +39,7 @@ pub enum Write {
     AddPartitions(i32),
     Alter(Alteration, Vec<ConfigEdit>),
     /// By partition, the offset below which records go; and the declaration that was followed.
-    Trim(BTreeMap<i32, i64>, Box<TrimmedTopic>),
+    Trim(BTreeMap<i32, i64>, Box<DeclaredTrim>),
     DeleteTopic,
 }
 
@@ -78,15 +77,26 @@ pub struct Standing {
     /// Why another client that keeps changing it is not fought.
     pub rival: Option<String>,
     /// The trim that is validly declared, if nothing stands in its way.
-    pub trim: Option<TrimmedTopic>,
+    pub trim: Option<DeclaredTrim>,
     /// Why the check of a lowering no longer holds.
     pub against_lowering: Option<NotApplied>,
+}
+
+/// What a resource says about the trim of its topic. A round is not sent once any of it has changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeclaredTrim {
+    pub policy: TrimPolicy,
+    pub readers: ReadersPolicy,
+    /// The id that the resource has recorded for its topic.
+    pub recorded_id: Option<String>,
+    /// A `retention.ms` that another operator is about to apply.
+    pub coming_retention_ms: Option<i64>,
 }
 
 /// What a round of trim rests on, beside its decision.
 #[derive(Debug)]
 pub struct TrimEvidence<'a> {
-    pub declared: &'a TrimmedTopic,
+    pub declared: DeclaredTrim,
     pub state: &'a ClusterState,
     pub polled_at: Instant,
     /// Whether the lock of the topic is held. The proof of a lowering may rest on a record that trim deletes.
@@ -222,18 +232,11 @@ impl Permit {
     ) -> Option<Self> {
         let facts = decision.facts();
         let alteration = facts.alteration().filter(|alteration| !alteration.is_made)?;
-        let edits = alteration.edits.iter().map(|(name, value)| ConfigEdit {
-            name: name.clone(),
-            operation: value
-                .as_ref()
-                .map_or(ConfigOperation::Delete, |_| ConfigOperation::Set),
-            value: value.clone(),
-        });
         let grounds = match decision.reason() {
             Reason::LossAccepted => "its Topic accepts the loss",
             _ => "a new poll proves that no counted reader loses a record",
         };
-        let write = Write::Alter(Alteration::Lower, edits.collect());
+        let write = Write::Alter(Alteration::Lower, config_edits(&alteration.edits));
         let permit = Self::decided(
             decision,
             state.metadata(&facts.topic)?,
@@ -243,11 +246,25 @@ impl Permit {
         Some(permit.replacing(present))
     }
 
-    /// Sets back what another client has changed, and what the guard blocks or cannot check.
-    pub fn repair(topic: &Arc<str>, present: &Overrides, restored: &Overrides, read_at: Instant) -> Self {
-        let write = Write::Alter(Alteration::Repair, edits(present, restored));
+    /// Sets back those changes of another client that `undo` takes back and that keep less under the `settings`, and the
+    /// cleanup policy. It takes no decision, because it is also needed where no check can be made. Returns the overrides
+    /// after it too; `None` if nothing can be set back.
+    ///
+    /// # Errors
+    /// When a value is invalid.
+    pub fn repair(
+        topic: &Arc<str>,
+        (former, present): (&Overrides, &Overrides),
+        undo: &[ConfigEdit],
+        settings: &SettingsByBroker,
+        read_at: Instant,
+    ) -> Result<Option<(Self, Overrides)>, PlanError> {
+        let mut restored = with_raises(settings, present, undo)?;
+        restore_policy(&mut restored, former);
+        let write = Write::Alter(Alteration::Repair, edits(present, &restored));
         let grounds = "another client has lowered it, and no proof allows that";
-        Self::new(topic, write, grounds, read_at).replacing(present)
+        let permit = Self::new(topic, write, grounds, read_at).replacing(present);
+        Ok((restored != *present).then_some((permit, restored)))
     }
 
     /// `None` unless each edit gives a key the value from before the change of `note`.
@@ -348,12 +365,7 @@ impl Permit {
             return Err(refusal(Reason::Conflict, why));
         }
         match &self.write {
-            Write::Trim(_, followed)
-                if !standing
-                    .trim
-                    .as_ref()
-                    .is_some_and(|now| now.is_declared_as(followed)) =>
-            {
+            Write::Trim(_, followed) if standing.trim.as_ref() != Some(followed) => {
                 Err(refusal(Reason::Progressing, "its declaration has changed"))
             }
             Write::Alter(Alteration::Lower, _) => standing.against_lowering.clone().map_or(Ok(()), Err),

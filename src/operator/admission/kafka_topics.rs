@@ -17,6 +17,7 @@ use kube::core::admission::{AdmissionRequest, AdmissionResponse, AdmissionReview
 use kube::{Client, ResourceExt as _};
 use serde_json::json;
 use tidemark_core::contract::{NotApplied, Outcome, Verdict};
+use tidemark_core::decision::shorter_min_age;
 use tidemark_core::keys::effects::{decide_alike, only_raises};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
@@ -213,7 +214,7 @@ impl KafkaTopicWebhook {
             let live = place.live_topics([&read].into_iter(), &*self.clock).await?;
             live.change(&read).await
         });
-        let verdict = checked.await.unwrap_or_else(|why| {
+        let mut verdict = checked.await.unwrap_or_else(|why| {
             let before = write
                 .applied_before()
                 .and_then(|old| check::read(old, cluster).ok());
@@ -227,6 +228,13 @@ impl KafkaTopicWebhook {
             }
             check::unchecked(&why)
         });
+        let before = write
+            .old
+            .and_then(|old| check::read_for_deletion(old, cluster).ok());
+        let former_ms = before.and_then(|before| before.desired.readers.min_age_ms);
+        if let Some(warning) = shorter_min_age(former_ms, read.desired.readers.min_age_ms) {
+            verdict.add_warning(warning);
+        }
         Reviewed::of(write.decide(&verdict, cluster.strimzi_effect()), verdict)
     }
 

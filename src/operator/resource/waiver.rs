@@ -12,6 +12,23 @@ use tidemark_core::settings::Overrides;
 
 use super::topic::Topic;
 
+/// What a KafkaTopic has in the place of the fields of a Topic.
+const ANNOTATIONS: [(&str, &str); 7] = [
+    ("spec.readers.onLoss is Allow", "an annotation accepts the loss"),
+    (
+        "spec.readers.required or declared",
+        "required or declared in the annotation tidemark.dev/readers",
+    ),
+    (
+        "spec.readers.required",
+        "required in the annotation tidemark.dev/readers",
+    ),
+    ("spec.readers.whenNone", "whenNone"),
+    ("spec.trim.olderThan", "tidemark.dev/trim-older-than"),
+    ("spec.trim", "tidemark.dev/trim-older-than"),
+    ("spec.minAge", "tidemark.dev/min-age"),
+];
+
 /// The annotation. Its value is that of a [`Waiver`].
 pub const WAIVER_ANNOTATION: &str = "tidemark.dev/accept-loss";
 
@@ -68,10 +85,11 @@ impl Waiver {
         policy.when_none = WhenNone::Allow;
     }
 
-    /// Names this waiver in a verdict that it would lift.
+    /// Words a verdict for a KafkaTopic, and names this waiver if it would lift that.
     pub fn offer(&self, verdict: &mut Verdict) {
+        verdict.remove_next_step(ALLOW_LOSS);
+        verdict.rename_fields(&ANNOTATIONS);
         if Self::can_lift(verdict) {
-            verdict.remove_next_step(ALLOW_LOSS);
             verdict.add_next_step(&format!(
                 "To accept the loss on a KafkaTopic, annotate it with {WAIVER_ANNOTATION}: \"{self}\", unless its KafkaCluster has \
                  spec.bindReaders"

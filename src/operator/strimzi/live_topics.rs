@@ -8,6 +8,7 @@ use tidemark_core::retention::{PositionState, Reader, counted_readers, released_
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::client::KafkaClient;
+use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::planned::{TopicPlanner, is_missing};
 
 use super::review;
@@ -27,18 +28,19 @@ impl<'a> LiveTopics<'a> {
     /// # Errors
     /// The cluster does not answer, or has another id than the `known` one.
     pub(crate) async fn observe(
-        client: &'a KafkaClient,
+        storage: &'a ClusterStorage<KafkaClient>,
         known: Option<String>,
         topics: impl Iterator<Item = &StrimziTopic>,
         clock: &'a dyn Clock,
     ) -> Result<Self, NotApplied> {
         let names: BTreeSet<Arc<str>> = topics.map(|read| Arc::from(read.topic.topic_name())).collect();
-        let state = ClusterState::observe(client, Some(&names)).await;
+        let state = storage.observe_now(&names).await;
         let state = state.map_err(|error| blocked_by_error(&StorageError::from(error)))?;
         if let Some(known) = known.filter(|known| *known != state.cluster.id) {
             let message = format!("cluster {} answers in the place of {known}", state.cluster.id);
             return Err(NotApplied::new(Reason::IdentityMismatch, message));
         }
+        let client = storage.client();
         Ok(Self { client, state, clock })
     }
 

@@ -1,4 +1,5 @@
 //! Random histories: a careless team, its producers and readers, and a troubled cluster.
+mod prediction;
 mod settling;
 mod steps;
 
@@ -16,6 +17,8 @@ use crate::{Moment, Outcome, Setup, Simulation, Spec};
 /// They have different coordinators.
 const GROUPS: [&str; 2] = ["billing", "audit"];
 const STEPS: usize = 30;
+/// The seeds that this divides have a history without a disturbance, in which plans are held to what then happens.
+pub const PREDICTION_EVERY: u64 = 10;
 
 /// What every history has, each as often as it is named.
 const DAILY: [Step; 10] = {
@@ -82,6 +85,9 @@ const TROUBLES: &[Step] = {
 
 /// Plays the history of a seed.
 pub fn play(setup: Setup) -> Outcome {
+    if setup.seed.is_multiple_of(PREDICTION_EVERY) {
+        return prediction::play(setup);
+    }
     let mut random = Random::seeded(setup.seed);
     let share = random.pick(&[2, 4, 8]);
     let mut troubles: Vec<Step> = TROUBLES

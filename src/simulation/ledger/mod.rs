@@ -53,6 +53,8 @@ pub enum Breach {
     NeedlessDoubt,
     /// What is declared and allowed has not come about after the faults have ended.
     NeverSettled,
+    /// What has happened is not what the plan had said.
+    Mispredicted,
     Panicked,
 }
 

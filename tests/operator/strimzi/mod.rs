@@ -40,7 +40,7 @@ fn stderr(output: &Output) -> String {
 
 /// Runs kubectl until an operator has answered; also until Kafka has, if it `is_reachable`.
 #[track_caller]
-fn answered(strimzi: &Strimzi, args: &[&str], input: &Value, is_reachable: bool) -> Output {
+pub fn answered(strimzi: &Strimzi, args: &[&str], input: &Value, is_reachable: bool) -> Output {
     eventually("an answer of the webhook", TIMEOUT, || {
         let output = strimzi.kubectl(args).output_with(input.to_string().as_bytes());
         let text = stderr(&output);
@@ -105,7 +105,7 @@ fn until_held(strimzi: &Strimzi, name: &str, reason: Option<&str>) -> Value {
 
 /// Waits until the status of the KafkaCluster has this `Ready` and this text.
 #[track_caller]
-fn until_cluster(strimzi: &Strimzi, ready: &str, text: &str) {
+pub fn until_cluster(strimzi: &Strimzi, ready: &str, text: &str) {
     let get = strimzi
         .kube
         .kubectl(["-n", NAMESPACE, "get", "kafkacluster", "prod", "-o", "json"]);
@@ -142,7 +142,7 @@ fn events(strimzi: &Strimzi, name: &str, reason: &str) -> Vec<String> {
     })
 }
 
-fn patch_cluster(strimzi: &Strimzi, spec: &Value) {
+pub fn patch_cluster(strimzi: &Strimzi, spec: &Value) {
     let patch = json!({"spec": spec}).to_string();
     strimzi
         .kube

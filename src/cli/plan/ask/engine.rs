@@ -47,7 +47,7 @@ impl<S: Storage> Planner for RunningEngine<'_, S> {
     }
 
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
-        Ok(preview::verdict(self.0, ManifestChange::Deleted(&deleted.topic)).await?)
+        Ok(preview::deletion(self.0, &deleted.topic, Some(&deleted.desired.readers)).await?)
     }
 
     fn cannot_plan(&self, question: &Question) -> Option<String> {

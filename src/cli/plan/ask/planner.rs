@@ -35,7 +35,7 @@ pub trait Planner: Sized {
         None
     }
 
-    /// Whether a deletion is checked by the `spec.readers` that storage has, not by those of the manifest.
+    /// Whether the `spec.readers` that storage has count for a deletion, so that a manifest and flags only add to them.
     fn stores_readers(&self) -> bool {
         true
     }

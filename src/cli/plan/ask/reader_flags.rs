@@ -16,6 +16,25 @@ use crate::flags::rules::{self, RulesFile};
 use crate::plan::declared::{Declared, Origin};
 use crate::plan::question::{Question, Subject};
 
+/// What a command has in the place of the fields of a Topic.
+const FLAGS: [(&str, &str); 9] = [
+    (
+        "spec.readers.onLoss: Allow",
+        "acceptLoss in the file of --readers",
+    ),
+    (
+        "spec.readers.onLoss is Allow",
+        "the file of --readers accepts the loss",
+    ),
+    ("under spec.readers.required or declared", "with --require-group"),
+    ("under spec.readers.required", "with --require-group"),
+    ("under readers.required", "given with --require-group"),
+    ("spec.readers.whenNone is Refuse", "--when-none is refuse"),
+    ("spec.trim.olderThan", "trim.olderThan"),
+    ("spec.trim", "trim.olderThan"),
+    ("spec.minAge", "minAge"),
+];
+
 /// What the command line says about readers.
 #[derive(Debug)]
 pub struct GivenReaders<'a> {
@@ -87,17 +106,20 @@ impl<'a> GivenReaders<'a> {
         flagged
     }
 
-    /// Names the entry of a file that would lift a verdict, if there is a file or nothing else would lift it.
+    /// Words a verdict for the command line. It names the entry of a file that would lift it, if there is a file or nothing else would lift it.
     pub fn offer_with_file(&self, topic: &str, change: &Waiver, verdict: &mut Verdict) {
         if self.rules.is_some() || verdict.reason == Reason::CompactedData {
             offer(topic, change, verdict);
+        } else {
+            verdict.rename_fields(&FLAGS);
         }
     }
 }
 
 fn offer(topic: &str, change: &Waiver, verdict: &mut Verdict) {
+    verdict.remove_next_step(ALLOW_LOSS);
+    verdict.rename_fields(&FLAGS);
     if Waiver::can_lift(verdict) {
-        verdict.remove_next_step(ALLOW_LOSS);
         verdict.add_next_step(&format!(
             "To accept the loss, add this to the file of --readers: - {{topics: [\"{topic}\"], acceptLoss: \"{change}\"}}"
         ));
@@ -185,20 +207,19 @@ impl<P: Planner> Planner for WithReaderFlags<'_, P> {
             offer(deleted.topic.topic_name(), &change, &mut verdict);
             return Ok(verdict);
         }
-        let mut plain = self.planner.deleted(deleted).await?;
+        let plain = self.planner.deleted(deleted).await?;
         if self.given.is_empty() || plain.verdict == Outcome::Unchanged {
             return Ok(plain);
         }
-        if self.planner.stores_readers() {
-            plain.add_not_checked(
-                "the flags on readers; a deletion goes by the spec.readers that were applied last",
-            );
-            return Ok(plain);
-        }
-        let flagged = self
+        let mut flagged = self
             .planner
             .deleted(&self.given.applied_to(deleted, &change))
             .await?;
+        if self.planner.stores_readers() && flagged.verdict == Outcome::Refused {
+            flagged.add_not_checked(
+                "the flags that leave readers out; a deletion goes by the spec.readers of its Topic",
+            );
+        }
         Ok(compared(flagged, plain, deleted))
     }
 

@@ -21,12 +21,7 @@ impl Layout {
     }
 
     pub fn headline(self, attention: Attention, words: &str) -> String {
-        let mark = match attention {
-            Attention::Blocked => painted(BAD, "✗"),
-            Attention::Deletion | Attention::Warning => painted(PARTLY, "!"),
-            Attention::Safe | Attention::Unchanged => painted(GOOD, "✓"),
-        };
-        self.line(&format!("{mark} "), words)
+        self.line(&format!("{} ", mark(attention)), words)
     }
 
     /// Each on lines of its own, below a headline.
@@ -50,6 +45,22 @@ impl Layout {
             .chain(rows)
             .map(Vec::from)
             .collect();
+        self.rows(rows, dispensable)
+    }
+
+    /// A table whose rows begin with a [`mark`] in the place of the indent. The first row has the headers.
+    pub fn marked_rows(self, mut rows: Vec<Vec<String>>, dispensable: &[&str]) -> String {
+        let marks: Vec<String> = rows.iter_mut().map(|row| row.remove(0)).collect();
+        let table = self.rows(rows, dispensable);
+        let lines = marks.iter().zip(table.split_inclusive('\n'));
+        let marked = lines.map(|(mark, line)| match mark.as_str() {
+            "" => line.to_owned(),
+            mark => format!("{mark} {}", line.trim_start()),
+        });
+        marked.collect()
+    }
+
+    fn rows(self, rows: Vec<Vec<String>>, dispensable: &[&str]) -> String {
         let room = if self.columns == usize::MAX {
             usize::MAX
         } else {
@@ -57,7 +68,21 @@ impl Layout {
         };
         match rows.len() {
             1 => String::new(),
-            _ => indented(&fitted(rows, &["READER", "COUNTED READER"], dispensable, room)),
+            _ => indented(&fitted(
+                rows,
+                &["READER", "COUNTED READER", "TOPIC"],
+                dispensable,
+                room,
+            )),
         }
+    }
+}
+
+/// The sign before a verdict.
+pub fn mark(attention: Attention) -> String {
+    match attention {
+        Attention::Blocked => painted(BAD, "✗"),
+        Attention::Deletion | Attention::Warning => painted(PARTLY, "!"),
+        Attention::Safe | Attention::Unchanged => painted(GOOD, "✓"),
     }
 }

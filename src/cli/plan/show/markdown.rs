@@ -115,6 +115,7 @@ fn section(one: &Planned, shared: &SharedSentences) -> String {
     let body = render::body(
         layout,
         &one.verdict,
+        &render::cause(one),
         one.next_step().as_slice(),
         &shared.left_out(one),
     ) + &layout.sentences(&caveats);

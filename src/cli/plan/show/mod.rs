@@ -6,6 +6,7 @@ pub mod job_log;
 mod junit;
 pub mod layout;
 mod markdown;
+mod pattern;
 pub mod render;
 pub mod report;
 mod sarif;

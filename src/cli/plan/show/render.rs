@@ -1,6 +1,6 @@
 //! A verdict as text: a headline, the readers with their totals, and what to do. Partitions and proofs are for those
 //! who ask.
-use tidemark_core::contract::{PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict};
+use tidemark_core::contract::{Explanation, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{broken_max_age, has_gaps};
 use tidemark_core::telemetry::text;
@@ -8,6 +8,7 @@ use tidemark_core::units;
 
 use super::layout::Layout;
 use super::trim;
+use crate::plan::planned::Planned;
 
 /// What `tidemark plan --verbose` prints about one topic.
 ///
@@ -16,7 +17,9 @@ pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String
     let layout = Layout::new(columns, true);
     let (attention, words) = verdict.summary();
     let headline = layout.headline(attention, &format!("{topic} {words}{}", reason(verdict)));
-    headline + &body(layout, verdict, &[], &[]) + &layout.sentences(&verdict.parts().caveats)
+    headline
+        + &body(layout, verdict, &verdict.parts().finding, &[], &[])
+        + &layout.sentences(&verdict.parts().caveats)
 }
 
 /// The reason that a headline names, in parentheses after a space.
@@ -30,9 +33,24 @@ pub(in crate::plan) fn reason(verdict: &Verdict) -> String {
     }
 }
 
-/// All below the headline but the caveats. `steps` come before those of the verdict, and the sentences `left_out` are
-/// said elsewhere.
-pub(super) fn body(layout: Layout, verdict: &Verdict, steps: &[String], left_out: &[String]) -> String {
+/// The finding without what a headline says, the change and its outcome.
+pub(super) fn cause(one: &Planned) -> String {
+    let Explanation { finding, cause, .. } = one.verdict.parts();
+    if cause.is_empty() || !finding.ends_with(&cause) || one.changes().is_empty() {
+        return text::without_topic(&one.topic, &finding).to_owned();
+    }
+    cause
+}
+
+/// All below the headline but the caveats, beginning with `finding`. `steps` come before those of the verdict, and the
+/// sentences `left_out` are said elsewhere.
+pub(super) fn body(
+    layout: Layout,
+    verdict: &Verdict,
+    finding: &str,
+    steps: &[String],
+    left_out: &[String],
+) -> String {
     let mut words = verdict.parts();
     words.notes.retain(|note| !left_out.contains(note));
     words.next_steps.retain(|step| !left_out.contains(step));
@@ -40,7 +58,7 @@ pub(super) fn body(layout: Layout, verdict: &Verdict, steps: &[String], left_out
     if words.sums_up_readers {
         text.push_str(&totals(layout, verdict));
     } else if layout.is_verbose || !verdict.is_in_parts() || verdict.endangered_reader().is_none() {
-        text.push_str(&layout.sentences(std::slice::from_ref(&words.finding)));
+        text.push_str(&layout.sentences(&[finding.to_owned()]));
     }
     text.push_str(&layout.sentences(&words.notes));
     // A message that has no parts has these already.

@@ -1,14 +1,16 @@
 //! A whole plan for a terminal or the log of a job: what needs attention first, and the rest in a line.
-use tidemark_core::contract::Attention;
+use tidemark_core::contract::{Attention, ClosestReader, Outcome};
+use tidemark_core::decision::{NOT_ATOMIC, WITHOUT_COMMITS};
+use tidemark_core::retention::is_expiry_warning;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_bytes;
 
 use super::findings::PlanOutput;
 use super::layout::Layout;
-use super::render;
 use super::shared::SharedSentences;
+use super::{pattern, render};
 use crate::output::{PARTLY, painted};
-use crate::plan::planned::{self, Planned};
+use crate::plan::planned::{self, Planned, WrittenIn};
 
 /// More safe changes than these are summed up.
 const MAX_SAFE_LISTED: usize = 5;
@@ -21,6 +23,12 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
         planned::listed(&output.planned)
     };
     let shared = SharedSentences::of(&listed, layout.is_verbose);
+    if !is_alone && !layout.is_verbose && listed.iter().all(|one| one.written_in == WrittenIn::Flags) {
+        let mut sections = pattern::sections(&listed, &shared, layout);
+        sections.push(last_lines(output, &shared.caveats, layout));
+        sections.retain(|section| !section.is_empty());
+        return sections.join("\n");
+    }
     let own_caveats = |one: &Planned| shared.own_caveats(one);
     let (safe, others): (Vec<&Planned>, Vec<&Planned>) = listed.iter().partition(|one| {
         one.attention() == Attention::Safe && !is_alone && !layout.is_verbose && own_caveats(one).is_empty()
@@ -30,8 +38,9 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
             + &render::body(
                 layout,
                 &one.verdict,
+                &render::cause(one),
                 one.next_step().as_slice(),
-                &shared.left_out(one),
+                &[shared.left_out(one), for_verbose(one, layout)].concat(),
             )
             + &layout.sentences(&own_caveats(one))
     };
@@ -46,6 +55,43 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
     sections.push(last_lines(output, &shared.caveats, layout));
     sections.retain(|section| !section.is_empty());
     sections.join("\n")
+}
+
+/// The sentences of a verdict that only `--verbose` shows.
+fn for_verbose(one: &Planned, layout: Layout) -> Vec<String> {
+    let verdict = &one.verdict;
+    let closest = verdict
+        .closest_reader
+        .iter()
+        .filter(|reader| !reader.is_endangered);
+    // Nothing of a command stays pending, so no offsets that expire can let it in.
+    let is_once = one.written_in == WrittenIn::Flags;
+    let expiry = verdict
+        .warnings
+        .iter()
+        .filter(|warning| is_once && is_expiry_warning(warning));
+    let sentences = closest
+        .map(ClosestReader::sentence)
+        .chain(expiry.map(|warning| format!("Warning: {warning}")));
+    sentences.filter(|_| !layout.is_verbose).collect()
+}
+
+/// The caveats of a run. The two that every lowering on a Kafka cluster has are said briefly, and only where something
+/// is allowed.
+fn caveat_line(output: &PlanOutput, caveats: &[String], layout: Layout) -> Option<String> {
+    let standing = [format!("Not checked: {WITHOUT_COMMITS}"), NOT_ATOMIC.to_owned()];
+    let mut caveats = caveats.to_vec();
+    if !layout.is_verbose && standing.iter().all(|caveat| caveats.contains(caveat)) {
+        caveats.retain(|caveat| !standing.contains(caveat));
+        if output
+            .planned
+            .iter()
+            .any(|one| one.verdict.verdict != Outcome::Refused)
+        {
+            caveats.push("Not checked: readers without commits, or reset meanwhile".to_owned());
+        }
+    }
+    (!caveats.is_empty()).then(|| format!("{} (`tidemark explain guarantee`).", caveats.join(". ")))
 }
 
 fn safe_lines(safe: &[&Planned], follow_others: bool, layout: Layout) -> String {
@@ -94,11 +140,8 @@ fn safe_lines(safe: &[&Planned], follow_others: bool, layout: Layout) -> String 
 fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String {
     let (planned, is_alone) = (&output.planned, output.planned.len() == 1);
     let mut text = String::new();
-    if !caveats.is_empty() {
-        text.push_str(&layout.line(
-            "",
-            &format!("{}. See `tidemark explain guarantee`.", caveats.join(". ")),
-        ));
+    if let Some(caveats) = caveat_line(output, caveats, layout) {
+        text.push_str(&layout.line("", &caveats));
     }
     let lead = format!("{} ", painted(PARTLY, "note:"));
     for note in &output.notes {

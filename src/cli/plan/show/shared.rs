@@ -47,21 +47,8 @@ impl SharedSentences {
 
     /// `43 topics (a, b, c, …)`, each with the sentences that exactly these have.
     pub fn by_topics(&self) -> Vec<(String, Vec<String>)> {
-        let mut groups: Vec<(&[String], Vec<String>)> = Vec::new();
-        for (sentence, names) in &self.of_trims {
-            match groups.iter_mut().find(|(known, _)| known == names) {
-                Some((_, sentences)) => sentences.push(sentence.clone()),
-                None => groups.push((names, vec![sentence.clone()])),
-            }
-        }
-        let titled = groups.into_iter().map(|(names, sentences)| {
-            let more = if names.len() > MAX_NAMED { ", …" } else { "" };
-            let named: Vec<&str> = names.iter().take(MAX_NAMED).map(String::as_str).collect();
-            (
-                format!("For {} topics ({}{more}):", names.len(), named.join(", ")),
-                sentences,
-            )
-        });
+        let groups = by_resources(&self.of_trims).into_iter();
+        let titled = groups.map(|(names, sentences)| (format!("For {}:", topics(names)), sentences));
         titled.collect()
     }
 }
@@ -89,8 +76,33 @@ fn of_trim(one: &Planned) -> Vec<String> {
     .concat()
 }
 
+/// `orders`, `2 topics (a, b)`, `43 topics (a, b, c, …)`.
+pub fn topics(names: &[String]) -> String {
+    let more = if names.len() > MAX_NAMED { ", …" } else { "" };
+    let named: Vec<&str> = names.iter().take(MAX_NAMED).map(String::as_str).collect();
+    match names {
+        [only] => only.clone(),
+        _ => format!("{} topics ({}{more})", names.len(), named.join(", ")),
+    }
+}
+
+/// The sentences that exactly the same resources have, with those.
+pub fn by_resources(sentences: &[(String, Vec<String>)]) -> Vec<(&[String], Vec<String>)> {
+    let mut groups: Vec<(&[String], Vec<String>)> = Vec::new();
+    for (sentence, names) in sentences {
+        match groups.iter_mut().find(|(known, _)| known == names) {
+            Some((_, sentences)) => sentences.push(sentence.clone()),
+            None => groups.push((names, vec![sentence.clone()])),
+        }
+    }
+    groups
+}
+
 /// Each sentence in the order of its first verdict, with the resources that have it.
-fn grouped(listed: &[&Planned], sentences: impl Fn(&Planned) -> Vec<String>) -> Vec<(String, Vec<String>)> {
+pub fn grouped(
+    listed: &[&Planned],
+    sentences: impl Fn(&Planned) -> Vec<String>,
+) -> Vec<(String, Vec<String>)> {
     let mut groups: Vec<(String, Vec<String>)> = Vec::new();
     let mut places = HashMap::new();
     for one in listed {

@@ -1,7 +1,7 @@
 //! The rules. Each is one file with a function `check`, which gets the facts and what the rules before it have found.
 mod clock;
 mod headroom;
-mod ignored;
+pub(super) mod ignored;
 mod keyless;
 pub(super) mod min_age;
 pub(super) mod min_age_weakened;
@@ -10,6 +10,7 @@ pub(super) mod raise_kept;
 mod readers;
 pub(super) mod seconds;
 mod size_limit;
+mod size_under_min_age;
 pub(super) mod state;
 pub(super) mod steep;
 pub(super) mod table;
@@ -68,6 +69,8 @@ rules! {
     Ignored => ignored;
     /// `minAge` is lowered or removed.
     MinAgeWeakened => min_age_weakened;
+    /// A size limit would delete records before `minAge` if more were written.
+    SizeUnderMinAge => size_under_min_age;
     /// A setting does nothing under the topic's `cleanup.policy`.
     NoEffect => no_effect;
 }

@@ -46,9 +46,9 @@ pub(in crate::decision) fn endangered(reader: &ClosestReader) -> String {
 
 pub(in crate::decision) fn finding(topic: &str, changes: &[SettingChange], why: &str) -> Finding {
     let change = Vec::from_iter(deciding(changes).map(SettingChange::shown)).join(", ");
-    let sentence =
-        format!("{topic}: {change} blocked, because it would set back a raise by another client: {why}");
-    Finding::rules(Outcome::Refused, Reason::RaiseKept, sentence)
+    let cause = format!("it would set back a raise by another client: {why}");
+    let lead = format!("{topic}: {change} blocked, because");
+    Finding::rules(Outcome::Refused, Reason::RaiseKept, &lead, &cause)
 }
 
 pub(in crate::decision) fn next_step(changes: &[SettingChange]) -> Option<String> {

@@ -36,8 +36,9 @@ pub(super) fn finding(facts: &Facts) -> Finding {
     if let Some(alteration) = facts.alteration().filter(|_| outcome == Outcome::Applied) {
         if alteration.changes_nothing {
             outcome = Outcome::Unchanged;
-        } else if let Some(sentence) = without_lowering(facts, alteration) {
-            words.finding = sentence;
+        } else if let Some(cause) = without_lowering(facts, alteration) {
+            words.finding = format!("{}: change allowed: {cause}", facts.topic);
+            words.cause = cause;
         }
     }
     words.extend(&readers.remarks);
@@ -49,22 +50,23 @@ pub(super) fn finding(facts: &Facts) -> Finding {
     }
 }
 
-/// The sentence on an alteration of which it is too little, or too much, to say that no unread record goes.
+/// The cause that allows an alteration of which it is too little, or too much, to say that no unread record goes.
 fn without_lowering(facts: &Facts, alteration: &Alteration) -> Option<String> {
     let Alteration { edits, changes, .. } = alteration;
     let has_left_out = facts
         .unchecked
         .iter()
         .any(|one| matches!(one, Unchecked::LeftOut(_)));
-    let why = if alteration.lowers {
-        return None;
+    if alteration.lowers {
+        None
     } else if has_left_out && changes.iter().any(|change| effect(&change.key).is_none()) {
-        "no known setting deletes records sooner".to_owned()
+        Some("no known setting deletes records sooner".to_owned())
     } else if changes.is_empty() && !edits.is_empty() {
         let keys = Vec::from_iter(edits.keys().map(|key| crate::telemetry::text::escaped(key))).join(", ");
-        format!("the topic's own {keys} is set or removed, and no value changes")
+        Some(format!(
+            "the topic's own {keys} is set or removed, and no value changes"
+        ))
     } else {
-        return None;
-    };
-    Some(format!("{}: change allowed: {why}", facts.topic))
+        None
+    }
 }

@@ -30,8 +30,13 @@ impl TableLoss {
 
 pub(in crate::decision) fn finding(subject: &str, loss: &str, is_loss_allowed: bool) -> Finding {
     if is_loss_allowed {
-        let sentence = format!("{subject} allowed because spec.readers.onLoss is Allow: {loss}");
-        return Finding::rules(Outcome::Applied, Reason::LossAccepted, sentence);
+        let cause = format!("because spec.readers.onLoss is Allow: {loss}");
+        return Finding::rules(
+            Outcome::Applied,
+            Reason::LossAccepted,
+            &format!("{subject} allowed"),
+            &cause,
+        );
     }
     Finding::blocks(Reason::CompactedData, subject, loss)
         .with_note("Applications read such a topic from the start at each restart, so waiting does not help")

@@ -1,5 +1,4 @@
 //! What cannot be read is never taken to be safe.
-use crate::contract::Outcome;
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::{Doubt, Facts};
 use crate::reason::Reason;
@@ -22,10 +21,10 @@ fn unreadable(facts: &Facts, partitions: &[i32]) -> Finding {
     if facts.readers.losses.decision != Decision::Refuse {
         return Finding::blocks(Reason::ReaderUnknown, &facts.subject(), &why);
     }
-    let of_readers = super::readers::finding(facts).words.finding;
-    Finding::rules(
-        Outcome::Refused,
+    let of_readers = super::readers::finding(facts).words.cause;
+    Finding::blocks(
         Reason::ReaderUnknown,
-        format!("{of_readers}; {why}"),
+        &facts.subject(),
+        &format!("{of_readers}; {why}"),
     )
 }

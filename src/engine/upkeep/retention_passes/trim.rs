@@ -9,10 +9,12 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidemark_core::contract::{EventKind, ObservedTrim, TrimPolicy};
+use tidemark_core::decision::{PartitionCut, TrimFacts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CountedReader, Rules, SegmentProfile};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::trim::{DELETION_REASON, PositionWindow, TrimObstacle, TrimRecord};
+use tidemark_log::fs::checkpoints::format_id;
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::phase::Phase;
 use tidemark_log::retain::{RetentionOutcome, TrimRequest};
@@ -348,7 +350,11 @@ impl RetentionPasses {
             };
             self.vanished.note_removed();
             let readers = self.readers.counted(&current);
-            for (partition, log, request) in self.trim_requests(&current, &readers, partitions) {
+            let requests = self.trim_requests(&current, &readers, partitions);
+            if !self.is_trim_allowed(&current, &requests) {
+                break;
+            }
+            for (partition, log, request) in requests {
                 let outcome = log.trim(now_ms, request);
                 if let Ok(done) = &outcome
                     && done.records() > 0
@@ -437,6 +443,35 @@ impl RetentionPasses {
             Some((*partition, log, request))
         };
         partitions.iter().filter_map(request).collect()
+    }
+
+    /// Has these requests decided on. The caller holds the commit lock exclusively.
+    fn is_trim_allowed(
+        &self,
+        topic: &TopicState,
+        requests: &[(i32, &Arc<PartitionLog>, TrimRequest)],
+    ) -> bool {
+        let (policy, Some(trim)) = (&topic.record.readers, topic.record.trim) else {
+            return false;
+        };
+        let cuts = requests.iter().map(|(partition, log, request)| PartitionCut {
+            partition: *partition,
+            log_start: log.log_start(),
+            log_end: log.log_end(),
+            below: request.read_to.min(log.log_end()),
+        });
+        let facts = TrimFacts {
+            topic: &topic.record.name,
+            topic_id: format_id(topic.record.id),
+            trim,
+            policy,
+            retention_ms: None,
+            cuts: cuts.collect(),
+            readers: &self
+                .readers
+                .of_trim(topic, policy, self.clock_guard.now_for_verdict()),
+        };
+        decide(facts.into()).is_allowed()
     }
 
     fn count_trimmed(&self, topic: &TopicState, outcome: &RetentionOutcome) {

@@ -2,6 +2,8 @@
 //! a process that is killed between any two steps.
 use proptest::prelude::*;
 
+use tidemark_protocol::admin::ConfigOperation;
+
 use super::*;
 
 /// `retention.ms` below which the reader loses records, while it is behind.

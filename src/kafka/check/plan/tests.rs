@@ -3,9 +3,9 @@ use std::sync::atomic::Ordering;
 use tidemark_core::contract::{Outcome, WhenNone};
 
 use super::*;
-use crate::check::facts::{NOT_ATOMIC, WITHOUT_COMMITS};
 use crate::fake_client::{FakeClient, FakeGroup, group, orders};
 use crate::released::as_applied;
+use tidemark_core::decision::{NOT_ATOMIC, WITHOUT_COMMITS};
 
 const NOW: i64 = 1_700_000_000_000;
 const HOUR: i64 = 3_600_000;

@@ -5,8 +5,8 @@ use tidemark_core::note::Note;
 use tidemark_core::settings::Overrides;
 
 use crate::apply::clamp_mark::{is_clamp, marked};
-use crate::apply::managed::{ClampedLimits, ManagedTopic};
-use crate::apply::steps::edits;
+use crate::edits::{edits, restore};
+use crate::memory::managed::{ClampedLimits, ManagedTopic};
 
 /// How often a clamped change is taken a step further, ms.
 const STEP_INTERVAL_MS: i64 = 600_000;
@@ -130,14 +130,6 @@ pub fn decide_clamp(facts: ClampFacts<'_>) -> Vec<Overrides> {
     let mut steps = vec![closest, by_time, former.restored(declared)];
     steps.dedup();
     steps
-}
-
-/// Gives `key` the value that it has in `before`, or none.
-pub fn restore(overrides: &mut Overrides, before: &Overrides, key: &str) {
-    match before.get(key) {
-        Some(value) => _ = overrides.insert(key.to_owned(), value.clone()),
-        None => _ = overrides.remove(key),
-    }
 }
 
 /// The overrides that a clamped change may leave between two values.

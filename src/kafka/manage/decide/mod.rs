@@ -4,18 +4,16 @@
 mod clamp;
 
 use tidemark_core::contract::{ChangeHistory, EventKind, Outcome, PendingChange, ReadersPolicy, Verdict};
-use tidemark_core::keys::effects::{deciding_keys, is_deciding, keeps_as_long, rank};
+use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::DRIFT_REQUEST;
 
-use self::clamp::restore;
 pub use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
 use super::other_writers::Rival;
-use crate::apply::managed::ManagedTopic;
 use crate::can_clamp;
-
-pub const CLEANUP_POLICY: &str = "cleanup.policy";
+pub(super) use crate::edits::CLEANUP_POLICY;
+use crate::memory::managed::ManagedTopic;
 
 /// What a change of settings is decided by.
 #[derive(Debug, Clone, Copy)]
@@ -178,25 +176,6 @@ pub fn decide_repair(facts: OutsideFacts) -> RepairAction {
         true => RepairAction::Warn,
         false if facts.lowers => RepairAction::Count,
         false => RepairAction::Nothing,
-    }
-}
-
-/// Gives `overrides` the `cleanup.policy` of `former`: between `compact` and `delete` neither direction is a raise.
-///
-/// A limit that deletes nothing under the present policy acts again under the former one, so the limits return with
-/// it, except those that are higher now.
-pub fn restore_policy(overrides: &mut Overrides, former: &Overrides) {
-    if overrides.get(CLEANUP_POLICY) == former.get(CLEANUP_POLICY) {
-        return;
-    }
-    restore(overrides, former, CLEANUP_POLICY);
-    for key in deciding_keys() {
-        let now = overrides.get(key).map(String::as_str);
-        let before = former.get(key).map(String::as_str);
-        let is_limit = now.or(before).is_some_and(|value| rank(key, value).is_some());
-        if is_limit && !keeps_as_long(key, before, now) {
-            restore(overrides, former, key);
-        }
     }
 }
 

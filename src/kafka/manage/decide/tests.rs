@@ -3,6 +3,7 @@ use tidemark_core::note::Note;
 
 use super::*;
 use crate::apply::clamp_mark::MARK_MS;
+use crate::edits::restore_policy;
 
 const DAY: i64 = 86_400_000;
 const NOW: i64 = 1_700_000_000_000;

@@ -4,6 +4,7 @@ use tidemark_core::retention::check_readers;
 use uuid::Uuid;
 
 use super::*;
+use crate::trim::TrimmedTopic;
 
 const NOW_MS: i64 = 1_000_000;
 
@@ -126,7 +127,7 @@ fn no_lowering_passes_for_a_raise_or_a_restoration() {
 #[test]
 fn what_is_so_at_the_last_moment_stops_the_writes_of_the_table() {
     let why = || Some("why".to_owned());
-    let declared = TrimmedTopic::new(TrimPolicy { older_than_ms: 1 }, ReadersPolicy::default());
+    let declared = TrimmedTopic::new(TrimPolicy { older_than_ms: 1 }, ReadersPolicy::default()).declared();
     let calm = Standing {
         trim: Some(declared.clone()),
         ..Standing::default()

@@ -12,6 +12,7 @@ use kube::{Client, ResourceExt as _};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tidemark_core::contract::{EngineEvent, EventKind, NotApplied, Verdict};
+use tidemark_core::decision::shorter_min_age;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::telemetry::clock::Clock;
@@ -59,6 +60,8 @@ pub(crate) struct HoldReleaser {
     reported: Mutex<HashMap<String, ReportedHold>>,
     /// By uid, the generation that is not applied yet and has passed its check.
     passed: Mutex<HashMap<String, Option<i64>>>,
+    /// By topic, the `minAge` that it had when a KafkaTopic last declared it, ms.
+    min_ages: Mutex<HashMap<String, i64>>,
     /// Those of the namespace that is guarded, once they have been listed.
     kafka_topics: Mutex<Option<KafkaTopics>>,
 }
@@ -85,6 +88,7 @@ impl HoldReleaser {
             resources: Mutex::default(),
             reported: Mutex::default(),
             passed: Mutex::default(),
+            min_ages: Mutex::default(),
             kafka_topics: Mutex::default(),
         }
     }
@@ -292,6 +296,7 @@ impl HoldReleaser {
     /// what is remembered of its topic.
     pub(crate) async fn report_lifetimes(&self, listed: &ListedKafkaTopics, place: &Place) {
         let Place::Cluster(served) = place else { return };
+        self.report_min_ages(listed).await;
         let storage = served.reconciler.storage();
         let mut writes = Vec::new();
         for (object, topic) in &listed.reported {
@@ -319,6 +324,26 @@ impl HoldReleaser {
             .buffer_unordered(MAX_CONCURRENT_HOLDS)
             .count()
             .await;
+    }
+
+    /// Emits an event for each topic whose `minAge` is shorter than at the poll before.
+    async fn report_min_ages(&self, listed: &ListedKafkaTopics) {
+        for (object, topic) in &listed.reported {
+            let Some((topic, policy)) = topic
+                .as_ref()
+                .and_then(|topic| listed.watched.readers.get_key_value(topic))
+            else {
+                continue;
+            };
+            let former_ms = match policy.min_age_ms {
+                Some(ms) => self.min_ages.lock().insert(topic.clone(), ms),
+                None => self.min_ages.lock().remove(topic),
+            };
+            if let Some(warning) = shorter_min_age(former_ms, policy.min_age_ms) {
+                self.publish(&reference(object), &events::min_age_weakened(&warning))
+                    .await;
+            }
+        }
     }
 
     async fn write_state(&self, object: &DynamicObject, edits: Vec<StatusEdit>) {

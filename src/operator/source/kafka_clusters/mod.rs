@@ -154,7 +154,7 @@ impl Place {
             .status
             .as_ref()
             .and_then(|status| status.cluster_id.clone());
-        LiveTopics::observe(served.reconciler.storage().client(), known, topics, clock).await
+        LiveTopics::observe(served.reconciler.storage(), known, topics, clock).await
     }
 }
 

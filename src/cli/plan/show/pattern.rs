@@ -1,0 +1,264 @@
+//! One change of several topics, as a table with the worst first. What no cell says follows, each sentence once.
+use std::cmp::Reverse;
+
+use tidemark_core::contract::{Attention, ReaderTotal, Verdict};
+use tidemark_core::keys;
+use tidemark_core::reason::Reason;
+use tidemark_core::retention::is_expiry_warning;
+use tidemark_core::spec_rules::has_gaps;
+use tidemark_core::survey::scaled;
+use tidemark_core::telemetry::text;
+use tidemark_core::units::{about_bytes, show_duration_ms};
+
+use super::layout::{Layout, mark};
+use super::shared::{self, SharedSentences};
+use super::{render, trim};
+use crate::plan::TRIM_KEY;
+use crate::plan::planned::Planned;
+
+/// After this many rows, topics with the same values and outcome share one, unless a reader loses records of them.
+const MAX_OWN_ROWS: usize = 10;
+/// Readers that a cell names.
+const MAX_NAMED: usize = 2;
+
+/// What the change does to one topic, or to several alike.
+#[derive(Debug)]
+struct Row<'a> {
+    topics: Vec<&'a Planned>,
+    attention: Attention,
+    /// For each changed setting, `30d → 5d`.
+    settings: Vec<String>,
+    deleted: Deleted,
+    losers: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Deleted {
+    records: i64,
+    /// The records that there are; 0 where that is unknown.
+    of_records: i64,
+    bytes: i64,
+    is_bound: bool,
+    is_estimate: bool,
+}
+
+/// The table, and the sentences on each set of topics.
+pub fn sections(listed: &[&Planned], shared: &SharedSentences, layout: Layout) -> Vec<String> {
+    let mut keys: Vec<&str> = listed.iter().flat_map(|one| changed_keys(&one.verdict)).collect();
+    keys.sort_unstable();
+    keys.dedup();
+    let mut rows: Vec<Row<'_>> = listed.iter().map(|one| Row::new(one, &keys)).collect();
+    rows.sort_by_key(|row| (row.attention, row.losers.is_empty(), Reverse(row.deleted.worth())));
+    let worst_first: Vec<&Planned> = rows.iter().flat_map(|row| row.topics.clone()).collect();
+    let headers = ["", "TOPIC"].map(str::to_owned).into_iter();
+    let headers = headers.chain(keys.iter().map(|key| text::escaped(&key.to_uppercase())));
+    let headers = headers.chain(["DELETES", "FREES", "LOSES RECORDS"].map(str::to_owned));
+    let cells = folded(rows).into_iter().map(Row::cells);
+    let table = layout.marked_rows(
+        std::iter::once(headers.collect()).chain(cells).collect(),
+        &["FREES"],
+    );
+    let sentences = shared::grouped(&worst_first, |one| sentences(one, shared));
+    let groups = shared::by_resources(&sentences).into_iter();
+    let below = groups.map(|(names, sentences)| {
+        layout.line("", &text::escaped(&format!("{}:", shared::topics(names))))
+            + &layout.sentences(&sentences)
+    });
+    vec![table, below.collect()]
+}
+
+/// A trim is shown beside the limit by age, so that a log which is kept for years stands out.
+fn changed_keys(verdict: &Verdict) -> impl Iterator<Item = &str> {
+    let keys = verdict.changes.iter().map(|change| change.key.as_str());
+    keys.map(|key| if key == TRIM_KEY { "retention.ms" } else { key })
+}
+
+fn folded(mut rows: Vec<Row<'_>>) -> Vec<Row<'_>> {
+    let own = rows.len().min(MAX_OWN_ROWS);
+    let mut others: Vec<Row<'_>> = Vec::new();
+    for row in rows.split_off(own) {
+        match others.iter_mut().find(|known| known.is_like(&row)) {
+            Some(known) => {
+                known.topics.extend(row.topics);
+                known.deleted = known.deleted.and(row.deleted);
+            }
+            None => others.push(row),
+        }
+    }
+    rows.extend(others);
+    rows
+}
+
+impl<'a> Row<'a> {
+    fn new(one: &'a Planned, keys: &[&str]) -> Self {
+        let verdict = &one.verdict;
+        let setting = |key: &&str| {
+            let change = verdict.changes.iter().find(|change| change.key == *key);
+            let shown =
+                change.map(|one| format!("{} → {}", keys::shown(key, &one.from), keys::shown(key, &one.to)));
+            let trim = verdict.trim.as_ref().filter(|_| *key == "retention.ms");
+            let beside_trim = trim.map(|trim| show_duration_ms(trim.retention_ms.unwrap_or(-1)));
+            text::escaped(&shown.or(beside_trim).unwrap_or_else(|| "-".to_owned()))
+        };
+        let loser = |reader: &ReaderTotal, state: &str| {
+            format!(
+                "{} ({state}): {}",
+                text::name(&reader.name),
+                reader.shown_records()
+            )
+        };
+        let counted = verdict.readers.iter().map(|reader| loser(reader, reader.state()));
+        let ignored = verdict
+            .ignored_losses
+            .iter()
+            .map(|reader| loser(reader, "ignored"));
+        Self {
+            topics: vec![one],
+            attention: one.attention(),
+            settings: keys.iter().map(setting).collect(),
+            deleted: Deleted::by(verdict),
+            losers: counted.chain(ignored).collect(),
+        }
+    }
+
+    fn is_like(&self, other: &Self) -> bool {
+        let is_plain =
+            self.attention != Attention::Blocked && self.losers.is_empty() && other.losers.is_empty();
+        is_plain && (self.attention, &self.settings) == (other.attention, &other.settings)
+    }
+
+    fn cells(mut self) -> Vec<String> {
+        let topic = match self.topics.as_slice() {
+            [one] => text::escaped(&one.topic),
+            several => format!("{} others", several.len()),
+        };
+        let unlisted = self
+            .topics
+            .first()
+            .map_or(0, |one| one.verdict.more_readers as usize);
+        let more = self.losers.len().saturating_sub(MAX_NAMED) + unlisted;
+        self.losers.truncate(MAX_NAMED);
+        self.losers.extend((more > 0).then(|| format!("{more} more")));
+        self.losers.extend(self.losers.is_empty().then(|| "-".to_owned()));
+        let figures = [
+            self.deleted.shown_records(),
+            self.deleted.shown_bytes(),
+            self.losers.join(", "),
+        ];
+        [mark(self.attention), topic]
+            .into_iter()
+            .chain(self.settings)
+            .chain(figures)
+            .collect()
+    }
+}
+
+impl Deleted {
+    /// By a lowering or a trim, whichever deletes more.
+    fn by(verdict: &Verdict) -> Self {
+        let lowered = verdict.lowering.iter().map(|effect| Self {
+            records: effect.records,
+            of_records: effect.of_records,
+            bytes: effect.bytes,
+            is_bound: !effect.exact || has_gaps(verdict),
+            is_estimate: !effect.exact,
+        });
+        let trimmed = verdict.trim.iter().map(|trim| {
+            let each = trim.partitions.iter().map(|one| Self {
+                records: one.start_after.saturating_sub(one.log_start).max(0),
+                bytes: one.bytes,
+                is_estimate: !trim.exact,
+                ..Self::default()
+            });
+            each.fold(Self::default(), Self::and)
+        });
+        lowered
+            .chain(trimmed)
+            .max_by_key(|one| one.records)
+            .unwrap_or_default()
+    }
+
+    fn and(self, other: Self) -> Self {
+        Self {
+            records: self.records.saturating_add(other.records),
+            of_records: self.of_records.saturating_add(other.of_records),
+            bytes: self.bytes.saturating_add(other.bytes),
+            is_bound: self.is_bound || other.is_bound,
+            is_estimate: self.is_estimate || other.is_estimate,
+        }
+    }
+
+    fn percent(self) -> Option<i64> {
+        (self.of_records >= self.records && self.of_records > 0)
+            .then(|| scaled(100, self.records, self.of_records))
+    }
+
+    fn worth(self) -> (Option<i64>, i64) {
+        (self.percent(), self.records)
+    }
+
+    /// `≤600 (60 %)`.
+    fn shown_records(self) -> String {
+        let bound = if self.is_bound { "≤" } else { "" };
+        match (self.records, self.percent()) {
+            (..=0, _) => "-".to_owned(),
+            (records, None) => format!("{bound}{records}"),
+            (records, Some(0)) => format!("{bound}{records} (<1 %)"),
+            (records, Some(percent)) => format!("{bound}{records} ({percent} %)"),
+        }
+    }
+
+    fn shown_bytes(self) -> String {
+        match self.bytes {
+            ..=0 => "-".to_owned(),
+            bytes => format!(
+                "{}{}",
+                if self.is_estimate { "~" } else { "" },
+                about_bytes(bytes)
+            ),
+        }
+    }
+}
+
+/// What there is to say of a topic beside its row.
+fn sentences(one: &Planned, shared: &SharedSentences) -> Vec<String> {
+    let (verdict, words) = (&one.verdict, one.verdict.parts());
+    let cause = match one.reason() {
+        Reason::Applied => None,
+        Reason::SlowReader => Some("blocked (SlowReader): unread records would be deleted".to_owned()),
+        reason => Some(format!(
+            "{} ({reason}): {}",
+            verdict.summary().1.trim_start_matches("is "),
+            render::cause(one)
+        )),
+    };
+    let summary = trim::summary(verdict);
+    let deleted = verdict
+        .deleted_by_lowering()
+        .map(|deleted| format!("It {deleted}"));
+    let notes = words
+        .notes
+        .into_iter()
+        .filter(|note| Some(note) != deleted.as_ref());
+    let stalled = verdict.trim.iter().filter(|trim| !trim.is_active());
+    let stalled = stalled.map(|trim| format!("{} ({})", trim.message, trim.reason));
+    let endangered = verdict.endangered_reader().map(|reader| reader.sentence());
+    let warnings = verdict.warnings.iter().filter(|warning| {
+        !summary.contains(warning) && !verdict.is_about_ignored(warning) && !is_expiry_warning(warning)
+    });
+    let parts = verdict
+        .not_applied
+        .iter()
+        .filter(|part| part.message != words.finding);
+    cause
+        .into_iter()
+        .chain(notes)
+        .chain(stalled)
+        .chain(endangered)
+        .chain(warnings.map(|warning| format!("Warning: {warning}")))
+        .chain(parts.map(|part| format!("Not applied: {} ({})", part.message, part.reason)))
+        .chain(one.next_step())
+        .chain(words.next_steps)
+        .chain(shared.own_caveats(one))
+        .collect()
+}

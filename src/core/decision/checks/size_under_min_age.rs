@@ -1,0 +1,25 @@
+//! A size limit deletes records of any age, so it keeps `minAge` only while writes are slow enough.
+use crate::decision::Facts;
+use crate::decision::finding::{Finding, Findings};
+use crate::survey::scaled;
+use crate::units::{DAY_MS, about_bytes, show_bytes, show_duration_ms};
+
+pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
+    let min_age_ms = facts
+        .policy
+        .min_age_ms
+        .filter(|ms| *ms > 0 && earlier.is_allowed())?;
+    let changes = facts.alteration()?.changes.iter();
+    let limits = changes.filter(|change| change.key == "retention.bytes");
+    let limits = limits.filter_map(|change| change.to.parse::<i64>().ok());
+    let limit = limits.filter(|limit| *limit >= 0).min()?;
+    let deletes = facts.logs.cleanup.is_none_or(|cleanup| cleanup.delete);
+    Finding::of_warnings(deletes.then(|| {
+        format!(
+            "retention.bytes {} can cut into minAge {} once a partition gets more than {} a day",
+            show_bytes(limit),
+            show_duration_ms(min_age_ms),
+            about_bytes(scaled(limit, DAY_MS, min_age_ms))
+        )
+    }))
+}

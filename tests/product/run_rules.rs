@@ -1,0 +1,128 @@
+//! `tidemark run` goes by its manifests and its file of rules as they are now.
+use std::path::PathBuf;
+
+use serde_json::{Value, json};
+use tidemark_operator::source::directory::status_files::StatusFiles;
+use tokio::runtime::Runtime;
+
+use crate::support::plan_table;
+use crate::support::temp::TempDir;
+use crate::support::tidemark::Tidemark;
+use crate::support::wait::{TIMEOUT, eventually, until};
+
+const KEEPS_ALL: &str = "- {topics: [orders], minAge: 20d}";
+
+/// The topic `orders` keeps 30 days, and its only group is ignored.
+struct Scene {
+    run: Tidemark,
+    home: TempDir,
+}
+
+impl Scene {
+    fn new(check_interval: &str) -> Self {
+        let home = TempDir::new("run-rules");
+        std::fs::write(home.join("rules.yaml"), "- {topics: [other], minAge: 1d}").unwrap();
+        let flags = ["--readers", "rules.yaml", "--check-interval", check_interval];
+        let run = Tidemark::run(home.path(), &flags);
+        let scene = Self { run, home };
+        scene.declare("30d", &json!({}));
+        scene.until_ready("Applied", "");
+        plan_table::fill(&Runtime::new().unwrap(), scene.run.bootstrap(), "orders", "etl");
+        scene
+    }
+
+    fn manifest(&self) -> PathBuf {
+        self.home.join("topics/orders.json")
+    }
+
+    fn declare(&self, retention: &str, more: &Value) {
+        let mut spec = json!({"deletionPolicy": "Delete", "config": {"retention.ms": retention}, "readers": {"ignored": [{"group": "etl"}]}});
+        spec.as_object_mut()
+            .unwrap()
+            .extend(more.as_object().unwrap().clone());
+        let topic = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic", "metadata": {"name": "orders"}, "spec": spec});
+        std::fs::write(self.manifest(), topic.to_string()).unwrap();
+    }
+
+    fn write_rules(&self, text: &str) {
+        std::fs::write(self.home.join("rules.yaml"), text).unwrap();
+    }
+
+    fn status(&self) -> Value {
+        let key = ("default".to_owned(), "orders".to_owned());
+        json!(StatusFiles::new(self.home.join("data/status")).read(&key))
+    }
+
+    #[track_caller]
+    fn until_ready(&self, reason: &str, words: &str) {
+        eventually(&format!("Ready to be {reason}"), TIMEOUT, || {
+            let conditions = self.status()["status"]["conditions"].clone();
+            let mut all = conditions.as_array().into_iter().flatten();
+            let is_it = all.any(|one| one["type"] == "Ready" && one["reason"] == reason);
+            (is_it && conditions.to_string().contains(words))
+                .then_some(())
+                .ok_or(conditions)
+        });
+    }
+
+    fn topic(&self) -> Value {
+        self.run.get("/v1/topics/orders")
+    }
+
+    fn days(&self) -> i64 {
+        let value = &self.topic()["inForce"]["config"]["retention.ms"]["value"];
+        value.as_str().unwrap().parse::<i64>().unwrap() / 86_400_000
+    }
+
+    fn protect(&self) {
+        self.write_rules(KEEPS_ALL);
+        until("the rule to be in force", TIMEOUT, || {
+            !self.topic()["readersPolicy"]["minAgeMs"].is_null()
+        });
+    }
+}
+
+#[test]
+fn a_rule_is_in_force_without_a_restart_and_a_broken_file_lifts_nothing() {
+    let scene = Scene::new("1s");
+    scene.protect();
+    scene.declare("1d", &json!({}));
+    scene.until_ready("BelowMinAge", "minAge 20d");
+
+    scene.write_rules("- {topics: [orders");
+    scene.until_ready("Invalid", "rules.yaml");
+    std::fs::remove_file(scene.home.join("rules.yaml")).unwrap();
+    scene.until_ready("Invalid", "rules.yaml is missing");
+    assert_eq!(scene.days(), 30);
+
+    scene.write_rules("- {topics: [other], minAge: 1d}");
+    until("the lowering", TIMEOUT, || scene.days() == 1);
+}
+
+#[test]
+fn a_rule_that_disappears_counts_for_one_more_safety_margin() {
+    let scene = Scene::new("1h");
+    scene.protect();
+    scene.write_rules("- {topics: [orders], readers: {required: [audit]}}");
+    until("the edit to be read", TIMEOUT, || {
+        scene.topic()["readersPolicy"]["required"][0] == "audit"
+    });
+    scene.declare("1d", &json!({}));
+    scene.until_ready("BelowMinAge", "minAge 20d");
+}
+
+#[test]
+fn a_manifest_that_is_removed_while_it_is_invalid_deletes_nothing() {
+    let scene = Scene::new("1s");
+    scene.declare("30 dayz", &json!({"minAge": "20d"}));
+    scene.until_ready("Invalid", "dayz");
+    std::fs::remove_file(scene.manifest()).unwrap();
+    until("the Topic to be let go or held", TIMEOUT, || {
+        let status = scene.status();
+        status.is_null()
+            || ["Paused", "BelowMinAge"]
+                .iter()
+                .any(|reason| status.to_string().contains(reason))
+    });
+    assert_eq!(scene.topic()["partitions"][0]["logEnd"], 3);
+}
