@@ -85,7 +85,7 @@ pub fn events(
     };
     if let Some((old, new)) = changed(RETENTION_APPLIED) {
         let was_pending = before.is_some_and(|status| status.plan.is_some());
-        all.extend(retention(old, new, was_pending, applied).map(|event| shortened(event, after)));
+        all.extend(retention(old, new, was_pending, applied));
     }
     if let Some((old, new)) = changed(READY) {
         all.extend(not_ready(old, new));
@@ -149,19 +149,18 @@ fn retention(
     }
 }
 
-/// An event about `RetentionApplied` with only the start of its verdict, as another condition has it. A warning is kept,
-/// because nothing else draws the eye to a Topic that is ready.
-fn shortened(event: TopicEvent, status: &TopicStatus) -> TopicEvent {
-    let others = [STALLED, RECONCILING, READY]
-        .into_iter()
-        .filter_map(|kind| status.condition(kind));
-    let mut starts = others.map(|other| &other.message);
-    match starts.find(|start| !start.is_empty() && event.note.starts_with(*start)) {
-        Some(start) if event.warning || !event.note.contains("Warning: ") => TopicEvent {
-            note: start.clone(),
-            ..event
-        },
-        _ => event,
+/// The event as Kubernetes gets it. `kubectl describe` shows it beside the conditions, so one that repeats
+/// `RetentionApplied` has only the start of that. A warning is kept, because nothing else draws the eye to a ready Topic.
+pub(crate) fn beside(status: Option<&TopicStatus>, event: &TopicEvent) -> TopicEvent {
+    let message = |kind: &str| Some(&status?.condition(kind)?.message);
+    let is_repeated = message(RETENTION_APPLIED)
+        .is_some_and(|whole| whole.starts_with(event.note.trim_end_matches('…')))
+        && (event.warning || !event.note.contains("Warning: "));
+    let mut starts = [STALLED, RECONCILING, READY].into_iter().filter_map(message);
+    let start = starts.find(|start| is_repeated && !start.is_empty() && event.note.starts_with(*start));
+    TopicEvent {
+        note: start.unwrap_or(&event.note).clone(),
+        ..event.clone()
     }
 }
 

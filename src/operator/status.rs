@@ -67,7 +67,9 @@ impl Facts<'_> {
                 Reason::Immutable | Reason::Conflict | Reason::NameCollision | Reason::Unsupported
             )
         };
-        self.blocked().is_some_and(|blocked| !needs_edit(blocked.reason))
+        let is_rejected =
+            matches!(self.answer, Some(Err(error)) if error.code() == Some(ProblemCode::Invalid));
+        is_rejected || self.blocked().is_some_and(|blocked| !needs_edit(blocked.reason))
     }
 
     fn blocked_by_answer(&self) -> Option<NotApplied> {

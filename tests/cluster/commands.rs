@@ -97,7 +97,7 @@ pub fn of_a_pull_request(bootstrap: &str) {
     until_printed(&plan, 0, "keeps its data");
     for (kind, spec) in [(TOPIC, "{deletionPolicy: Delete}"), (KAFKA_TOPIC, "{}")] {
         write_manifest(&home, "old", kind, "orders", spec);
-        until_printed(&plan, 2, "orders: deletion blocked: group billing");
+        until_printed(&plan, 2, "which is blocked (SlowReader)");
     }
 }
 

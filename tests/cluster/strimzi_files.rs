@@ -63,7 +63,7 @@ fn pull_requests(shell: &Shell) {
             2,
             "(SlowReader)",
         ),
-        (&kafka_topic(PAUSED, WEEK), String::new(), 2, "deletion blocked"),
+        (&kafka_topic(PAUSED, WEEK), String::new(), 2, "which is blocked"),
         (&kafka_topic(UNMANAGED, WEEK), String::new(), 0, "keeps its data"),
         (
             &minute,
@@ -71,12 +71,12 @@ fn pull_requests(shell: &Shell) {
             0,
             "billing",
         ),
-        (&week, ours, 2, "deletion blocked"),
+        (&week, ours, 2, "which is blocked"),
         (
             &week,
             week.replace("name: orders", "name: orders, namespace: shop"),
             2,
-            "deletion blocked",
+            "which is blocked",
         ),
         (
             &week,
@@ -125,7 +125,7 @@ fn pull_requests(shell: &Shell) {
             &kafka_topic(&format!("{OPTIONS}: Prune=confirm"), WEEK),
             String::new(),
             2,
-            "deletion blocked",
+            "which is blocked",
         ),
         (&hook, hook.clone(), 0, "1 not checked (KafkaTopic orders)"),
         (

@@ -235,12 +235,7 @@ fn several_clusters(shell: &Shell) {
     plan["resource_changes"][1]["change"]["actions"] = json!(["delete"]);
     plan["resource_changes"][0]["change"] = json!({"actions": ["no-op"], "before": {"name": "same"}});
     write(shell, "one.json", plan);
-    prints(
-        shell,
-        "-f one.json -l provider=kafka",
-        2,
-        "orders-eu: deletion blocked",
-    );
+    prints(shell, "-f one.json -l provider=kafka", 2, "which is blocked");
 }
 
 fn other_providers(shell: &Shell) {
@@ -442,7 +437,7 @@ fn real_output(shell: &Shell) {
     let printed = prints(shell, "-f one.json", 1, "3 blocked");
     for text in [
         "comes back empty",
-        "gone: deletion blocked",
+        "which is blocked",
         "retention.ms 30d → 1d",
         r#"["unknown"].terraform_data.this is not planned"#,
     ] {

@@ -101,7 +101,7 @@ fn settings_are_planned_without_a_manifest_and_with_flags_on_readers() {
         let set = |flags: &str| plan(&format!("--topic orders --set retention.ms={flags}"));
         // Only the setting that is named changes.
         let expected = [
-            "(--set): retention.ms 30d → 1d is blocked (SlowReader)",
+            "orders: retention.ms 30d → 1d is blocked (SlowReader)",
             "or choose retention.ms 19d",
             "outage: retention.ms 361h",
         ];

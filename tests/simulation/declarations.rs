@@ -63,7 +63,7 @@ fn an_edit_that_a_rule_has_made_invalid_is_no_drift_when_the_rule_goes() {
         assert_eq!(reason(simulation), "Invalid");
         simulation.set_rule(None);
         simulation.wait(30).await;
-        assert_eq!(simulation.retention_days(), Some(30));
+        assert_eq!(simulation.retention_days(), Some(30), "{}", simulation.trace());
     });
 }
 

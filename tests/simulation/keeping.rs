@@ -40,8 +40,11 @@ async fn restart(simulation: &mut Simulation) {
 
 #[track_caller]
 fn assert_ready(simulation: &Simulation, reason: &str, words: &str) {
-    let found = simulation.condition("Ready").unwrap();
-    assert!(found.0 == reason && found.1.contains(words), "{found:?}");
+    let found = ["Ready", "RetentionApplied"].map(|kind| simulation.condition(kind).unwrap());
+    assert!(
+        found[0].0 == reason && found.iter().any(|one| one.1.contains(words)),
+        "{found:?}"
+    );
 }
 
 fn metric(simulation: &Simulation, name: &str) -> String {

@@ -143,7 +143,7 @@ fn pipelines_plan_over_https() {
     ends_with(
         &from_inside.env("TIDEMARK_CONTROL", control),
         2,
-        "deletion blocked",
+        "which is blocked",
     )
     .unwrap();
     runtime.block_on(engine.shutdown());
@@ -226,7 +226,7 @@ fn what_is_rendered_is_planned(shell: &Shell, control: &str) {
 
 fn only_a_trusted_server_is_asked(shell: &Shell, port: u16) {
     let plan = script("--control https://tidemark.example.com/api");
-    shell.until(&plan, "orders: ");
+    shell.until(&plan, "orders (topics/orders.yaml)");
     let by_system = plan.replace("--control-ca ca.pem", "");
     shell.run(&format!("SSL_CERT_FILE=ca.pem {by_system}"));
     for (wrong, error) in [

@@ -431,7 +431,7 @@ fn a_checkout_that_lacks_a_part_of_the_change_fails() {
     write(Change::Loss(1));
     pipeline.commit_change();
     let job = pipeline.job("repository", "k8s/team");
-    ends_with(&job, 2, "deletion blocked").unwrap();
+    ends_with(&job, 2, "which is blocked").unwrap();
 
     pipeline.git("git clone -q . ../without; git -C ../without branch main origin/main");
     let lacks = "the change touches the submodule 'k8s/team', and the checkout lacks";
@@ -440,13 +440,13 @@ fn a_checkout_that_lacks_a_part_of_the_change_fails() {
 
     let head = pipeline.git("git rev-parse HEAD");
     let job = job.env("PLAN_HEAD", head.trim());
-    ends_with(&job, 2, "deletion blocked").unwrap();
+    ends_with(&job, 2, "which is blocked").unwrap();
     // As under pull_request_target.
     pipeline.git("git switch -q main; git submodule -q update");
     ends_with(&job, 1, "the head of the pull request").unwrap();
 
     pipeline.git("git switch -qc removal; git rm -qf k8s/team; git commit -qm removal");
-    ends_with(&pipeline.job("repository", "k8s/team"), 2, "deletion blocked").unwrap();
+    ends_with(&pipeline.job("repository", "k8s/team"), 2, "which is blocked").unwrap();
 }
 
 #[test]
@@ -462,7 +462,7 @@ fn a_move_hides_no_deletion_and_a_typo_shows_no_secret() {
     // Helm's annotation keeps nothing in a kustomization.
     Tree::default().write(&pipeline.shell);
     pipeline.commit_change();
-    ends_with(&pipeline.job("repository", "k8s"), 2, "deletion blocked").unwrap();
+    ends_with(&pipeline.job("repository", "k8s"), 2, "which is blocked").unwrap();
 
     let mut tree = Tree::default();
     tree.list(

@@ -115,8 +115,8 @@ fn overlays_are_planned_as_they_are_rendered() {
         ("overlays/prod/other.yaml", other),
         ("overlays/dev/kustomization.yaml", "resources: [../prod]"),
     ];
-    repository.prints("", &emptied[..2], 2, "deletion blocked");
-    repository.prints("", &emptied, 2, "deletion blocked");
+    repository.prints("", &emptied[..2], 2, "which is blocked");
+    repository.prints("", &emptied, 2, "which is blocked");
     let moved = [(prod, "namespace: shop\nresources: [../../base]")];
     repository.prints("overlays/prod", &moved, 0, "handed over to shop/orders");
     repository

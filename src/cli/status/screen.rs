@@ -218,7 +218,8 @@ fn reasons(topics: &Shown) -> String {
         }
         let name = topic.metadata.name.as_deref().unwrap_or_default();
         text.push('\n');
-        text.push_str(&paragraph(&format!("{name}: "), &ready.message));
+        let message = topic.status.as_ref().and_then(TopicStatus::whole_message);
+        text.push_str(&paragraph(&format!("{name}: "), &message.unwrap_or_default()));
     }
     text
 }

@@ -32,8 +32,6 @@ use crate::client::ClusterError;
 use crate::observe::assumptions::{Assumption, hides_sizes};
 use crate::observe::state::ClusterState;
 
-/// What every verdict on a lowering says.
-
 /// A partition after its check.
 #[derive(Debug, Clone)]
 pub struct CheckedPartition {

@@ -14,6 +14,8 @@ use tidemark_core::settings::EffectiveValue;
 
 use super::schema;
 
+use super::conditions::{READY, RETENTION_APPLIED, with_advice};
+
 /// The most readers, partitions and overrides that a status lists.
 pub const MOST_LISTED: usize = 10;
 
@@ -307,6 +309,16 @@ impl TopicStatus {
             remembered: None,
             ..self.clone()
         }
+    }
+
+    /// The message of `Ready`, with the whole verdict where that has only the start of one.
+    pub fn whole_message(&self) -> Option<String> {
+        let ready = self.condition(READY)?;
+        let is_same = |one: &&Condition| (&one.status, &one.reason) == (&ready.status, &ready.reason);
+        Some(match self.condition(RETENTION_APPLIED).filter(is_same) {
+            Some(whole) if whole.status == "False" => with_advice(&whole.message, whole.known_reason()),
+            _ => ready.message.clone(),
+        })
     }
 
     /// The condition of this type.

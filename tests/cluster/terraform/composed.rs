@@ -147,7 +147,7 @@ fn manifests(shell: &Shell) {
         (&["update"][..], kafka_topic(DAY), 2, title),
         (&["update"], kafka_topic(LONGER), 0, "applies safely"),
         (&["update"], kafka_topic("1d"), 1, "write 86400000"),
-        (&["delete"], Value::Null, 2, "deletion blocked"),
+        (&["delete"], Value::Null, 2, "which is blocked"),
         (&["delete", "create"], kafka_topic(MONTH), 2, "comes back empty"),
     ] {
         planned(

@@ -9,7 +9,7 @@ use tidemark_operator::source::directory::status_files::StatusFiles;
 use self::case::{Case, cases};
 use self::storage::Storage;
 use self::table::Action;
-use crate::running::{NAMESPACE, Operator, TIMEOUT, kubectl};
+use crate::running::{NAMESPACE, Operator, TIMEOUT, kubectl, manifest, notes};
 use crate::strimzi::{answered, patch_cluster, until_cluster};
 use crate::support::operator::strimzi::Strimzi;
 use crate::support::ports::free_port;
@@ -137,6 +137,10 @@ fn plan_and_run(path: &str, home: &Path, storage: &Storage) -> Failures {
         let [before, after] = ["before", "after"].map(|folder| format!("{folder}-{}", case.topic));
         write(&before, case, false);
         write(&after, case, true);
+        // A plan takes no folder without a Topic.
+        for folder in [&before, &after] {
+            std::fs::write(home.join(folder).join("other.yaml"), manifest("other", "{}")).unwrap();
+        }
         let plan = tidemark(["plan", "-f", &after, "--base", &before]).args(&storage.flags);
         let output = plan.directory(home).output();
         let text = printed(&output);
@@ -147,17 +151,26 @@ fn plan_and_run(path: &str, home: &Path, storage: &Storage) -> Failures {
             judge(case, is_blocked, &text).map_err(|why| format!("plan: {why}")),
         ));
     }
-    cases.iter().for_each(|case| write("topics", case, true));
     let statuses = StatusFiles::new(home.join("data/status"));
-    let look = |case: &&Case| {
-        let topic = statuses.read(&("default".to_owned(), case.topic.clone()));
-        judge_status(case, &json!(topic), storage)
+    let look = |case: &&Case| match statuses.read(&("default".to_owned(), case.topic.clone())) {
+        Some(topic) => judge_status(case, &json!(topic), storage),
+        None => {
+            let log = std::fs::read_to_string(home.join("tidemark.log")).unwrap();
+            judge(
+                case,
+                false,
+                &String::from_iter(log.lines().filter(|line| line.contains(&case.topic))),
+            )
+        }
     };
-    [
-        failures,
-        awaited(&cases, |cases| cases.iter().map(look).collect()),
-    ]
-    .concat()
+    // No manifest counts as removed while another one is invalid.
+    let (deletions, edits): (Vec<Case>, Vec<Case>) =
+        cases.into_iter().partition(|case| case.action == Action::Delete);
+    for cases in [deletions, edits] {
+        cases.iter().for_each(|case| write("topics", case, true));
+        failures.extend(awaited(&cases, |cases| cases.iter().map(look).collect()));
+    }
+    failures
 }
 
 fn apply(path: &str, storage: &Storage) -> Failures {
@@ -238,7 +251,10 @@ fn topics(path: &str, strimzi: &Strimzi, cluster: Option<&str>, storage: &Storag
         let topic = listed();
         cases
             .iter()
-            .map(|case| judge_status(case, &topic(case), storage))
+            .map(|case| match topic(case) {
+                Value::Null => judge(case, false, &notes(kube, &case.topic, "Deleted").concat()),
+                topic => judge_status(case, &topic, storage),
+            })
             .collect()
     };
     [failures, awaited(&stored, look)].concat()

@@ -78,7 +78,10 @@ impl Storage {
     }
 
     fn log_start(&self, topic: &str) -> Option<i64> {
-        let partition = TopicPartition::new(&topic.into(), 0);
+        let partition = TopicPartition {
+            topic: topic.into(),
+            partition: 0,
+        };
         let asked = [(partition.clone(), OffsetAt::Earliest)].into();
         let listed = self
             .runtime

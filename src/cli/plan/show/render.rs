@@ -1,6 +1,8 @@
 //! A verdict as text: a headline, the readers with their totals, and what to do. Partitions and proofs are for those
 //! who ask.
-use tidemark_core::contract::{Explanation, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict};
+use tidemark_core::contract::{
+    Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict,
+};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{broken_max_age, has_gaps};
 use tidemark_core::telemetry::text;
@@ -8,6 +10,7 @@ use tidemark_core::units;
 
 use super::layout::Layout;
 use super::trim;
+use crate::plan::TRIM_KEY;
 use crate::plan::planned::Planned;
 
 /// What `tidemark plan --verbose` prints about one topic.
@@ -36,10 +39,15 @@ pub(in crate::plan) fn reason(verdict: &Verdict) -> String {
 /// The finding without what a headline says, the change and its outcome.
 pub(super) fn cause(one: &Planned) -> String {
     let Explanation { finding, cause, .. } = one.verdict.parts();
-    if cause.is_empty() || !finding.ends_with(&cause) || one.changes().is_empty() {
-        return text::without_topic(&one.topic, &finding).to_owned();
+    let is_told = !one.changes().is_empty() || one.verdict.verdict == Outcome::Unchanged;
+    match text::without_topic(&one.topic, &finding) {
+        _ if is_told && !cause.is_empty() && finding.ends_with(&cause) => cause,
+        // The engine's sentence on a change of trim alone.
+        change if is_told && change.starts_with(&format!("{TRIM_KEY} ")) && !change.contains(':') => {
+            String::new()
+        }
+        other => other.to_owned(),
     }
-    cause
 }
 
 /// All below the headline but the caveats, beginning with `finding`. `steps` come before those of the verdict, and the

@@ -125,7 +125,11 @@ async fn what_may_surprise_is_warned_of_as_long_as_it_is_declared() {
     let mut scene = Scene::new("{readers: {ignored: [{group: '*'}]}}");
     let message = |scene: &Scene| {
         let status = scene.topic.status.as_ref().expect("a status");
-        status.condition("Ready").expect("a condition").message.clone()
+        status
+            .condition("RetentionApplied")
+            .expect("a condition")
+            .message
+            .clone()
     };
     scene.settle().await;
     assert_eq!(scene.condition("Ready"), "True/Applied");

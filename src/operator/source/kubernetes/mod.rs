@@ -450,7 +450,8 @@ async fn reconcile_topic<S: Storage, T: Storage>(
 
 async fn publish<S: Storage>(context: &Context<S>, topic: &Topic, events: &[TopicEvent]) {
     for event in events {
-        context.events.publish(topic, event, &context.metrics).await;
+        let event = crate::events::beside(topic.status.as_ref(), event);
+        context.events.publish(topic, &event, &context.metrics).await;
         fail_point("reconcile::event-published");
     }
 }
