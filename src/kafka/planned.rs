@@ -34,6 +34,8 @@ pub struct KnownSpec<'a> {
     pub removes_others: bool,
     /// The topic that the resource named before, if that was another one.
     pub renamed_from: Option<&'a str>,
+    /// Whether a trim is made once, now. It then cannot wait until a declared reader has had its time.
+    pub trims_once: bool,
 }
 
 impl<'a> KnownSpec<'a> {
@@ -44,6 +46,7 @@ impl<'a> KnownSpec<'a> {
             has_policies: true,
             removes_others: false,
             renamed_from: None,
+            trims_once: false,
         }
     }
 
@@ -147,7 +150,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         if !exists {
             let mut verdict = self.creation(topic, desired).await;
             let edits = edits(&Overrides::new(), &desired.config);
-            Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), (desired, known.managed))).await?;
+            Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), (desired, known))).await?;
             return Ok(review.planned(verdict));
         }
         let settings = describe_topic(self.client, &self.state.broker_ids(), topic, &[]).await;
@@ -190,7 +193,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 "whether more partitions stop a Kafka Streams application: {error}"
             )),
         }
-        Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), (desired, known.managed))).await?;
+        Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), (desired, known))).await?;
         Ok(review.planned(verdict))
     }
 

@@ -43,7 +43,7 @@ pub async fn of_the_readme(bootstrap: &str) {
     };
     until_printed(&typed(&topics), 0, "billing");
     until_printed(&typed(&readers), 0, "orders 0 billing 20 20");
-    until_printed(&typed(&plan), 0, "not atomic");
+    until_printed(&typed(&plan), 0, "readers without commits, or reset meanwhile");
     let exporter = typed(&exporter);
     let _exporter = exporter.env("TIDEMARK_METRICS", &metrics).spawn(home.path());
     until("the metrics of a reader", TIMEOUT, || {
@@ -74,7 +74,7 @@ pub fn of_a_pull_request(bootstrap: &str) {
     let plan = tidemark(["plan", "--kafka", bootstrap, "-f", "new", "--base", "old"]).directory(home.path());
     write_manifest(&home, "old", TOPIC, "orders", "{config: {retention.ms: 7d}}");
     write_manifest(&home, "new", TOPIC, "orders", "{}");
-    until_printed(&plan, 2, "retention.ms 7d → 1h blocked");
+    until_printed(&plan, 2, "retention.ms 7d → 1h is blocked");
     let paused = "orders, annotations: {tidemark.dev/paused: 'true'}";
     let rival = format!(
         "{{config: {{retention.ms: 8d}}}}\n---\n{TOPIC}\nmetadata: {{name: rival}}\nspec: {{topicName: orders}}"

@@ -159,9 +159,9 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
         managed.setting("retention.ms").await,
         Some((168 * HOUR).to_string())
     );
-    let message = managed.ready().unwrap()["message"].as_str().unwrap().to_owned();
+    let message = managed.status().unwrap()["conditions"].to_string();
     assert!(
-        message.contains("billing") && message.contains("not atomic"),
+        message.contains("billing") && message.matches("not atomic").count() == 1,
         "{message}"
     );
 

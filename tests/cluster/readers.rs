@@ -71,7 +71,7 @@ async fn every_kind_of_reader_blocks_a_lowering_until_it_has_committed() {
         until_printed(
             &plan(kind),
             2,
-            &format!("retention.ms 7d → 1d blocked: {sentence}"),
+            &format!("retention.ms 7d → 1d is blocked (SlowReader) {sentence}"),
         );
     }
     let groups = orders.client.list_groups(NODE_ID).await.unwrap();

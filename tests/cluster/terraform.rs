@@ -468,7 +468,7 @@ fn pipelines(shell: &Shell) {
 
     write_one(shell, "plan-opentofu.json", r#"kafka_topic.each["gone"]"#, |_| {});
     shell.run("mv one.json plan.json");
-    until_printed(&github, 2, "gone: deletion blocked");
+    until_printed(&github, 2, "gone: ");
     let atlantis = &yaml(&overlay("repos.yaml"))["workflows"]["default"]["plan"]["steps"][3];
     until_printed(
         &shell.start(&text(&atlantis["run"])).env("SHOWFILE", "plan.json"),

@@ -213,7 +213,7 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
     );
 
     browser.on("click", "#topics tr:has-text('clicks') a:text-is('9d')");
-    browser.sees("applies safely");
+    browser.sees("ignored group console-consumer-4711 would lose 1 unread record");
     browser.on("find", "#partitions tr.chosen:has(a:text-is('4'))");
     browser.on("click", "#partitions a:text-is('0')");
     has_rows(

@@ -2,6 +2,7 @@
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
+use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient, TopicPartition};
 use tidemark_operator::source::directory::status_files::StatusFiles;
 use tokio::runtime::Runtime;
 
@@ -25,6 +26,9 @@ impl Scene {
         let flags = ["--readers", "rules.yaml", "--check-interval", check_interval];
         let run = Tidemark::run(home.path(), &flags);
         let scene = Self { run, home };
+        // Nothing is deleted for an emptied directory.
+        let other = "{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {name: other}, spec: {}}";
+        std::fs::write(scene.home.join("topics/other.yaml"), other).unwrap();
         scene.declare("30d", &json!({}));
         scene.until_ready("Applied", "");
         plan_table::fill(&Runtime::new().unwrap(), scene.run.bootstrap(), "orders", "etl");
@@ -74,6 +78,23 @@ impl Scene {
         value.as_str().unwrap().parse::<i64>().unwrap() / 86_400_000
     }
 
+    /// Whether a Kafka client may delete the first record, which is 15 days old.
+    #[expect(clippy::disallowed_methods, reason = "it plays another client")]
+    fn can_purge(&self) -> bool {
+        let partition = TopicPartition {
+            topic: "orders".into(),
+            partition: 0,
+        };
+        Runtime::new().unwrap().block_on(async {
+            let client = KafkaClient::new(ConnectOptions::new([self.run.bootstrap()]));
+            client
+                .delete_records(&[(partition, 1)].into())
+                .await
+                .values()
+                .all(Result::is_ok)
+        })
+    }
+
     fn protect(&self) {
         self.write_rules(KEEPS_ALL);
         until("the rule to be in force", TIMEOUT, || {
@@ -117,12 +138,36 @@ fn a_manifest_that_is_removed_while_it_is_invalid_deletes_nothing() {
     scene.declare("30 dayz", &json!({"minAge": "20d"}));
     scene.until_ready("Invalid", "dayz");
     std::fs::remove_file(scene.manifest()).unwrap();
-    until("the Topic to be let go or held", TIMEOUT, || {
-        let status = scene.status();
-        status.is_null()
-            || ["Paused", "BelowMinAge"]
-                .iter()
-                .any(|reason| status.to_string().contains(reason))
-    });
+    scene.until_ready("Paused", "its last manifest was invalid");
     assert_eq!(scene.topic()["partitions"][0]["logEnd"], 3);
+}
+
+#[test]
+fn clients_are_held_to_a_min_age_that_makes_its_topic_invalid() {
+    let scene = Scene::new("1h");
+    scene.declare("30d", &json!({"trim": {"olderThan": "16d"}}));
+    until("the trim", TIMEOUT, || !scene.topic()["trim"].is_null());
+    scene.protect();
+    scene.until_ready("Invalid", "at least minAge");
+    assert!(!scene.can_purge());
+    scene.declare("30d", &json!({"trim": {"olderThan": "20d"}}));
+    scene.until_ready("Applied", "");
+    assert_eq!(scene.topic()["paused"], false);
+}
+
+#[test]
+fn clients_are_held_to_a_rule_during_a_delay_while_it_exists() {
+    let scene = Scene::new("1s");
+    scene.declare("30d", &json!({"deletionDelay": "1d"}));
+    until("the delay to be declared", TIMEOUT, || {
+        !scene.topic()["deletionDelayMs"].is_null()
+    });
+    std::fs::remove_file(scene.manifest()).unwrap();
+    until("the delay", TIMEOUT, || !scene.topic()["deletionDueMs"].is_null());
+    let due = scene.topic()["deletionDueMs"].clone();
+    scene.protect();
+    assert!(!scene.can_purge());
+    scene.write_rules("- {topics: [other], minAge: 1d}");
+    until("the rule to end", TIMEOUT, || scene.can_purge());
+    assert_eq!(scene.topic()["deletionDueMs"], due);
 }

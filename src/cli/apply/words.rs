@@ -114,7 +114,10 @@ impl Narrator {
         let (attention, words) = match end {
             ChangeEnd::Decided(verdict) if verdict.reason == Reason::LossAccepted => (
                 Attention::Warning,
-                "is in force, and deletes unread records".to_owned(),
+                match verdict.readers_at_risk.is_empty() {
+                    true => "is in force, with an accepted loss".to_owned(),
+                    false => "is in force, and deletes unread records".to_owned(),
+                },
             ),
             ChangeEnd::Decided(_) => (Attention::Safe, "is in force and verified".to_owned()),
             ChangeEnd::Failed(error) => (Attention::Blocked, format!("is not applied: {error}")),

@@ -64,13 +64,29 @@ impl RulesFile {
 /// Names each pattern that matches none of the topics: a typo would drop its rule in silence. They are listed only if
 /// there are rules; where they cannot be, nothing is said.
 pub async fn note_unmatched(rules: &PolicyRules, topics: impl Future<Output = Option<Vec<String>>>) {
+    note_unmatched_as("", rules, topics).await;
+}
+
+/// The same where only the topics of manifests are known.
+pub async fn note_undeclared(rules: &PolicyRules, directory: &Path) {
+    note_unmatched_as(" that has a manifest", rules, async {
+        Some(topics_in(directory).await)
+    })
+    .await;
+}
+
+async fn note_unmatched_as(
+    which: &str,
+    rules: &PolicyRules,
+    topics: impl Future<Output = Option<Vec<String>>>,
+) {
     if rules.is_empty() {
         return;
     }
     let Some(topics) = topics.await else { return };
     for pattern in rules.unmatched(&topics) {
         note(&format!(
-            "{} in the file of --readers matches no topic",
+            "{} in the file of --readers matches no topic{which}",
             text::shell_word(pattern)
         ));
     }

@@ -28,7 +28,7 @@ use super::output::{self, Tip, show};
 use crate::flags::engine_flags::EngineFlags;
 use crate::flags::given::GivenFlags;
 use crate::flags::kafka::KafkaConnection;
-use crate::flags::rules::{RulesFile, note_unmatched, topics_in};
+use crate::flags::rules::{RulesFile, note_undeclared};
 use crate::flags::shared::{runtime, stop_signal};
 use crate::output::progress_line::ProgressLine;
 
@@ -148,7 +148,7 @@ impl Run {
 
     async fn serve_engine(self) -> anyhow::Result<ExitStatus> {
         let rules = self.rules.read()?.unwrap_or_default();
-        note_unmatched(rules.policies(), async { Some(topics_in(&self.topics).await) }).await;
+        note_undeclared(rules.policies(), &self.topics).await;
         let config = self.engine.config()?;
         let console = self.console.bind().await?;
         let console = console.map(|console| console.with_manifests(&self.topics));

@@ -251,7 +251,12 @@ fn notes(topics: &Shown) -> String {
             .filter(|storage| storage.status == "True" && !storage.message.is_empty())
             .filter(|storage| warned.insert(&storage.message))
             .map(|storage| storage.message.clone());
-        for sentence in trimmed(status).into_iter().chain(failed).chain(warnings) {
+        for sentence in trimmed(status)
+            .into_iter()
+            .chain(failed)
+            .chain(warnings)
+            .chain(status.weakened_min_age().map(str::to_owned))
+        {
             text.push_str(&paragraph(&format!("{name}: "), &sentence));
         }
     }

@@ -212,6 +212,12 @@ impl Verdict {
             Outcome::Refused => (Attention::Blocked, "is blocked"),
             Outcome::Clamped => (Attention::Blocked, "applies in part"),
             _ if broken_max_age(self).is_some() => (Attention::Blocked, "lets records outlive maxAge"),
+            _ if self.reason == Reason::LossAccepted
+                && self.readers.is_empty()
+                && self.readers_at_risk.is_empty() =>
+            {
+                (Attention::Warning, "applies with an accepted loss")
+            }
             _ if self.reason == Reason::LossAccepted => (Attention::Warning, "deletes unread records"),
             _ if self.has_unchecked_setting() => {
                 (Attention::Warning, "applies, but a setting was not checked")

@@ -255,6 +255,10 @@ impl GuardVerdict {
     /// What becomes of the change, and why.
     fn finding(&self, sentence: &dyn Fn(&AtRisk) -> String) -> (&'static str, String) {
         let (allowed, blocked, has_readers) = ("allowed:", "blocked:", self.readers_checked > 0);
+        let no_reader = match self.ignored_losses.is_empty() {
+            true => "no reader of this topic is known",
+            false => "every known reader of this topic is ignored",
+        };
         match (self.decision, self.reason) {
             (Decision::Apply, Reason::NoReadersKnown) if has_readers => {
                 (allowed, format!("{ONLY_PASSING} are known to read this topic"))
@@ -273,11 +277,11 @@ impl GuardVerdict {
                 ),
             ),
             (Decision::Apply, Reason::NoReadersKnown) => {
-                ("allowed without a check:", "no reader of this topic is known".to_owned())
+                ("allowed without a check:", no_reader.to_owned())
             }
             (Decision::Refuse, Reason::NoReadersKnown) => (
                 blocked,
-                "no reader of this topic is known, and spec.readers.whenNone is Refuse".to_owned(),
+                format!("{no_reader}, and spec.readers.whenNone is Refuse"),
             ),
             (Decision::Apply, Reason::LossAccepted) => (
                 "allowed although unread records are deleted,",

@@ -11,7 +11,7 @@ mod warnings;
 pub use changes::{DeclaredPolicies, is_policy_field, policy_changes};
 pub use streams::stateful_streams_warning;
 pub use trim::{MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE, trim_conflict};
-pub use warnings::{DeclaredCeiling, broken_max_age, has_gaps, trim_summary};
+pub use warnings::{DeclaredCeiling, UNBOUNDED_TRIM, broken_max_age, has_gaps, trim_summary};
 
 use crate::contract::{DesiredTopic, NotApplied, Outcome, Owner, SettingChange, Verdict};
 use crate::reason::Reason;

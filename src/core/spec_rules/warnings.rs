@@ -17,6 +17,10 @@ const MAX_NAMED: usize = 3;
 /// The longest name of a reader in a sentence, characters.
 const MAX_NAME: usize = 32;
 
+/// The warning of a lasting trim without a size limit.
+pub const UNBOUNDED_TRIM: &str = "retention.bytes is unlimited, so a reader that stops lets the topic grow until \
+                                  retention.ms; set retention.bytes to bound the disk";
+
 /// What a spec with `trim` declares about its ceiling.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeclaredCeiling {
@@ -72,9 +76,7 @@ impl DeclaredCeiling {
             ));
         }
         if is_unlimited && (changes_ceiling || !self.is_trimmed_already) {
-            let warning = "retention.bytes is unlimited, so a reader that stops lets the topic grow until \
-                           retention.ms; set retention.bytes to bound the disk";
-            verdict.add_warning(warning.to_owned());
+            verdict.add_warning(UNBOUNDED_TRIM.to_owned());
         }
         verdict.trim = Some(trim);
     }

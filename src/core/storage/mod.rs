@@ -149,6 +149,11 @@ pub trait Storage: Debug + Send + Sync + 'static {
         std::future::ready(Ok(Vec::new()))
     }
 
+    /// The topics whose deletion is pending, due or not, in a storage that holds Kafka clients to their guard.
+    fn pending_deletions(&self) -> impl Future<Output = Result<Vec<ObservedTopic>, StorageError>> + Send {
+        std::future::ready(Ok(Vec::new()))
+    }
+
     /// Events from now on. The stream ends with the connection; the caller then opens another one and
     /// observes everything again.
     fn watch(

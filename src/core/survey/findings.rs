@@ -179,7 +179,9 @@ impl TopicSurvey {
             "take it off readers.required".to_owned()
         } else {
             format!(
-                "list it under readers.ignored (topics, plan: --ignore-group {})",
+                "list it under readers.ignored (topics, plan: --ignore-group{}{})",
+                // As a word of its own, such a name would be a flag.
+                if reader.name.starts_with('-') { '=' } else { ' ' },
                 text::shell_word(&reader.name)
             )
         };

@@ -75,15 +75,15 @@ impl Guard {
         )
     }
 
-    /// Stores what the owner of a topic declares while it is being deleted, for the pending deletion and for Kafka
-    /// clients. Rules that came after the owner has gone are not stored, so that they count only while they exist.
+    /// Stores what is declared for a topic while it is being deleted, for the pending deletion and for Kafka
+    /// clients.
     fn declare_readers(
         &self,
         lock: &TopicLock<'_>,
         topic: Arc<TopicState>,
         readers: &ReadersPolicy,
     ) -> Result<Arc<TopicState>, Refusal> {
-        if topic.record.owner.is_none() || topic.record.readers == *readers {
+        if topic.record.readers == *readers {
             return Ok(topic);
         }
         let mut record = topic.record.clone();

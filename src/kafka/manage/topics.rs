@@ -219,6 +219,10 @@ impl<C: ClusterClient> Topics<'_, C> {
                     record_of_deletion(topic, "with its Topic (deletionPolicy: Delete)", &counted, logs);
                 self.cluster
                     .emit(EventKind::TopicDeleted, topic, &managed, record);
+                if decision.reason() == Reason::LossAccepted {
+                    self.cluster
+                        .emit(EventKind::DeletedBehindReader, topic, &managed, verdict.brief());
+                }
                 return Ok(verdict);
             }
         };

@@ -14,10 +14,9 @@ use super::memory::TrimMemory;
 use super::topic::{TrimReaders, TrimmedTopic};
 use crate::ages::{DeclaredMaxAge, LifetimeSettings};
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
-use crate::memory::managed::ManagedTopic;
 use crate::memory::{PolledTopic, TopicMemory};
 use crate::observe::declared::declared_readers;
-use crate::planned::TopicPlanner;
+use crate::planned::{KnownSpec, TopicPlanner};
 
 impl<C: ClusterClient> TopicPlanner<'_, C> {
     /// Adds `trim` and `maxAge` to the `verdict` on `edits` of a topic, which need not exist; a blocked change is planned on the
@@ -30,8 +29,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         &self,
         verdict: &mut Verdict,
         (topic, edits): (&Arc<str>, &[ConfigEdit]),
-        (desired, managed): (&DesiredTopic, &ManagedTopic),
+        (desired, spec): (&DesiredTopic, KnownSpec<'_>),
     ) -> Result<(), ClusterError> {
+        let managed = spec.managed;
         if desired.trim.is_none() && desired.max_age_ms.is_none() {
             return Ok(());
         }
@@ -80,7 +80,17 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             began_ms: self.now_ms,
             ended_ms: self.now_ms,
         });
-        let declared = TrimmedTopic::new(policy, desired.readers.clone()).remembering(&memory);
+        let mut declared = TrimmedTopic::new(policy, desired.readers.clone()).remembering(&memory);
+        if spec.trims_once {
+            let margin_ms = desired
+                .readers
+                .headroom_ms
+                .or(known.map(|known| known.headroom_ms));
+            declared.arrived = memory.arrived(
+                &desired.readers,
+                self.now_ms.saturating_add(margin_ms.unwrap_or(0)),
+            );
+        }
         let trim = match declared.refused_by(settings.as_ref()) {
             Some(refusal) if refusal.reason == Reason::Invalid && !is_blocked => {
                 verdict.refuse(Reason::Invalid, format!("{topic}: {}", refusal.cause));

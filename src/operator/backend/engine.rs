@@ -18,7 +18,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_e
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, OwnedTopic, Problem, ProblemCode, Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, OwnedTopic, Problem, ProblemCode, TopicList,
+    Verdict,
 };
 use tidemark_net::http_client::{HttpClient, http_client};
 use tokio_util::codec::{FramedRead, LinesCodec};
@@ -397,6 +398,12 @@ impl Storage for ControlClient {
 
     async fn due_deletions(&self) -> Result<Vec<OwnedTopic>, StorageError> {
         self.get("/v1/deletions").await
+    }
+
+    async fn pending_deletions(&self) -> Result<Vec<ObservedTopic>, StorageError> {
+        let mut topics = self.get::<TopicList>("/v1/topics").await?.topics;
+        topics.retain(|topic| topic.deletion_due_ms.is_some());
+        Ok(topics)
     }
 
     async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {

@@ -89,10 +89,14 @@ async fn under_rules(
     let found = storage.observe(topic).await;
     let found = found.map_err(|error| DeletionObjection::Unknown(error.to_string()))?;
     let declared = found.map(|found| found.readers_policy).unwrap_or_default();
+    Ok(Some(with_rules(declared, rules)))
+}
+
+pub(crate) fn with_rules(declared: ReadersPolicy, rules: &ReadersPolicy) -> ReadersPolicy {
     // A default for `whenNone` gives way to the value of a Topic.
     let rules = ReadersPolicy {
         when_none: declared.when_none,
         ..rules.clone()
     };
-    Ok(Some(declared.with_protection_of(&rules)))
+    declared.with_protection_of(&rules)
 }

@@ -9,6 +9,7 @@ use tidemark_core::spec_rules::StorageKind;
 use crate::backend::storage::{Storage, StorageError};
 use crate::notes;
 use crate::plan::frozen;
+use crate::resource::desired;
 use crate::resource::topic::Topic;
 
 /// The name of the topic that a Topic has, which an edit of `spec.topicName` does not change.
@@ -18,7 +19,8 @@ pub(crate) fn owned_name(topic: &Topic) -> &str {
     owned.unwrap_or_else(|| topic.topic_name())
 }
 
-/// Pauses trim and a pending change of settings. `false` where the resource `uid` owns no topic with either.
+/// Pauses trim and a pending change of settings, and adds what the spec says to protect records: Kafka clients are held
+/// to that too. `false` where the resource `uid` owns no topic of the engine.
 pub(crate) async fn suspend(storage: &impl Storage, topic: &Topic, uid: &str) -> Result<bool, StorageError> {
     let name = owned_name(topic);
     let Some(found) = storage.observe(name).await? else {
@@ -27,19 +29,25 @@ pub(crate) async fn suspend(storage: &impl Storage, topic: &Topic, uid: &str) ->
     let Some(owner) = found.owner.as_ref().filter(|owner| owner.uid == uid) else {
         return Ok(false);
     };
-    let acts = found.trim.is_some() || found.pending.as_ref().is_some_and(|pending| !pending.deletion);
-    if !acts || notes::storage_of(topic, Some(&found)) == StorageKind::Kafka {
+    if notes::storage_of(topic, Some(&found)) == StorageKind::Kafka {
         return Ok(false);
     }
-    if found.paused {
+    let applied = &found.readers_policy;
+    let declared = desired::readers_of_deletion(topic, owner, applied);
+    let readers = declared.map_or_else(
+        |_| applied.clone(),
+        |declared| applied.clone().stricter(&declared),
+    );
+    if found.paused && readers == *applied {
         return Ok(true);
     }
     let mut desired = DesiredTopic {
         request_id: uuid::Uuid::new_v4().to_string(),
+        readers,
         ..frozen(owner, &found)
     };
     match storage.apply(name, &desired).await {
-        // A Kafka client has set a `retention.ms` that this trim does not go with.
+        // The trim is below this `minAge`, or a Kafka client has set a `retention.ms` that it does not go with.
         Err(error) if error.code() == Some(ProblemCode::Invalid) => {
             desired.trim = None;
             storage.apply(name, &desired).await?

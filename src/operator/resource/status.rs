@@ -321,6 +321,11 @@ impl TopicStatus {
         })
     }
 
+    /// The warning that `minAge` was lowered or removed, for as long as the status has it.
+    pub fn weakened_min_age(&self) -> Option<&str> {
+        crate::notes::weakened_min_age(&self.condition(RETENTION_APPLIED)?.message)
+    }
+
     /// The condition of this type.
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions

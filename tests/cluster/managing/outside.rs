@@ -123,7 +123,7 @@ pub async fn a_limit_is_set_back_with_the_policy(broker: &Broker) {
     .await;
     let verdict = broker.manager().apply(topic, &declared(&[(AGE, HOUR / 2)])).await;
     assert!(
-        verdict.message.contains("no limit deletes records"),
+        verdict.message.contains("retention.ms has no effect"),
         "{verdict:?}"
     );
 }

@@ -162,6 +162,7 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
         let unmanaged = ManagedTopic::default();
         let known = KnownSpec {
             removes_others: former.keys().any(|key| !desired.config.contains_key(key)),
+            trims_once: true,
             ..KnownSpec::of(&unmanaged)
         };
         // Otherwise a setting that is left out stays, and is not judged.

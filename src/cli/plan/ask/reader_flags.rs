@@ -16,8 +16,11 @@ use crate::flags::rules::{self, RulesFile};
 use crate::plan::declared::{Declared, Origin};
 use crate::plan::question::{Question, Subject};
 
+/// How the step begins that names the entry which accepts a loss.
+pub const ACCEPT_LOSS: &str = "To accept the loss, add this to the file of --readers:";
+
 /// What a command has in the place of the fields of a Topic.
-const FLAGS: [(&str, &str); 9] = [
+const FLAGS: [(&str, &str); 8] = [
     (
         "spec.readers.onLoss: Allow",
         "acceptLoss in the file of --readers",
@@ -28,7 +31,6 @@ const FLAGS: [(&str, &str); 9] = [
     ),
     ("under spec.readers.required or declared", "with --require-group"),
     ("under spec.readers.required", "with --require-group"),
-    ("under readers.required", "given with --require-group"),
     ("spec.readers.whenNone is Refuse", "--when-none is refuse"),
     ("spec.trim.olderThan", "trim.olderThan"),
     ("spec.trim", "trim.olderThan"),
@@ -72,6 +74,10 @@ impl<'a> GivenReaders<'a> {
 
     fn is_empty(&self) -> bool {
         self.flags.is_empty() && self.rules.is_none()
+    }
+
+    pub fn has_file(&self) -> bool {
+        self.rules.is_some()
     }
 
     /// `policy` with the groups added, and with the single values replaced by those that are given. `change`
@@ -121,7 +127,7 @@ fn offer(topic: &str, change: &Waiver, verdict: &mut Verdict) {
     verdict.rename_fields(&FLAGS);
     if Waiver::can_lift(verdict) {
         verdict.add_next_step(&format!(
-            "To accept the loss, add this to the file of --readers: - {{topics: [\"{topic}\"], acceptLoss: \"{change}\"}}"
+            "{ACCEPT_LOSS} - {{topics: [\"{topic}\"], acceptLoss: \"{change}\"}}"
         ));
     }
 }

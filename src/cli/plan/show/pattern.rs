@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use tidemark_core::contract::{Attention, ReaderTotal, Verdict};
 use tidemark_core::keys;
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::is_expiry_warning;
 use tidemark_core::spec_rules::has_gaps;
 use tidemark_core::survey::scaled;
 use tidemark_core::telemetry::text;
@@ -18,8 +17,8 @@ use crate::plan::planned::Planned;
 
 /// After this many rows, topics with the same values and outcome share one, unless a reader loses records of them.
 const MAX_OWN_ROWS: usize = 10;
-/// Readers that a cell names.
-const MAX_NAMED: usize = 2;
+/// Readers that a row names, a line each.
+const MAX_NAMED: usize = 3;
 
 /// What the change does to one topic, or to several alike.
 #[derive(Debug)]
@@ -53,12 +52,16 @@ pub fn sections(listed: &[&Planned], shared: &SharedSentences, layout: Layout) -
     let headers = ["", "TOPIC"].map(str::to_owned).into_iter();
     let headers = headers.chain(keys.iter().map(|key| text::escaped(&key.to_uppercase())));
     let headers = headers.chain(["DELETES", "FREES", "LOSES RECORDS"].map(str::to_owned));
-    let cells = folded(rows).into_iter().map(Row::cells);
+    let cells = folded(rows).into_iter().flat_map(Row::lines);
     let table = layout.marked_rows(
         std::iter::once(headers.collect()).chain(cells).collect(),
         &["FREES"],
     );
-    let sentences = shared::grouped(&worst_first, |one| sentences(one, shared));
+    let sentences = shared::grouped(&worst_first, |one| {
+        let (mut sentences, hidden) = (sentences(one, shared), render::for_verbose(one, layout));
+        sentences.retain(|sentence| !hidden.contains(sentence));
+        sentences
+    });
     let groups = shared::by_resources(&sentences).into_iter();
     let below = groups.map(|(names, sentences)| {
         layout.line("", &text::escaped(&format!("{}:", shared::topics(names))))
@@ -70,7 +73,8 @@ pub fn sections(listed: &[&Planned], shared: &SharedSentences, layout: Layout) -
 /// A trim is shown beside the limit by age, so that a log which is kept for years stands out.
 fn changed_keys(verdict: &Verdict) -> impl Iterator<Item = &str> {
     let keys = verdict.changes.iter().map(|change| change.key.as_str());
-    keys.map(|key| if key == TRIM_KEY { "retention.ms" } else { key })
+    keys.filter(|key| *key != TRIM_KEY)
+        .chain(verdict.trim.is_some().then_some("retention.ms"))
 }
 
 fn folded(mut rows: Vec<Row<'_>>) -> Vec<Row<'_>> {
@@ -127,7 +131,7 @@ impl<'a> Row<'a> {
         is_plain && (self.attention, &self.settings) == (other.attention, &other.settings)
     }
 
-    fn cells(mut self) -> Vec<String> {
+    fn lines(mut self) -> Vec<Vec<String>> {
         let topic = match self.topics.as_slice() {
             [one] => text::escaped(&one.topic),
             several => format!("{} others", several.len()),
@@ -138,18 +142,27 @@ impl<'a> Row<'a> {
             .map_or(0, |one| one.verdict.more_readers as usize);
         let more = self.losers.len().saturating_sub(MAX_NAMED) + unlisted;
         self.losers.truncate(MAX_NAMED);
-        self.losers.extend((more > 0).then(|| format!("{more} more")));
-        self.losers.extend(self.losers.is_empty().then(|| "-".to_owned()));
+        self.losers.extend((more > 0).then(|| format!("and {more} more")));
+        let blocked = self
+            .topics
+            .first()
+            .filter(|_| self.attention == Attention::Blocked);
+        let none = blocked.map_or_else(|| "-".to_owned(), |one| format!("- ({})", one.reason()));
+        let mut losers = self.losers.into_iter();
         let figures = [
             self.deleted.shown_records(),
             self.deleted.shown_bytes(),
-            self.losers.join(", "),
+            losers.next().unwrap_or(none),
         ];
-        [mark(self.attention), topic]
-            .into_iter()
-            .chain(self.settings)
-            .chain(figures)
-            .collect()
+        let first = Vec::from_iter(
+            [mark(self.attention), topic]
+                .into_iter()
+                .chain(self.settings)
+                .chain(figures),
+        );
+        let blank = vec![String::new(); first.len() - 1];
+        let further = losers.map(|loser| [blank.clone(), vec![loser]].concat());
+        std::iter::once(first).chain(further).collect()
     }
 }
 
@@ -243,9 +256,10 @@ fn sentences(one: &Planned, shared: &SharedSentences) -> Vec<String> {
     let stalled = verdict.trim.iter().filter(|trim| !trim.is_active());
     let stalled = stalled.map(|trim| format!("{} ({})", trim.message, trim.reason));
     let endangered = verdict.endangered_reader().map(|reader| reader.sentence());
-    let warnings = verdict.warnings.iter().filter(|warning| {
-        !summary.contains(warning) && !verdict.is_about_ignored(warning) && !is_expiry_warning(warning)
-    });
+    let warnings = verdict
+        .warnings
+        .iter()
+        .filter(|warning| !summary.contains(warning) && !verdict.is_about_ignored(warning));
     let parts = verdict
         .not_applied
         .iter()

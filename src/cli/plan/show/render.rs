@@ -1,17 +1,19 @@
 //! A verdict as text: a headline, the readers with their totals, and what to do. Partitions and proofs are for those
 //! who ask.
 use tidemark_core::contract::{
-    Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict,
+    ClosestReader, Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict,
 };
 use tidemark_core::reason::Reason;
-use tidemark_core::spec_rules::{broken_max_age, has_gaps};
+use tidemark_core::retention::is_expiry_warning;
+use tidemark_core::spec_rules::{UNBOUNDED_TRIM, broken_max_age, has_gaps};
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 
 use super::layout::Layout;
 use super::trim;
 use crate::plan::TRIM_KEY;
-use crate::plan::planned::Planned;
+use crate::plan::ask::reader_flags::ACCEPT_LOSS;
+use crate::plan::planned::{Planned, WrittenIn};
 
 /// What `tidemark plan --verbose` prints about one topic.
 ///
@@ -40,14 +42,45 @@ pub(in crate::plan) fn reason(verdict: &Verdict) -> String {
 pub(super) fn cause(one: &Planned) -> String {
     let Explanation { finding, cause, .. } = one.verdict.parts();
     let is_told = !one.changes().is_empty() || one.verdict.verdict == Outcome::Unchanged;
-    match text::without_topic(&one.topic, &finding) {
+    let rest = match text::without_topic(&one.topic, &finding) {
         _ if is_told && !cause.is_empty() && finding.ends_with(&cause) => cause,
         // The engine's sentence on a change of trim alone.
         change if is_told && change.starts_with(&format!("{TRIM_KEY} ")) && !change.contains(':') => {
             String::new()
         }
         other => other.to_owned(),
+    };
+    // The headline names the resource.
+    let names_topic = one.resource != one.topic && finding.starts_with(&format!("{}: ", one.topic));
+    match names_topic && !rest.is_empty() {
+        true => format!("{}: {rest}", one.topic),
+        false => rest,
     }
+}
+
+/// The sentences of a verdict that a terminal shows only with `--verbose`.
+pub(super) fn for_verbose(one: &Planned, layout: Layout) -> Vec<String> {
+    if layout.is_verbose {
+        return Vec::new();
+    }
+    let verdict = &one.verdict;
+    let closest = verdict
+        .closest_reader
+        .iter()
+        .filter(|reader| !reader.is_endangered);
+    let mut sentences = Vec::from_iter(closest.map(ClosestReader::sentence));
+    if one.written_in == WrittenIn::Flags {
+        // A command leaves neither a pending change, which expired offsets could let in, nor a trim.
+        let lasting = verdict
+            .warnings
+            .iter()
+            .filter(|warning| is_expiry_warning(warning) || *warning == UNBOUNDED_TRIM);
+        sentences.extend(lasting.map(|warning| format!("Warning: {warning}")));
+        // It is the last resort, where the verdict names other ways out.
+        let steps = verdict.parts().next_steps.into_iter();
+        sentences.extend(steps.filter(|step| step.starts_with(ACCEPT_LOSS) && one.next_step().is_some()));
+    }
+    sentences
 }
 
 /// All below the headline but the caveats, beginning with `finding`. `steps` come before those of the verdict, and the

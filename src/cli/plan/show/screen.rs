@@ -1,13 +1,11 @@
 //! A whole plan for a terminal or the log of a job: what needs attention first, and the rest in a line.
-use tidemark_core::contract::{Attention, ClosestReader, Outcome};
-use tidemark_core::decision::{NOT_ATOMIC, WITHOUT_COMMITS};
-use tidemark_core::retention::is_expiry_warning;
+use tidemark_core::contract::{Attention, Outcome};
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_bytes;
 
 use super::findings::PlanOutput;
 use super::layout::Layout;
-use super::shared::SharedSentences;
+use super::shared::{SharedSentences, standing_caveats};
 use super::{pattern, render};
 use crate::output::{PARTLY, painted};
 use crate::plan::planned::{self, Planned, WrittenIn};
@@ -40,7 +38,7 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
                 &one.verdict,
                 &render::cause(one),
                 one.next_step().as_slice(),
-                &[shared.left_out(one), for_verbose(one, layout)].concat(),
+                &[shared.left_out(one), render::for_verbose(one, layout)].concat(),
             )
             + &layout.sentences(&own_caveats(one))
     };
@@ -57,29 +55,10 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
     sections.join("\n")
 }
 
-/// The sentences of a verdict that only `--verbose` shows.
-fn for_verbose(one: &Planned, layout: Layout) -> Vec<String> {
-    let verdict = &one.verdict;
-    let closest = verdict
-        .closest_reader
-        .iter()
-        .filter(|reader| !reader.is_endangered);
-    // Nothing of a command stays pending, so no offsets that expire can let it in.
-    let is_once = one.written_in == WrittenIn::Flags;
-    let expiry = verdict
-        .warnings
-        .iter()
-        .filter(|warning| is_once && is_expiry_warning(warning));
-    let sentences = closest
-        .map(ClosestReader::sentence)
-        .chain(expiry.map(|warning| format!("Warning: {warning}")));
-    sentences.filter(|_| !layout.is_verbose).collect()
-}
-
-/// The caveats of a run. The two that every lowering on a Kafka cluster has are said briefly, and only where something
+/// The caveats of a run. The standing ones are said briefly, and only where something
 /// is allowed.
 fn caveat_line(output: &PlanOutput, caveats: &[String], layout: Layout) -> Option<String> {
-    let standing = [format!("Not checked: {WITHOUT_COMMITS}"), NOT_ATOMIC.to_owned()];
+    let standing = standing_caveats();
     let mut caveats = caveats.to_vec();
     if !layout.is_verbose && standing.iter().all(|caveat| caveats.contains(caveat)) {
         caveats.retain(|caveat| !standing.contains(caveat));

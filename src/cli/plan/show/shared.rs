@@ -2,6 +2,7 @@
 use std::collections::HashMap;
 
 use tidemark_core::contract::Attention;
+use tidemark_core::decision::{NOT_ATOMIC, WITHOUT_COMMITS};
 
 use super::trim;
 use crate::plan::planned::Planned;
@@ -23,7 +24,9 @@ impl SharedSentences {
     /// With `is_verbose`, each verdict keeps its warnings.
     pub fn of(listed: &[&Planned], is_verbose: bool) -> Self {
         let caveats = grouped(listed, |one| one.verdict.parts().caveats).into_iter();
-        let caveats = caveats.filter(|(_, names)| names.len() > 1 || listed.len() == 1);
+        let standing = standing_caveats();
+        let caveats = caveats
+            .filter(|(caveat, names)| names.len() > 1 || listed.len() == 1 || standing.contains(caveat));
         let mut of_trims = grouped(listed, of_trim);
         of_trims.retain(|(_, names)| names.len() >= MIN_SHARING && !is_verbose);
         Self {
@@ -51,6 +54,11 @@ impl SharedSentences {
         let titled = groups.map(|(names, sentences)| (format!("For {}:", topics(names)), sentences));
         titled.collect()
     }
+}
+
+/// The caveats that every lowering on a Kafka cluster has.
+pub fn standing_caveats() -> [String; 2] {
+    [format!("Not checked: {WITHOUT_COMMITS}"), NOT_ATOMIC.to_owned()]
 }
 
 /// As [`super::render::body`] words them. What is blocked keeps all its words.

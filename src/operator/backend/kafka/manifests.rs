@@ -112,6 +112,7 @@ pub async fn declared<C: ClusterClient>(
         has_policies: !matches!(earlier, EarlierManifest::Unknown),
         removes_others: manifest.removes_others,
         renamed_from: (earlier_name != name).then_some(earlier_name),
+        trims_once: false,
     };
     let verdict = planner.plan_known(&Arc::from(name), known, &desired).await;
     let mut verdict = preview::if_paused(now.topic, verdict.or_else(condition)?);

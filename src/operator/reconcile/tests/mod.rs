@@ -464,9 +464,10 @@ async fn a_rename_is_refused_and_heals_by_revert() {
     assert!(!scene.storage().topics.lock().contains_key("b"));
     scene.edit("{topicName: orders}");
     scene.settle().await;
+    // The topic was paused, and its pause has ended.
     assert_eq!(
         (scene.condition("Ready"), scene.changes()),
-        ("True/Applied".to_owned(), changes)
+        ("True/Applied".to_owned(), changes + 2)
     );
 }
 

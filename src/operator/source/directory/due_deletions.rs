@@ -13,10 +13,16 @@ use crate::resource::topic::{Topic, TopicSpec};
 impl<S: Storage> DirectorySource<S> {
     pub(super) async fn delete_due(&mut self, reading: &DirectoryReading) {
         // An engine that hangs would hold every reading up.
-        if self.reachable == Some(false) || self.deletions_at.is_some_and(|at| Instant::now() < at) {
+        if self.reachable == Some(false) {
             return;
         }
         let storage = self.reconciler.storage().as_ref();
+        if let Err(error) = self.delayed.follow(storage, &self.rules).await {
+            tracing::warn!(%error, "cannot give the rules to the topics whose deletion is pending");
+        }
+        if self.deletions_at.is_some_and(|at| Instant::now() < at) {
+            return;
+        }
         let check = |due: OwnedTopic| {
             let rules = self
                 .rules

@@ -7,6 +7,7 @@
 //! handed over to that one.
 mod contest;
 pub(super) mod declared;
+mod delayed;
 mod due_deletions;
 pub mod file_contents;
 mod intake;
@@ -97,6 +98,7 @@ pub struct DirectorySource<S> {
     reachable: Option<bool>,
     /// When the deletions that were due are requested again.
     deletions_at: Option<Instant>,
+    delayed: delayed::DelayedTopics,
 }
 
 impl<S> std::fmt::Debug for DirectorySource<S> {
@@ -148,6 +150,7 @@ impl<S: Storage> DirectorySource<S> {
             backoff: Backoff::new(Duration::from_millis(200), Duration::from_secs(15)),
             reachable: None,
             deletions_at: None,
+            delayed: delayed::DelayedTopics::default(),
         }
     }
 

@@ -73,6 +73,11 @@ impl RulesInForce {
         is_news
     }
 
+    /// Every entry that counts.
+    pub fn entries(&self) -> &[TopicRule] {
+        &self.entries
+    }
+
     /// Why no Topic may be applied or deleted.
     pub fn doubt(&self) -> Option<&NotApplied> {
         self.doubt.as_ref()
