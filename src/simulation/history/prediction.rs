@@ -9,7 +9,7 @@ use tidemark_kafka::manage::once::ChangeEnd;
 use super::GROUPS;
 use crate::cluster::{Commit, ORDERS, PARTITIONS, Partition, coordinator_of, partitions};
 use crate::ledger::Checked;
-use crate::log::DAY_MS;
+use crate::log::{DAY_MS, Log};
 use crate::{Breach, Command, Outcome, Setup, Simulation, Spec};
 
 /// Every command ignores this group, so the ledger is not told of it.
@@ -103,7 +103,10 @@ impl User<'_> {
     async fn change(&mut self) -> Checked {
         let (spec, command) = self.command();
         let plan = command.verdict(Some(spec.config())).await;
-        let before = self.observe(&plan);
+        let before = Before {
+            has_hidden_record: self.hides_record_within(spec.retention_days),
+            ..self.observe(&plan)
+        };
         let ChangeEnd::Decided(end) = command.change(spec.config()).await else {
             return Err(Breach::Mispredicted.because("the change has failed"));
         };
@@ -128,7 +131,7 @@ impl User<'_> {
                 } else {
                     one.would_be_start_at_least
                 };
-                at_least.unwrap_or(from)..=one.would_be_start
+                at_least.filter(|_| !before.has_hidden_record).unwrap_or(from)..=one.would_be_start
             });
             expect_within(&format!("the start of partition {partition}"), bounds, to)?;
         }
@@ -170,6 +173,14 @@ impl User<'_> {
         before.expect_losses(&plan, planned)
     }
 
+    /// Whether a segment still has a record below the log start that is younger than so many days.
+    fn hides_record_within(&self, days: i64) -> bool {
+        let world = self.simulation.world();
+        let from_ms = world.now_ms() - days * DAY_MS;
+        let hides = |log: &Log| log.first_among(log.on_disk_from..log.start, from_ms) < log.start;
+        world.cluster.logs[ORDERS].iter().any(hides)
+    }
+
     fn starts(&self) -> Offsets {
         partitions(ORDERS).map(|partition| self.simulation.log_start(partition))
     }
@@ -182,6 +193,7 @@ impl User<'_> {
             |group: &str, partition: Partition| world.cluster.commits_of(group).unwrap()[&partition].offset;
         let groups = GROUPS.into_iter().chain([IGNORED]);
         Before {
+            has_hidden_record: false,
             starts,
             positions: groups
                 .map(|group| (group, partitions(ORDERS).map(|one| position(group, one))))
@@ -192,6 +204,8 @@ impl User<'_> {
 
 /// The cluster at the time of a plan.
 struct Before {
+    /// Whether the lower bounds need not hold, which the guarantee excuses.
+    has_hidden_record: bool,
     starts: Offsets,
     positions: BTreeMap<&'static str, Offsets>,
 }
@@ -206,7 +220,14 @@ impl Before {
                 .iter()
                 .chain(&plan.ignored_losses)
                 .find(|one| one.name == *group);
-            let bounds = named.map_or(0..=0, |one| one.records_at_least..=one.records_at_risk);
+            let bounds = named.map_or(0..=0, |one| {
+                let at_least = if self.has_hidden_record {
+                    0
+                } else {
+                    one.records_at_least
+                };
+                at_least..=one.records_at_risk
+            });
             expect_within(&format!("the loss of {group}"), bounds, lost.sum())?;
         }
         Ok(())
