@@ -1,7 +1,7 @@
 //! `onLoss: Clamp` beside a lost record and an inherited limit, and what follows a clamp.
 use tidemark_core::contract::EventKind;
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::apply::clamp_mark::is_clamp;
+use tidemark_kafka::apply::clamp_mark::{is_clamp, marked};
 use tidemark_simulation::cluster::ORDERS;
 use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
 use tidemark_simulation::{Simulation, Spec};
@@ -64,6 +64,20 @@ fn a_clamp_whose_record_is_lost_goes_on_protecting() {
         commit(simulation, "billing", 11);
         settle(simulation).await;
         assert_eq!(setting(simulation, RETENTION_MS), Some(DAY_MS));
+    });
+}
+
+#[test]
+fn a_declared_limit_that_has_replaced_a_clamp_stays_beside_a_rival() {
+    play(10, async |simulation| {
+        for days in [20, 21] {
+            simulation.world().alter(ORDERS, days);
+            simulation.wait(20).await;
+        }
+        simulation.world().set(ORDERS, RETENTION_MS, marked(22 * DAY_MS));
+        settle(simulation).await;
+        assert_ready(simulation, "Conflict");
+        assert_eq!(simulation.retention_days(), Some(30));
     });
 }
 

@@ -335,3 +335,22 @@ fn new_records_at_offsets_that_were_read_get_their_own_margin() {
         });
     }
 }
+
+#[test]
+fn a_broker_that_lags_does_not_make_a_lowering_look_like_a_raise() {
+    for requests in 1..25 {
+        play(Spec::days(30), async |simulation| {
+            simulation.world().cluster.set_health(2, Health::CutOff);
+            simulation.world().cluster.set_health(3, Health::Down);
+            simulation.world().connect_to(1);
+            simulation.declare(Spec::days(40));
+            simulation.wait(15).await;
+            simulation.world().alter(ORDERS, 70);
+            simulation.declare(Spec::days(50));
+            // Only the broker that still has 30 days answers.
+            after_requests(simulation, requests).await;
+            simulation.world().network.next_read = Some(Fault::Lost);
+            simulation.wait(60).await;
+        });
+    }
+}

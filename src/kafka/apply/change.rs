@@ -249,7 +249,8 @@ impl<C: ClusterClient> Changing<'_, C> {
             return Ok(Some(permit));
         }
         let ((all, up), edits) = (self.brokers().await?, edits(&change.before, &change.after));
-        let settings = SettingsChange::read(self.client, self.topic, &(&all | &up), &edits).await?;
+        let settings = SettingsByBroker::read(self.client, self.topic, &(&all | &up)).await?;
+        let settings = SettingsChange::of(&settings.and_with_overrides(&change.before), &edits)?;
         Permit::raise_under(self.topic, change, &settings, read_at)
     }
 

@@ -248,7 +248,7 @@ pub fn with_raises(
     present: &Overrides,
     edits: &[ConfigEdit],
 ) -> Result<Overrides, InvalidValue> {
-    let mut raised = present.clone();
+    let (settings, mut raised) = (&settings.and_with_overrides(present), present.clone());
     for edit in edits.iter().filter(|edit| is_deciding(&edit.name)) {
         let change = SettingsChange::of(settings, std::slice::from_ref(edit))?;
         if matches!(change.lowering(), Ok(None)) && change.raises() {

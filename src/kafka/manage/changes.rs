@@ -29,7 +29,7 @@ use crate::apply::steps::{Apply, ApplyOutcome};
 use crate::check::settings::SettingsChange;
 use crate::check::tightening::Tightening;
 use crate::client::ClusterClient;
-use crate::edits::{config_edits, edits};
+use crate::edits::{config_edits, edits, restore};
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::memory::managed::ManagedTopic;
 use crate::trim::compacted::{TableEdit, guard_compacted_data};
@@ -277,15 +277,17 @@ impl<C: ClusterClient> Changes<'_, C> {
                 if let Some((permit, after)) =
                     self.cluster.changing(topic).permit_raises(note, read_at).await?
                 {
-                    self.raise(
-                        managed,
-                        &Note {
-                            after,
-                            ..note.clone()
-                        },
-                        permit,
-                    )
-                    .await?;
+                    let raised = Note {
+                        after,
+                        ..note.clone()
+                    };
+                    self.raise(managed, &raised, permit).await?;
+                    // A declared value that has replaced a clamp stays when the clamp ends.
+                    if let Some(clamped) = &mut managed.clamped {
+                        for edit in edits(&raised.before, &raised.after) {
+                            restore(&mut clamped.before, &raised.after, &edit.name);
+                        }
+                    }
                 }
                 Ok(rival.verdict(topic))
             }

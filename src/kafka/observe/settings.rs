@@ -201,6 +201,16 @@ impl SettingsByBroker {
         changed
     }
 
+    /// These settings, and the same defaults under the `expected` overrides. A broker that lags reports former
+    /// overrides, beside which a lowering can look like a raise.
+    #[must_use]
+    pub(crate) fn and_with_overrides(&self, expected: &Overrides) -> Self {
+        let mut both = self.clone();
+        both.brokers
+            .extend(self.with_overrides(&Arc::new(expected.clone())).brokers);
+        both
+    }
+
     /// Each entry after that of the same broker in `before`, or else after the first one there.
     pub(crate) fn paired_with<'a>(
         &'a self,
