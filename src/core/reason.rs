@@ -155,6 +155,8 @@ reasons! {
     ReadersIncomplete => Stalled, Blocked;
     /// The engine reads its logs.
     Recovering => Reconciling, Info;
+    /// On a Kafka cluster, a broker with a replica is away, or a partition has no leader.
+    ReplicaOffline => Reconciling, Error;
     /// A reader would lose records.
     SlowReader => Stalled, Blocked;
     /// The state store is missing or older than the logs.

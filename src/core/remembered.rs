@@ -1,10 +1,10 @@
 //! What a Kafka cluster forgets about a topic, and Tidemark must not.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The most positions that are stored of one topic.
+/// The most positions that are stored of one topic. A list that is this long may lack some.
 pub const MOST_STORED_POSITIONS: usize = 1_000;
 
 /// What is remembered of a topic of a Kafka cluster over a restart.
@@ -33,12 +33,73 @@ pub struct Remembered {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MOST_STORED_POSITIONS))]
     pub positions: Vec<RememberedPosition>,
+    /// The same in less space, where the positions are too many: one entry for each standing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 3))]
+    pub position_bounds: Vec<PositionBounds>,
     /// With declared readers, where the logs ended at some moments, the earliest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log_ends: Vec<LogEnds>,
     /// With trim, until when a wall clock that jumped ahead is in doubt; by that clock, ms since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_doubted_until_ms: Option<i64>,
+}
+
+impl Remembered {
+    /// Whether it has where any group was.
+    pub fn has_positions(&self) -> bool {
+        !self.positions.is_empty() || !self.position_bounds.is_empty()
+    }
+
+    /// Keeps the positions whose standing `is_kept`.
+    pub fn retain_positions(&mut self, is_kept: impl Fn(Standing) -> bool) {
+        self.positions.retain(|position| is_kept(position.standing));
+        self.position_bounds.retain(|bounds| is_kept(bounds.standing));
+    }
+
+    /// The groups whose offsets are gone, and for which trim waits.
+    pub fn vanished_groups(&self) -> BTreeSet<&str> {
+        let positions = self.positions.iter();
+        let exact = positions.filter(|position| position.standing == Standing::Vanished);
+        let bounds = self.position_bounds.iter();
+        let bounded = bounds
+            .filter(|bounds| bounds.standing == Standing::Vanished)
+            .flat_map(|bounds| &bounds.groups);
+        let names = exact.map(|position| &position.group);
+        names
+            .chain(bounded.map(|group| &group.name))
+            .map(String::as_str)
+            .collect()
+    }
+}
+
+/// Between which offsets some groups were. A partition that the lists lack has no bounds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PositionBounds {
+    /// What has become of their commits.
+    pub standing: Standing,
+    /// The groups.
+    pub groups: Vec<GroupPartitions>,
+    /// By partition, the least offset that any of them had committed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub least: Vec<i64>,
+    /// By partition, how far the greatest offset lay above the least.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spreads: Vec<i64>,
+    /// By partition, how far the end of the log lay above the least offset.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lags: Vec<i64>,
+}
+
+/// The partitions on which a group had committed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct GroupPartitions {
+    /// The id of the group.
+    pub name: String,
+    /// Numbers and ranges, such as 0-11,14.
+    pub partitions: String,
 }
 
 /// The ends of the logs of a topic at one moment.

@@ -189,10 +189,13 @@ impl ClusterClient for FakeClient {
                 i64::try_from(found).ok()
             }
         };
-        let listed = |at| {
+        let listed = |at: &OffsetAt| {
             offset(at).map(|offset| ListedOffset {
                 offset,
-                timestamp_ms: None,
+                timestamp_ms: usize::try_from(offset)
+                    .ok()
+                    .and_then(|index| self.timestamps.get(index).copied())
+                    .filter(|_| matches!(at, OffsetAt::Time(_))),
                 leader_epoch: None,
             })
         };

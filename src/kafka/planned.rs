@@ -3,22 +3,24 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{
-    DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, Verdict,
+    DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, SettingChange, Verdict,
 };
 use tidemark_core::decision::Fate;
-use tidemark_core::decision::{Facts, TableLoss, decide};
+use tidemark_core::decision::{Action, Alteration, Facts, TableLoss, decide};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::TableChange;
+use tidemark_core::retention::{TableChange, check_readers};
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, CurrentTopic, DeclaredPolicies, Review, SpecFacts, StorageKind};
+use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::check::plan::{gather, verdict_on};
-use crate::client::{ClusterClient, ClusterError, Setting, TopicMetadata};
+use crate::client::{ChangeRequest, ClusterClient, ClusterError, Setting, TopicMetadata};
 use crate::edits::edits;
 use crate::memory::managed::ManagedTopic;
 use crate::observe::settings::{describe_topic, overrides, source};
+use crate::observe::truncation::is_unsupported;
 use crate::survey::in_the_way::describe_readers;
 use crate::trim::compacted::TableEdit;
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
@@ -36,6 +38,8 @@ pub struct KnownSpec<'a> {
     pub renamed_from: Option<&'a str>,
     /// Whether a trim is made once, now. It then cannot wait until a declared reader has had its time.
     pub trims_once: bool,
+    /// Whether another program applies it, which may have other requests for that than Tidemark.
+    pub is_applied_by_others: bool,
 }
 
 impl<'a> KnownSpec<'a> {
@@ -47,7 +51,13 @@ impl<'a> KnownSpec<'a> {
             removes_others: false,
             renamed_from: None,
             trims_once: false,
+            is_applied_by_others: false,
         }
+    }
+
+    /// Whether this answer to a validation shows that the change itself would fail.
+    fn is_ruled_out_by(self, error: &ClusterError) -> bool {
+        is_rejection(error) || (!self.is_applied_by_others && is_unsupported(error))
     }
 
     fn facts(self, state: &ClusterState, topic: &'a str) -> SpecFacts<'a> {
@@ -139,6 +149,58 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         known: KnownSpec<'_>,
         desired: &DesiredTopic,
     ) -> Result<Verdict, PlanError> {
+        let planned = Box::pin(self.plan_readable(topic, known, desired)).await;
+        planned.or_else(|error| {
+            self.in_doubt(
+                topic,
+                Action::Alter(Alteration::default()),
+                &desired.readers,
+                error,
+            )
+        })
+    }
+
+    /// The verdict that blocks an action whose topic cannot be checked now. It hides no other topic's, as an error would.
+    fn in_doubt(
+        &self,
+        topic: &str,
+        action: Action,
+        policy: &ReadersPolicy,
+        error: PlanError,
+    ) -> Result<Verdict, PlanError> {
+        let doubt = error.doubt().ok_or(error)?;
+        let losses = check_readers(&[], &[], policy, &mut |_, _| None).on(topic);
+        let id = self.state.metadata(topic).map(|found| format_id(found.id));
+        let mut facts = Facts::new(id.unwrap_or_default(), action, policy, losses);
+        facts.doubts.push(doubt);
+        Ok(verdict_on(&decide(facts), self.state))
+    }
+
+    /// The error of brokers that lack a request.
+    pub(crate) async fn lacking(&self, request: ChangeRequest) -> Option<ClusterError> {
+        self.client
+            .check_request(request)
+            .await
+            .err()
+            .filter(is_unsupported)
+    }
+
+    /// The verdict on the deletion of a topic by Tidemark, if the brokers rule that out.
+    pub async fn unsupported_deletion(&self, topic: &str) -> Option<Verdict> {
+        let why = match self.state.metadata(topic)?.id.is_nil() {
+            true => "the cluster has no topic ids".to_owned(),
+            false => self.lacking(ChangeRequest::DeleteTopics).await?.to_string(),
+        };
+        let message = format!("{topic}: Tidemark cannot delete it: {why}");
+        Some(Verdict::of(Outcome::Refused, Reason::Unsupported, message))
+    }
+
+    async fn plan_readable(
+        &self,
+        topic: &Arc<str>,
+        known: KnownSpec<'_>,
+        desired: &DesiredTopic,
+    ) -> Result<Verdict, PlanError> {
         let exists = !is_missing(self.state, topic);
         if let (true, Some(Err(error))) = (exists, self.state.topics.get(topic)) {
             return Err(PlanError::Topic(topic.to_string(), error.clone()));
@@ -148,7 +210,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             Err(rejection) => return Ok(rejection.verdict()),
         };
         if !exists {
-            let mut verdict = self.creation(topic, desired).await;
+            let mut verdict = self.creation(topic, desired, known).await;
             let edits = edits(&Overrides::new(), &desired.config);
             Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), (desired, known))).await?;
             return Ok(review.planned(verdict));
@@ -185,7 +247,26 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 .or(is_table.then_some(TableLoss::AfterCompaction));
             verdict_on(&decide(facts), self.state)
         });
-        let mut verdict = self.validated((topic, &edits), &policy, checked).await?;
+        let checked = checked.or_else(|error| {
+            let changes = changes(&settings, &edits);
+            let action = Action::Alter(Alteration {
+                changes,
+                lowers: true,
+                ..Alteration::default()
+            });
+            self.in_doubt(topic, action, &policy, error)
+        });
+        let mut verdict = self.validated((topic, &edits), (&policy, known), checked).await?;
+        let count = self
+            .state
+            .metadata(topic)
+            .map_or(0, |found| found.partitions.len());
+        if !known.is_applied_by_others
+            && usize::try_from(review.partitions).is_ok_and(|wanted| wanted > count)
+            && let Some(error) = self.lacking(ChangeRequest::CreatePartitions).await
+        {
+            verdict.refuse(Reason::Unsupported, rejected(topic, &error));
+        }
         verdict.in_force.config = limits_in_force(&settings);
         match Box::pin(self.stateful_streams(topic, review.partitions)).await {
             Ok(warning) => review.warnings.extend(warning),
@@ -228,8 +309,10 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             let message = format!("there is no topic {topic}");
             return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
         }
-        let facts = self.facts(topic, CheckedChange::Deletion, policy).await?;
-        Ok(verdict_on(&decide(facts), self.state))
+        match self.facts(topic, CheckedChange::Deletion, policy).await {
+            Ok(facts) => Ok(verdict_on(&decide(facts), self.state)),
+            Err(error) => self.in_doubt(topic, Action::DeleteTopic, policy, error),
+        }
     }
 
     async fn facts(
@@ -257,7 +340,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         Ok(facts)
     }
 
-    async fn creation(&self, topic: &str, desired: &DesiredTopic) -> Verdict {
+    async fn creation(&self, topic: &str, desired: &DesiredTopic, known: KnownSpec<'_>) -> Verdict {
         let config = desired.config.iter();
         let new = NewTopic {
             name: topic.to_owned(),
@@ -270,7 +353,13 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let mut verdict = spec_rules::would_be_created(topic, desired.partitions);
         match self.client.validate_topic(&new, desired.replicas).await {
             Ok(()) => {}
-            Err(error) if is_rejection(&error) => {
+            Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {
+                let message = format!(
+                    "{topic}: the topic exists, and the brokers do not list it yet, as while they start; try again"
+                );
+                return Verdict::of(Outcome::Refused, Reason::LogUnknown, message);
+            }
+            Err(error) if known.is_ruled_out_by(&error) => {
                 verdict.refuse(Reason::Unsupported, rejected(topic, &error))
             }
             Err(error) => {
@@ -287,7 +376,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
     async fn validated(
         &self,
         (topic, edits): (&Arc<str>, &[ConfigEdit]),
-        policy: &ReadersPolicy,
+        (policy, known): (&ReadersPolicy, KnownSpec<'_>),
         checked: Result<Verdict, PlanError>,
     ) -> Result<Verdict, PlanError> {
         let validated = match edits {
@@ -299,7 +388,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             .as_ref()
             .is_ok_and(|verdict| verdict.verdict == Outcome::Refused);
         if let Err(error) = &validated
-            && is_rejection(error)
+            && known.is_ruled_out_by(error)
             && !(is_blocked && error.code() == Some(ErrorCode::PolicyViolation))
         {
             return Ok(Verdict {
@@ -316,6 +405,20 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         Ok(verdict)
     }
+}
+
+/// What `edits` make of the `settings` of one broker.
+fn changes(settings: &[Setting], edits: &[ConfigEdit]) -> Vec<SettingChange> {
+    let change = |edit: &ConfigEdit| {
+        let setting = settings.iter().find(|setting| setting.name == edit.name)?;
+        Some(SettingChange {
+            key: edit.name.clone(),
+            partition: None,
+            from: setting.value.clone()?,
+            to: edit.value.clone().or_else(|| setting.inherited.clone())?,
+        })
+    };
+    edits.iter().filter_map(change).collect()
 }
 
 /// The settings that bound what a topic holds.

@@ -1,11 +1,10 @@
 //! What the status of a Topic says about `spec.trim`, `spec.maxAge` and `spec.minAge`. Only the last affects `Ready`.
-use std::collections::BTreeSet;
 
 use tidemark_core::contract::{NotApplied, ObservedMaxAge, ObservedTopic, ObservedTrim};
 use tidemark_core::max_age::{exact_duration, show_max_age};
 use tidemark_core::min_age;
 use tidemark_core::reason::Reason;
-use tidemark_core::remembered::{Remembered, Standing};
+use tidemark_core::remembered::Remembered;
 use tidemark_core::survey::RetentionLimits;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
@@ -16,14 +15,15 @@ use crate::resource::topic::Topic;
 
 pub(crate) fn trim(found: &ObservedTrim) -> StatusTrim {
     let behind = || found.readers.iter().filter(|reader| reader.bytes > 0);
+    let bytes = |bytes: i64| if found.sizes_unknown { 0 } else { bytes };
     let kept_for = behind().take(MOST_LISTED).map(|reader| StatusKeptBytes {
         kind: reader.kind,
         name: text::name(&reader.name),
-        bytes: reader.bytes,
+        bytes: bytes(reader.bytes),
     });
     StatusTrim {
         older_than: show_duration_ms(found.older_than_ms),
-        kept_bytes: found.kept_bytes,
+        kept_bytes: bytes(found.kept_bytes),
         estimated: !found.exact,
         kept_for: kept_for.collect(),
         kept_for_omitted: i32::try_from(behind().skip(MOST_LISTED).count()).unwrap_or(i32::MAX),
@@ -128,19 +128,10 @@ pub(crate) fn findings(
     trim.into_iter().chain(max_age).collect()
 }
 
-/// The groups whose offsets are gone from a Kafka cluster, and for which trim waits.
-pub(crate) fn vanished_groups(remembered: &Remembered) -> BTreeSet<&str> {
-    let vanished = remembered
-        .positions
-        .iter()
-        .filter(|position| position.standing == Standing::Vanished);
-    vanished.map(|position| position.group.as_str()).collect()
-}
-
 /// What to add to the message of `TrimActive` where nothing but `remembered` keeps the records of a group. `field` is
 /// where this user lists the `required` ones.
 pub(crate) fn memory_note(remembered: &Remembered, required: &[String], field: &str) -> Option<String> {
-    let mut groups = vanished_groups(remembered);
+    let mut groups = remembered.vanished_groups();
     groups.retain(|group| !required.iter().any(|name| name == group));
     let first = text::name(groups.first()?);
     let more = match groups.len() - 1 {

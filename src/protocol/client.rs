@@ -198,11 +198,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         request: &R,
     ) -> Result<Bytes, ClientError> {
         self.send_as(key, version, request).await?;
+        self.receive::<R>(version, 0).await
+    }
+
+    /// Waits for the body of the response to a request after which so many `later` ones were sent.
+    ///
+    /// # Errors
+    /// As [`exchange`](Self::exchange).
+    pub async fn receive<R: Request>(&mut self, version: i16, later: i32) -> Result<Bytes, ClientError> {
         let mut body = self.receive_frame().await?;
         let header_version = <R::Response as HeaderVersion>::header_version(version);
         let header = ResponseHeader::decode(&mut body, header_version).map_err(protocol_error)?;
-        if header.correlation_id != self.correlation_id {
-            let expected = self.correlation_id;
+        let expected = self.correlation_id.wrapping_sub(later);
+        if header.correlation_id != expected {
             let text = format!(
                 "response to request {} where {expected} was expected",
                 header.correlation_id
@@ -220,7 +228,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.send_as(R::KEY, version, request).await
     }
 
-    async fn send_as<R: Request>(&mut self, key: i16, version: i16, request: &R) -> Result<(), ClientError> {
+    /// The same as a request of API `key`.
+    ///
+    /// # Errors
+    /// When the connection fails.
+    pub async fn send_as<R: Request>(
+        &mut self,
+        key: i16,
+        version: i16,
+        request: &R,
+    ) -> Result<(), ClientError> {
         self.correlation_id = self.correlation_id.wrapping_add(1);
         let header = RequestHeader::default()
             .with_request_api_key(key)

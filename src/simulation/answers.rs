@@ -16,6 +16,7 @@ use uuid::Uuid;
 use crate::cluster::{BROKERS, Image, TOPICS, Term, topic_named};
 use crate::hidden::SYNCS_TOPIC;
 use crate::log::{Log, RECORD_BYTES, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS};
+use crate::world::World;
 
 pub const CLUSTER_ID: &str = "simulated";
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -56,10 +57,12 @@ pub fn description(image: &Image) -> ClusterDescription {
 }
 
 pub fn metadata(
-    image: &Image,
-    has_syncs: bool,
+    world: &World,
+    broker: i32,
     topics: Option<&BTreeSet<Arc<str>>>,
 ) -> Answers<Arc<str>, TopicMetadata> {
+    let (cluster, has_syncs) = (&world.cluster, world.has_syncs());
+    let image = &cluster.broker(broker).image;
     let partition = |term: &Term| PartitionMetadata {
         leader: Ok(term.leader),
         leader_epoch: term.epoch,
@@ -79,9 +82,12 @@ pub fn metadata(
         name,
         topic_named(name).and_then(|topic| image.topics[topic].as_ref()),
     ) {
+        _ if cluster.is_starting() => Err(ErrorCode::UnknownTopicOrPartition.into()),
         (_, Some(topic)) => Ok(described(topic.id, false, &topic.terms)),
         (SYNCS_TOPIC, _) if has_syncs => Ok(described(Uuid::from_u128(1), false, &image.coordinators[..1])),
-        (OFFSETS_TOPIC, _) => Ok(described(Uuid::max(), true, &image.coordinators)),
+        (OFFSETS_TOPIC, _) if !cluster.hides_offsets_topic => {
+            Ok(described(Uuid::max(), true, &image.coordinators))
+        }
         _ => Err(ErrorCode::UnknownTopicOrPartition.into()),
     };
     match topics {

@@ -3,6 +3,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidemark_core::settings::Overrides;
 use tidemark_protocol::error_code::ErrorCode;
@@ -108,6 +109,12 @@ pub struct Cluster {
     pub is_tailed: bool,
     /// Whether the brokers know `require_stable`.
     pub has_stable_reads: bool,
+    /// Whether the brokers deny that `__consumer_offsets` exists, as those of some services do.
+    pub hides_offsets_topic: bool,
+    /// How long a quota holds up each fetch.
+    pub(crate) fetch_throttle: Option<Duration>,
+    /// Until when the brokers list no topic.
+    starting_until_ms: i64,
     pub next_serial: u64,
     topics_made: u64,
     /// The last moment of any fault or election so far. That of a fault which lasts may be still to come.
@@ -175,6 +182,9 @@ impl Cluster {
             coordinators: Default::default(),
             is_tailed: false,
             has_stable_reads: true,
+            hides_offsets_topic: false,
+            fetch_throttle: None,
+            starting_until_ms: 0,
             next_serial: 0,
             topics_made: 0,
             unrest_until_ms: 0,
@@ -205,7 +215,26 @@ impl Cluster {
 
     /// Whether there has been no fault and no election since this time.
     pub fn is_calm_since(&self, since_ms: i64) -> bool {
-        self.unrest_until_ms < since_ms && self.brokers.iter().all(|broker| broker.health == Health::Up)
+        self.unrest_until_ms < since_ms
+            && self.fetch_throttle.is_none()
+            && self.brokers.iter().all(|broker| broker.health == Health::Up)
+    }
+
+    /// The brokers list no topic for so many ms, as those with ZooKeeper do when they start after a stop of all.
+    pub fn start_empty(&mut self, for_ms: i64) {
+        self.starting_until_ms = self.now_ms() + for_ms;
+        self.unsettle(for_ms);
+    }
+
+    /// Sets or lifts a quota that holds up each fetch for so long.
+    pub fn throttle(&mut self, time: Option<Duration>) {
+        if let Some(former) = std::mem::replace(&mut self.fetch_throttle, time) {
+            self.unsettle(former.as_millis() as i64);
+        }
+    }
+
+    pub fn is_starting(&self) -> bool {
+        self.now_ms() < self.starting_until_ms
     }
 
     /// Changes the metadata. Only healthy brokers hear of it.

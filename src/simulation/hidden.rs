@@ -3,6 +3,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tidemark_kafka::client::{FetchedBatches, ShareProgress, TopicPartition};
+use tidemark_protocol::error_code::ErrorCode;
 
 use crate::answers::batch;
 use crate::cluster::{ORDERS, TOPICS};
@@ -24,6 +25,8 @@ pub struct HiddenReaders {
     compacted: usize,
     /// The stored start offset of the share group, and the offset below which it has accepted all.
     share: Option<(i64, i64)>,
+    /// A topic that the share group also reads, and whose leader is away.
+    offline: Option<usize>,
 }
 
 /// What a mirror does with a record.
@@ -67,6 +70,11 @@ impl World {
         self.has_read(&SHARE_GROUP.into(), 0.into(), end);
     }
 
+    /// The share group also reads `topic`, on which it cannot tell its position.
+    pub fn share_offline_topic(&mut self, topic: usize) {
+        self.hidden.offline = Some(topic);
+    }
+
     fn write_sync(&mut self, source: i64, target: i64) {
         let key = [&[0, TOPIC.len() as u8], TOPIC.as_bytes(), &[0; 4]].concat();
         let value = [source, target].map(i64::to_be_bytes).concat();
@@ -95,8 +103,18 @@ impl World {
             topic: TOPIC.into(),
             partition: 0,
         };
+        let offline = self.hidden.offline.map(|topic| {
+            let key = TopicPartition {
+                topic: TOPICS[topic].into(),
+                partition: 0,
+            };
+            (key, Err(ErrorCode::LeaderNotAvailable.into()))
+        });
         Some(ShareProgress {
-            positions: BTreeMap::from([(key.clone(), Ok(Some(start)))]),
+            positions: offline
+                .into_iter()
+                .chain([(key.clone(), Ok(Some(start)))])
+                .collect(),
             lags: BTreeMap::from([(key, self.cluster.logs[ORDERS][0].end() - accepted)]),
         })
     }

@@ -42,6 +42,8 @@ pub struct World {
     /// The longest `minAge` that was ever declared.
     pub(crate) longest_min_age_days: i64,
     pub observes_only: bool,
+    /// The group that commits the first leader epoch with every offset, as some clients for Go do.
+    pub outdated_group: Option<&'static str>,
     /// Whether managers hold a lease, as operators do.
     pub has_election: bool,
     /// Every process that ever ran, and which of them is the last manager.
@@ -73,6 +75,7 @@ impl World {
             rule: None,
             longest_min_age_days: 0,
             observes_only: false,
+            outdated_group: None,
             has_election: false,
             processes: Vec::new(),
             leader: 0,
@@ -133,9 +136,12 @@ impl World {
         let last = offset
             .checked_sub(1)
             .and_then(|last| self.cluster.log(partition).records.get(last as usize));
+        let is_outdated = self.outdated_group == Some(&groups[0]);
         let commit = Commit {
             offset,
-            epoch: last.map(|last| last.epoch).filter(|_| has_epoch),
+            epoch: last
+                .map(|last| if is_outdated { 0 } else { last.epoch })
+                .filter(|_| has_epoch),
             at_ms: self.now_ms(),
         };
         let is_taken = self.cluster.write_groups(coordinator_of(&groups[0]), |all| {

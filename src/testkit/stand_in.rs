@@ -2,12 +2,14 @@
 //!
 //! What it imitates comes from the services' documentation. It shows that the client copes with such
 //! behaviour, not that the service has it.
+mod link;
 mod pair;
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -96,6 +98,12 @@ impl Quirks {
         }
     }
 
+    pub fn warpstream() -> Self {
+        let mut quirks = Self::event_hubs();
+        quirks.max_versions.push((ApiKey::DeleteRecords, ABSENT));
+        quirks
+    }
+
     pub fn event_hubs() -> Self {
         let absent = [ApiKey::DescribeLogDirs, ApiKey::IncrementalAlterConfigs];
         Self {
@@ -155,6 +163,15 @@ impl StandIn {
             bootstrap: format!("127.0.0.1:{port}"),
             shared,
         }
+    }
+
+    /// The same broker, a `round_trip` away.
+    pub fn start_far(broker: &str, round_trip: Duration) -> Self {
+        let mut far = Self::start(broker, Quirks::default());
+        let port = link::open(far.bootstrap.clone(), round_trip);
+        *far.shared.advertised_port.lock().unwrap() = port;
+        far.bootstrap = format!("127.0.0.1:{port}");
+        far
     }
 
     /// Two brokers in front of the one, which divide the groups by another hash than Java's, as Redpanda does. The

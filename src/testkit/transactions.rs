@@ -3,6 +3,9 @@ use bytes::BytesMut;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafka_protocol::records::{Compression, RecordBatchDecoder, RecordBatchEncoder, RecordEncodeOptions};
 use serde_json::Value;
@@ -24,18 +27,7 @@ pub async fn open_transaction(
 ) -> Option<m::EndTxnRequest> {
     let name = m::TopicName(StrBytes::from_string(topic.to_owned()));
     let id = m::TransactionalId(name.0.clone());
-    let find = m::FindCoordinatorRequest::default()
-        .with_key(id.0.clone())
-        .with_key_type(1);
-    wire.call(3, &find).await.ok()?;
-    let init = m::InitProducerIdRequest::default()
-        .with_transactional_id(Some(id.clone()))
-        .with_transaction_timeout_ms(900_000);
-    let producer = wire
-        .call(2, &init)
-        .await
-        .ok()
-        .filter(|response| response.error_code == 0)?;
+    let producer = init_producer(wire, &id).await?;
     let mut records = RecordBatchDecoder::decode(&mut encode_batch(records).ok()?)
         .ok()?
         .records;
@@ -75,6 +67,44 @@ pub async fn open_transaction(
         .with_producer_epoch(producer.producer_epoch)
         .with_committed(true);
     (response.responses[0].partition_responses[0].error_code == 0).then_some(end)
+}
+
+async fn init_producer(wire: &mut Client, id: &m::TransactionalId) -> Option<m::InitProducerIdResponse> {
+    let find = m::FindCoordinatorRequest::default()
+        .with_key(id.0.clone())
+        .with_key_type(1);
+    wire.call(3, &find).await.ok()?;
+    let init = m::InitProducerIdRequest::default()
+        .with_transactional_id(Some(id.clone()))
+        .with_transaction_timeout_ms(900_000);
+    let producer = wire.call(2, &init).await.ok()?;
+    (producer.error_code == 0).then_some(producer)
+}
+
+/// Commits `offset` on partition 0 in a transaction that stays open. `None` while the broker is not ready for it.
+pub async fn commit_pending(wire: &mut Client, group: &str, topic: &str, offset: i64) -> Option<()> {
+    let group = m::GroupId(StrBytes::from_string(group.to_owned()));
+    let id = m::TransactionalId(group.0.clone());
+    let producer = init_producer(wire, &id).await?;
+    let add = m::AddOffsetsToTxnRequest::default()
+        .with_transactional_id(id.clone())
+        .with_producer_id(producer.producer_id)
+        .with_producer_epoch(producer.producer_epoch)
+        .with_group_id(group.clone());
+    wire.call(3, &add).await.ok()?;
+    let offsets = TxnOffsetCommitRequestTopic::default()
+        .with_name(m::TopicName(StrBytes::from_string(topic.to_owned())))
+        .with_partitions(vec![
+            TxnOffsetCommitRequestPartition::default().with_committed_offset(offset),
+        ]);
+    let commit = m::TxnOffsetCommitRequest::default()
+        .with_transactional_id(id)
+        .with_group_id(group)
+        .with_producer_id(producer.producer_id)
+        .with_producer_epoch(producer.producer_epoch)
+        .with_topics(vec![offsets]);
+    let response = wire.call(3, &commit).await.ok()?;
+    (response.topics[0].partitions[0].error_code == 0).then_some(())
 }
 
 /// `topic` keeps 30 days in segments of an hour, and `billing` has read the one record that it has. `backend` are the

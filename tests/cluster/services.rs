@@ -20,6 +20,7 @@ use crate::support::kcat::kcat;
 use crate::support::stand_in::{ABSENT, Quirks, StandIn};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::tidemark;
+use crate::support::transactions::commit_pending;
 
 /// No retention pass deletes anything within a test.
 const NO_PASS: (&str, &str) = ("log.retention.check.interval.ms", "3600000");
@@ -48,7 +49,7 @@ fn client_of(address: &str) -> KafkaClient {
 }
 
 /// Exit code and output of `tidemark LINE --kafka ADDRESS`.
-fn run(line: &str, address: &str) -> (Option<i32>, String) {
+pub fn run(line: &str, address: &str) -> (Option<i32>, String) {
     let output = tidemark(line.split(' ')).args(["--kafka", address]).output();
     (
         output.status.code(),
@@ -174,11 +175,61 @@ async fn other_services_moves_and_quotas_break_nothing() {
     let kafka = Kafka::start(&[NO_PASS, ("quota.window.num", "3")]);
     let orders = Orders::create(vec![kafka.bootstrap().to_owned()], 1, 20_000).await;
     stand_ins(&kafka).await;
+    a_plan_promises_no_request_that_is_missing(&kafka);
     another_hash_and_no_describe_cluster(&kafka).await;
     dropped_connections(&kafka).await;
     tokio::join!(moves(&kafka), sizes_that_never_come(&kafka));
     large_batch(&kafka, &orders).await;
+    a_hidden_offsets_topic_is_named_and_a_transaction_stops_nothing(&kafka, &orders).await;
     quota(&kafka, &orders).await;
+}
+
+fn a_plan_promises_no_request_that_is_missing(kafka: &Kafka) {
+    let service = StandIn::start(kafka.bootstrap(), Quirks::warpstream());
+    for (setting, words, exit_code) in [
+        ("retention.ms=1d", "IncrementalAlterConfigs", 1),
+        ("trim.olderThan=1d", "nothing is trimmed: the broker", 0),
+    ] {
+        let (code, text) = run(
+            &format!("plan --topic orders --set {setting}"),
+            service.bootstrap(),
+        );
+        assert!(code == Some(exit_code) && text.contains(words), "{code:?} {text}");
+    }
+    for line in ["topics", "readers orders"] {
+        let (code, text) = run(line, service.bootstrap());
+        assert!(
+            code == Some(0) && text.contains("orders") && !text.contains(" 0 B"),
+            "{text}"
+        );
+    }
+}
+
+async fn a_hidden_offsets_topic_is_named_and_a_transaction_stops_nothing(kafka: &Kafka, orders: &Orders) {
+    let pending = async || {
+        let mut wire = Client::connect(kafka.bootstrap(), "test").await.ok()?;
+        commit_pending(&mut wire, "billing", "orders", FIRST_NEW + 1).await
+    };
+    orders.until("an open transaction", pending).await;
+    let service = StandIn::start(kafka.bootstrap(), Quirks::confluent_cloud());
+    let groups = BTreeSet::from([Arc::from("billing")]);
+    let stable = client_of(service.bootstrap()).stable_commits(&groups).await;
+    let position = &stable["billing"].as_ref().unwrap().positions[&partition("orders", 0)];
+    assert_eq!(
+        position.as_ref().unwrap_err().code(),
+        Some(ErrorCode::UnstableOffsetCommit)
+    );
+    for setting in ["retention.ms=1d", "trim.olderThan=1d"] {
+        let (code, text) = run(
+            &format!("plan --topic orders --set {setting}"),
+            service.bootstrap(),
+        );
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(
+            code == Some(0) && text.contains("hide __consumer_offsets"),
+            "{text}"
+        );
+    }
 }
 
 async fn stand_ins(kafka: &Kafka) {

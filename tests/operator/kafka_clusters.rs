@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::apply::change::overrides;
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -19,6 +19,7 @@ use crate::running::{
 use crate::stub::Stub;
 use crate::support::kafka::{CLUSTER_ID, Kafka, NODE_ID};
 use crate::support::kube::KubeApi;
+use crate::support::many_topics::{commit_all, create_topics, produce};
 use crate::support::peers;
 use crate::support::ports::free_port;
 use crate::support::wait::{eventually, until};
@@ -264,6 +265,8 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     each_condition_of_a_blocked_change_names_the_reader(kube);
     deletion_delay::one_is_reverted_and_one_deleted(kube, &operator, &pruned, |name| cluster.has(name));
 
+    a_hundred_groups_on_a_thousand_partitions_are_trimmed(kube, &cluster);
+
     // Sooner than the resync, which is longer than the test waits.
     kubectl(kube, ["delete", "kafkacluster", "prod"]).run();
     ready(kube, "orders", "Unknown/ClusterUnreachable");
@@ -473,4 +476,49 @@ fn the_name_of_a_secret_stays_text(kube: &KubeApi) {
         status.contains("role 'tidemark-a;id' ") && status.contains("name='a;id'"),
         "{status}"
     );
+}
+
+fn a_hundred_groups_on_a_thousand_partitions_are_trimmed(kube: &KubeApi, cluster: &Cluster) {
+    const PARTITIONS: i32 = 1_000;
+    let (names, client) = (["wide".to_owned()], &cluster.client);
+    let then = SystemClock::new().wall_ms() - 48 * 3_600_000;
+    cluster.runtime.block_on(async {
+        create_topics(cluster.kafka.bootstrap(), &names, PARTITIONS).await;
+        let records = Vec::from_iter((0..10).map(|_| ClientRecord::new(then, "old")));
+        produce(
+            client,
+            (0..PARTITIONS).map(|number| ("wide", number)).collect(),
+            &records,
+        )
+        .await;
+        for group in 0..100 {
+            let name = format!("com.example.payments.settlement-worker-{group}");
+            commit_all(client, &name, &names, PARTITIONS, 3 + group % 5).await;
+        }
+    });
+    apply(
+        kube,
+        "wide",
+        "{clusterRef: {name: prod}, trim: {olderThan: 1h}, readers: {headroom: 1s}}",
+    );
+    let key = |partition| TopicPartition {
+        topic: "wide".into(),
+        partition,
+    };
+    let starts = (0..PARTITIONS)
+        .map(|number| (key(number), OffsetAt::Earliest))
+        .collect();
+    eventually("every partition to be trimmed", TIMEOUT, || {
+        let found = cluster.runtime.block_on(client.list_offsets(&starts));
+        let is_trimmed = found
+            .into_values()
+            .all(|start| start.ok().flatten().is_some_and(|start| start.offset == 3));
+        let status = topic(kube, "wide")["status"].clone();
+        (is_trimmed && status["remembered"]["positionBounds"].is_array())
+            .then_some(())
+            .ok_or(status["conditions"].to_string())
+    });
+    let bytes = topic(kube, "wide")["status"].to_string().len();
+    eprintln!("the status of 100 groups on 1,000 partitions has {bytes} bytes");
+    assert!(bytes < 100 << 10, "{bytes}");
 }

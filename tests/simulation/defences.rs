@@ -99,7 +99,7 @@ fn without_the_last_read_a_raise_overwrites_a_higher_value() {
 
 /// Too rare and too slow for a random search.
 #[test]
-fn without_its_limit_the_memory_forgets_a_group() {
+fn without_bounds_the_memory_forgets_a_group() {
     let play = |without| {
         Simulation::play(
             Setup {
@@ -126,7 +126,7 @@ fn without_its_limit_the_memory_forgets_a_group() {
             },
         )
     };
-    let violation = play(Some(Defence::MemoryLimit)).violation.unwrap();
+    let violation = play(Some(Defence::PositionBounds)).violation.unwrap();
     assert_eq!(violation.breach, Breach::TrimmedUnread, "{violation}");
     play(None).assert_sound("with the defence");
 }

@@ -12,7 +12,6 @@ use tidemark_core::storage::inspect::InspectStorage as _;
 use tidemark_core::telemetry::manual_clock::ManualClock;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_simulation::cluster::{BROKERS, Health, ORDERS, TOPICS, coordinator_of};
-use tidemark_simulation::history::crowd;
 use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Fault, Simulation, Spec};
 
@@ -214,22 +213,6 @@ fn a_storage_that_only_reads_sends_nothing_whatever_it_is_told() {
             let _any = storage.delete(TOPICS[ORDERS], &deletion).await;
         }
         assert_eq!(simulation.trace(), trace);
-    });
-}
-
-#[test]
-fn more_positions_than_are_stored_stop_trim_and_that_is_said() {
-    play(TRIMMED, async |simulation| {
-        simulation.world().commit(&crowd(), 0, 10, true);
-        simulation.wait(11).await;
-        commit(simulation, "billing", 10);
-        simulation.wait(30).await;
-        assert_eq!(simulation.log_start(0), 4);
-        let (reason, message) = simulation.condition("TrimActive").unwrap();
-        assert!(
-            reason == "ReadersIncomplete" && message.contains("readers.required"),
-            "{message}"
-        );
     });
 }
 

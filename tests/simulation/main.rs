@@ -8,6 +8,7 @@
 
 mod clamps;
 mod common;
+mod companies;
 mod declarations;
 mod defences;
 mod deletion_delay;

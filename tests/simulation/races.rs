@@ -6,7 +6,9 @@ use tidemark_simulation::cluster::{BROKERS, Health, ORDERS};
 use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Fault, Moment, Simulation, Spec};
 
-use crate::common::{LOWERED, TRIMMED, UNTRIMMED, after_requests, commit, play, spoil_next_write};
+use crate::common::{
+    LOWERED, TRIMMED, UNTRIMMED, after_requests, commit, play, replace_topic, spoil_next_write,
+};
 
 #[test]
 fn positions_are_stored_while_a_change_is_pending() {
@@ -351,6 +353,21 @@ fn a_broker_that_lags_does_not_make_a_lowering_look_like_a_raise() {
             after_requests(simulation, requests).await;
             simulation.world().network.next_read = Some(Fault::Lost);
             simulation.wait(60).await;
+        });
+    }
+}
+
+#[test]
+fn a_trim_that_a_deposed_leader_has_confirmed_does_not_go_to_a_new_topic() {
+    for requests in 1..40 {
+        play(TRIMMED, async |simulation| {
+            commit(simulation, "billing", 10);
+            after_requests(simulation, requests).await;
+            // Broker 2 goes on to answer for partition 1 of the former topic.
+            simulation.world().cluster.set_health(2, Health::CutOff);
+            replace_topic(simulation);
+            simulation.wait(30).await;
+            assert_eq!(simulation.log_start(1), 0, "{requests}");
         });
     }
 }

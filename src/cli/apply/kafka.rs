@@ -56,7 +56,10 @@ impl Applier for ClusterApplier<'_> {
             }
         }
         let Asking { readers, asked, .. } = asking;
-        let plans = asking.settings.plan(&planner, topics, readers, asked).await?;
+        let plans = asking
+            .settings
+            .plan(&planner, (topics, asking.was_planned.get()), readers, asked)
+            .await?;
         let candidates = plans.into_iter().map(|plan| {
             let topic = plan.planned.topic.as_str();
             let found = state.topics.get(topic).and_then(|found| found.as_ref().ok());

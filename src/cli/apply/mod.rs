@@ -1,11 +1,13 @@
 //! `tidemark apply`: the plan of `--topic` and `--set`, a question, and then the change or one trim.
 //!
 //! `kafka` and `engine` plan and write, `progress` takes the writes to their end, and `words` says what came of them.
+use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
-use tidemark_core::contract::PartitionTrim;
+use tidemark_core::contract::{Outcome, PartitionTrim, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_kafka::manage::once::{ChangeEnd, OneChange, TrimEnd};
 use tidemark_operator::resource::target::Target;
@@ -79,6 +81,8 @@ struct Asking<'a> {
     readers: GivenReaders<'a>,
     /// What is asked, in words.
     asked: String,
+    /// Whether the topics have been planned before.
+    was_planned: Cell<bool>,
 }
 
 /// The plan of one topic, and which topic of that name it is about.
@@ -179,6 +183,7 @@ impl ApplyCommand {
             settings: &self.settings,
             readers: GivenReaders::read(&self.readers, &self.rules)?,
             asked: backend.to_string(),
+            was_planned: Cell::new(false),
         };
         runtime()?.block_on(async {
             match backend {
@@ -286,8 +291,18 @@ async fn checked_again(
     shown: Vec<Candidate>,
 ) -> anyhow::Result<(Vec<Candidate>, Vec<Candidate>)> {
     let topics: Vec<String> = shown.iter().map(|one| one.topic().to_owned()).collect();
-    let plans = applier.plan(asking, &topics).await?;
-    let checked = shown.into_iter().zip(plans).map(|(mut shown, now)| {
+    asking.was_planned.set(true);
+    let plans = applier.plan(asking, &topics).await?.into_iter();
+    let mut plans: BTreeMap<String, Candidate> = plans.map(|one| (one.topic().to_owned(), one)).collect();
+    let checked = shown.into_iter().map(|mut shown| {
+        let Some(now) = plans.remove(shown.topic()) else {
+            let message = format!(
+                "{}: another client has deleted the topic since the plan",
+                shown.topic()
+            );
+            shown.plan.planned.verdict = Verdict::of(Outcome::Refused, Reason::TopicMissing, message);
+            return shown;
+        };
         let outdated = shown.change().outdated_by(&now.topic_id, &now.plan.former.config);
         if now.is_blocked() || outdated.is_some() {
             shown.plan.planned.verdict = outdated.unwrap_or(now.plan.planned.verdict);

@@ -238,7 +238,10 @@ impl PlanCommand {
         let readers = self.view.given_readers()?;
         readers.note_unmatched(subject, topics).await;
         let mut report = report(planner, &readers, asked, subject).await?;
-        let plans = self.settings.plan(planner, named, &readers, asked).await?;
+        let plans = self
+            .settings
+            .plan(planner, (named, false), &readers, asked)
+            .await?;
         report.planned.extend(plans.into_iter().map(|plan| plan.planned));
         Ok(report)
     }

@@ -23,6 +23,9 @@ pub struct ReaderRow {
     /// Age of the next record, ms; absent with nothing unread, or where that has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub behind_ms: Option<i64>,
+    /// Whether that age is only an upper bound, and the headroom a lower one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_age_bound: bool,
     /// How long it may stop before either limit deletes a record that it has not read, ms; absent where none
     /// will.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -109,6 +112,7 @@ fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderR
         position: position.position,
         lag: position.lag,
         behind_ms: position.behind_ms,
+        is_age_bound: position.is_age_bound,
         headroom_ms: position.headroom_ms,
         headroom_bytes: position.headroom_bytes,
         at_risk: reader.at_risk || (position.headroom_ms == Some(0) && !position.is_assumed()),

@@ -172,6 +172,9 @@ fn summed(rows: &[&ReaderRow]) -> Option<ReaderRow> {
                 .chain(row.kept_bytes)
                 .reduce(i64::saturating_add),
             behind_ms: sum.behind_ms.max(row.behind_ms),
+            is_age_bound: (sum.behind_ms, sum.is_age_bound)
+                .max((row.behind_ms, row.is_age_bound))
+                .1,
             headroom_ms: least(sum.headroom_ms, row.headroom_ms),
             headroom_bytes: least(sum.headroom_bytes, row.headroom_bytes),
             at_risk: sum.at_risk || row.at_risk,
@@ -225,7 +228,9 @@ fn number(value: Option<i64>) -> String {
 
 fn behind(row: &ReaderRow) -> String {
     match (row.behind_ms, row.lag) {
-        (Some(ms), None) if !row.headroom_unknown => format!("at most {}", about_duration_ms(ms)),
+        (Some(ms), lag) if row.is_age_bound || (lag.is_none() && !row.headroom_unknown) => {
+            format!("at most {}", about_duration_ms(ms))
+        }
         (Some(ms), _) => about_duration_ms(ms),
         (None, Some(0)) => "-".to_owned(),
         (None, _) => UNKNOWN.to_owned(),
@@ -242,7 +247,9 @@ fn headroom(row: &ReaderRow, below_ms: Option<i64>) -> String {
         (true, true) => UNKNOWN.to_owned(),
         (true, false) => "-".to_owned(),
         (false, true) => format!("{}, partly unknown", limits.join(" or ")),
-        (false, false) if row.lag.is_none() && !row.below => format!("at least {}", limits.join(" or ")),
+        (false, false) if (row.lag.is_none() || row.is_age_bound) && !row.below => {
+            format!("at least {}", limits.join(" or "))
+        }
         (false, false) => limits.join(" or "),
     }];
     parts.extend(row.at_risk.then(|| "at risk".to_owned()));

@@ -308,8 +308,8 @@ fn slowest(topic: &TopicSurvey, readers: &ShortNames) -> String {
     };
     let name = text::name(&readers.of(&reader.name));
     match (reader.behind_ms(), reader.lag()) {
-        (Some(ms), Some(_)) => format!("{name}, {} behind", about_duration_ms(ms)),
-        (Some(ms), None) if !reader.is_headroom_unknown() => {
+        (Some(ms), Some(_)) if !reader.is_age_bound() => format!("{name}, {} behind", about_duration_ms(ms)),
+        (Some(ms), lag) if lag.is_some() || !reader.is_headroom_unknown() => {
             format!("{name}, at most {} behind", about_duration_ms(ms))
         }
         _ => name,

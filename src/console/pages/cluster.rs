@@ -237,7 +237,7 @@ fn slowest(topic: &TopicSurvey, address: &PageAddress) -> Markup {
                 (figures::reader_link(&reader.name, address))
                 small {
                     "lag " (figures::lag(reader.lag(), topic.compacted))
-                    @if let Some(behind_ms) = reader.behind_ms() { " · " (units::about_duration_ms(behind_ms)) }
+                    @if let Some(behind_ms) = reader.behind_ms() { " · " @if reader.is_age_bound() { "≤ " } (units::about_duration_ms(behind_ms)) }
                 }
             },
             (None, Some(_)) => span.quiet { "no lag" },

@@ -165,7 +165,7 @@ pub(super) fn figures(on: &ReaderPosition, is_exact: bool, is_compacted: bool) -
     html! {
         td.number { (figures::count(on.position)) }
         td.number { (figures::lag(on.lag, is_compacted)) }
-        td.number { @if let Some(behind) = on.behind_ms { (units::about_duration_ms(behind)) } }
+        td.number { @if let Some(behind) = on.behind_ms { @if on.is_age_bound { "≤ " } (units::about_duration_ms(behind)) } }
         td.number {
             @if is_headroom_unknown(on) { "unknown" }
             @else if !is_exact && on.lag == Some(0) { span.quiet { "–" } }

@@ -43,7 +43,7 @@ pub fn section(view: &TopicView) -> Markup {
                 div.held {
                     dt { abbr title="tidemark_reader_kept_bytes" { "Kept in between" } }
                     dd {
-                        strong { (figures::kept(Some(trim.kept_bytes), trim.exact)) }
+                        strong { (kept_amount(trim, trim.kept_bytes)) }
                         small { "until every reader has read it" @if !trim.exact { "; of one replica" } }
                     }
                 }
@@ -60,6 +60,13 @@ pub fn section(view: &TopicView) -> Markup {
                 }
             }
         }
+    }
+}
+
+fn kept_amount(trim: &ObservedTrim, bytes: i64) -> Markup {
+    match trim.sizes_unknown {
+        true => html! { (trim.amount(bytes)) },
+        false => figures::kept(Some(bytes), trim.exact),
     }
 }
 
@@ -88,7 +95,7 @@ fn readers(trim: &ObservedTrim, address: &PageAddress) -> Markup {
                     tr {
                         th.name scope="row" { (figures::reader_link(&reader.name, address)) }
                         td.share { (figures::share(reader.bytes, all)) }
-                        td.number { (figures::kept(Some(reader.bytes), trim.exact)) }
+                        td.number { (kept_amount(trim, reader.bytes)) }
                     }
                 } }
             } }
@@ -119,7 +126,7 @@ pub fn floor_note(trim: Option<&ObservedTrim>) -> Markup {
 pub fn kept_note(trim: Option<&ObservedTrim>, slowest: Option<&str>) -> Markup {
     html! {
         @if let Some((trim, kept)) = trim.and_then(|trim| Some((trim, trim.slowest()?))) {
-            small.warning { (figures::kept(Some(kept.bytes), trim.exact)) " kept " }
+            small.warning { (kept_amount(trim, kept.bytes)) " kept " }
             small.name {
                 @if !trim.exact { "per replica, " } "for "
                 @if slowest == Some(&kept.name) && kept.name.chars().count() > SHORT_NAME { "the slowest reader" }

@@ -258,6 +258,9 @@ pub struct ReaderPosition {
     /// With `trim`: bytes older than `olderThan` that are kept for it; an estimate on a Kafka cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept_bytes: Option<i64>,
+    /// Whether `behindMs` is only an upper bound, and `headroomMs` a lower one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_age_bound: bool,
 }
 
 /// One reader of a topic: an element of `GET /v1/topics/{topic}/readers`.

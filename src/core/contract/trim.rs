@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::desired::ReadersPolicy;
 use super::verdict::ReaderKind;
 use crate::reason::Reason;
+use crate::units::about_bytes;
 
 /// Deletes a record before `retention.ms` if it is older than `olderThan` and every counted reader has read it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,6 +68,9 @@ pub struct ObservedTrim {
     /// Whether bytes are exact; on a Kafka cluster they are estimates.
     #[serde(default)]
     pub exact: bool,
+    /// Whether the brokers report no sizes. A record then counts as one byte, so each figure of bytes is a lower bound.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sizes_unknown: bool,
     /// After a start or an edit of `trim`: the time before which nothing is trimmed, ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting_until_ms: Option<i64>,
@@ -91,6 +95,16 @@ impl ObservedTrim {
     pub fn policy(&self) -> TrimPolicy {
         TrimPolicy {
             older_than_ms: self.older_than_ms,
+        }
+    }
+
+    /// One of its figures of bytes in words, which are records where sizes are unknown.
+    pub fn amount(&self, bytes: i64) -> String {
+        match bytes {
+            1 if self.sizes_unknown => "1 record".to_owned(),
+            records if self.sizes_unknown => format!("{records} records"),
+            bytes if self.exact || bytes == 0 => about_bytes(bytes),
+            bytes => format!("about {}", about_bytes(bytes)),
         }
     }
 

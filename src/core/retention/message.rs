@@ -32,6 +32,12 @@ impl fmt::Display for Unknown {
                 formatter,
                 "committed offset {at} was beyond the log end; the next commit makes the position known"
             ),
+            Self::BeyondEpoch(at) => write!(
+                formatter,
+                "offset {at} is beyond the end of its leader epoch, so an unclean election has cut the log or the \
+                 client commits an outdated epoch; the position is known once the group is seen to commit another offset"
+            ),
+            Self::Unreadable => formatter.write_str("the brokers cannot report its position now"),
             Self::Negative(at) => write!(formatter, "committed offset {at} is negative"),
             Self::Expired(Some(at)) => write!(formatter, "required group, committed offset {at} has expired"),
             Self::Expired(None) => formatter.write_str("required group, committed offset has expired"),

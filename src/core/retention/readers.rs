@@ -26,6 +26,11 @@ pub enum PositionState {
     EarlierTopic(i64),
     /// It had a position that has expired; the last one, if that is remembered.
     Expired(Option<i64>),
+    /// It committed this offset with a leader epoch that ends before it. Either the log was cut since, or its client
+    /// commits an outdated epoch.
+    BeyondEpoch(i64),
+    /// It reads the partition, and the brokers cannot report its position now.
+    Unreadable,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -162,6 +167,7 @@ impl Reading {
         match (self, stored) {
             (Self::FromStart, _) => PositionState::Assigned,
             (_, PositionState::At(offset)) => PositionState::At(self.next_offset(offset)),
+            (_, PositionState::BeyondEpoch(offset)) => PositionState::BeyondEpoch(self.next_offset(offset)),
             (_, stored) => stored,
         }
     }
@@ -191,6 +197,10 @@ pub enum Unknown {
     Expired(Option<i64>),
     /// A required group without a commit here.
     NeverCommitted,
+    /// See [`PositionState::BeyondEpoch`].
+    BeyondEpoch(i64),
+    /// See [`PositionState::Unreadable`].
+    Unreadable,
 }
 
 impl CountedPosition {
@@ -202,7 +212,11 @@ impl CountedPosition {
             PositionState::Absent => None,
             PositionState::Assigned => Some(Self::FromStart),
             PositionState::At(offset) if offset < 0 => Some(Self::Unknown(Unknown::Negative(offset))),
-            PositionState::At(offset) if offset > log_end => Some(Self::Unknown(Unknown::BeyondEnd(offset))),
+            PositionState::At(offset) | PositionState::BeyondEpoch(offset) if offset > log_end => {
+                Some(Self::Unknown(Unknown::BeyondEnd(offset)))
+            }
+            PositionState::BeyondEpoch(offset) => Some(Self::Unknown(Unknown::BeyondEpoch(offset))),
+            PositionState::Unreadable => Some(Self::Unknown(Unknown::Unreadable)),
             PositionState::At(offset) => Some(Self::At(offset)),
             PositionState::BeyondEnd(offset) => Some(Self::Unknown(Unknown::OnceBeyondEnd(offset))),
             PositionState::EarlierTopic(offset) => Some(Self::Unknown(Unknown::EarlierTopic(offset))),

@@ -109,7 +109,6 @@ impl DeclaredCeiling {
 
 /// What the next trim of a plan deletes, and for whom and how long the rest is kept.
 pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
-    let about = if trim.exact { "" } else { "about " };
     let sum = |figures: &mut dyn Iterator<Item = i64>| figures.fold(0, i64::saturating_add);
     let records = sum(&mut trim
         .partitions
@@ -121,9 +120,9 @@ pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
     let short = ShortNames::new(shown.map(|reader| reader.name.as_str()), MAX_NAME);
     let named =
         |reader: &KeptBytes| format!("{} {}", reader.kind.noun(), text::name(&short.of(&reader.name)));
-    let size = match bytes {
-        0 => String::new(),
-        bytes => format!(" ({about}{})", about_bytes(bytes)),
+    let size = match bytes == 0 || trim.sizes_unknown {
+        true => String::new(),
+        false => format!(" ({})", trim.amount(bytes)),
     };
     let mut first = match records {
         ..=0 => format!("trim after {floor} deletes nothing now"),
@@ -131,8 +130,8 @@ pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
         _ => format!("trim after {floor} deletes {records} records{size} that every counted reader has read"),
     };
     if let Some(slowest) = trim.slowest() {
-        let kept = about_bytes(slowest.bytes);
-        first.push_str(&format!(", and keeps {about}{kept} for {}", named(slowest)));
+        let kept = trim.amount(slowest.bytes);
+        first.push_str(&format!(", and keeps {kept} for {}", named(slowest)));
     }
     let readers = (!trim.readers.is_empty()).then(|| {
         let names: Vec<String> = trim.readers.iter().take(MAX_NAMED).map(named).collect();

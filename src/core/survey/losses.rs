@@ -149,11 +149,8 @@ impl LossTracker {
                         continue;
                     };
                     let Ok(offsets) = &log.offsets else { continue };
-                    let is_unknown = one
-                        .unknown
-                        .iter()
-                        .any(|cause| matches!(cause, UnknownCause::Position(_)));
-                    let Some(position) = one.position.or(is_unknown.then_some(offsets.log_start)) else {
+                    let is_unknown = one.unknown.iter().any(UnknownCause::doubts_position);
+                    let Some(position) = is_unknown.then_some(offsets.log_start).or(one.position) else {
                         continue;
                     };
                     // A log start that moves back belongs to a topic that was created again.

@@ -26,6 +26,8 @@ pub enum UnknownCause {
     Limits(String),
     /// The size of the partition, which has a size limit.
     Size(String),
+    /// Whether its commit is still a position in this log. All figures are those of that commit.
+    Epoch(String),
 }
 
 impl UnknownCause {
@@ -34,7 +36,7 @@ impl UnknownCause {
         match self {
             Self::Offsets(_) => "offsets",
             Self::NoCommit => "no_commit",
-            Self::Position(_) => "position",
+            Self::Position(_) | Self::Epoch(_) => "position",
             Self::NextRecord(_) => "next_record",
             Self::Limits(_) => "limits",
             Self::Size(_) => "size",
@@ -43,7 +45,12 @@ impl UnknownCause {
 
     /// Whether the reader may have less headroom than is shown.
     pub fn hides_headroom(&self) -> bool {
-        !matches!(self, Self::NoCommit | Self::Position(_))
+        !matches!(self, Self::NoCommit | Self::Position(_) | Self::Epoch(_))
+    }
+
+    /// Whether the guard cannot trust what the reader has committed.
+    pub fn doubts_position(&self) -> bool {
+        matches!(self, Self::Position(_) | Self::Epoch(_))
     }
 }
 
@@ -53,6 +60,7 @@ impl fmt::Display for UnknownCause {
             Self::Offsets(why) => write!(formatter, "the offsets of the partition are unknown: {why}"),
             Self::NoCommit => write!(formatter, "no committed offset; counted from the log start"),
             Self::Position(why) => write!(formatter, "{why}; counted from the log start"),
+            Self::Epoch(why) => write!(formatter, "{why}; the figures are those of that offset"),
             Self::NextRecord(why) => write!(formatter, "the age of the next record is unknown: {why}"),
             Self::Limits(why) => write!(formatter, "the limits of the topic are unknown: {why}"),
             Self::Size(why) => write!(formatter, "the size of the partition is unknown: {why}"),
@@ -81,6 +89,10 @@ pub struct PositionSurvey {
     /// before this one has expired.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub batch_age_ms: Option<i64>,
+    /// Whether the ages are those of an earlier record of the log: it is at most so far behind, and has at least this
+    /// headroom.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_age_bound: bool,
     /// How long it may stop before either limit deletes that record, ms. The size limit counts at the
     /// present rate of arrivals. `None` for ever, unless a cause in `unknown` hides it.
     pub headroom_ms: Option<i64>,
@@ -138,6 +150,7 @@ impl PositionSurvey {
             unknown: self.unknown.first().map(ToString::to_string),
             updated_ms: self.updated_ms.unwrap_or(-1),
             kept_bytes: self.kept_bytes,
+            is_age_bound: self.is_age_bound,
         }
     }
 
@@ -149,7 +162,9 @@ impl PositionSurvey {
     /// Whether its figures are those of the log start for want of a position. They are bounds then, and show no
     /// danger: a consumer that tails the topic has no commit either.
     pub fn is_assumed(&self) -> bool {
-        self.unknown.iter().any(|cause| !cause.hides_headroom())
+        let is_absent =
+            |cause: &UnknownCause| matches!(cause, UnknownCause::NoCommit | UnknownCause::Position(_));
+        self.unknown.iter().any(is_absent)
     }
 
     /// Whether it is reported as `HeadroomLow`.
@@ -315,6 +330,12 @@ impl ReaderSurvey {
             .iter()
             .filter_map(|position| position.behind_ms)
             .max()
+    }
+
+    /// Whether [`Self::behind_ms`] is only an upper bound.
+    pub fn is_age_bound(&self) -> bool {
+        let oldest = self.positions.iter().max_by_key(|position| position.behind_ms);
+        oldest.is_some_and(|position| position.is_age_bound)
     }
 
     /// The partitions on which it has a position.

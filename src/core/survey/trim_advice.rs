@@ -87,11 +87,10 @@ impl TopicSurvey {
                 .positions
                 .binary_search_by_key(&partition.partition, |one| one.partition);
             let position = reader.positions.get(found.ok()?)?;
-            let is_in_doubt = |cause: &UnknownCause| matches!(cause, UnknownCause::Position(_));
             Some(
                 position
                     .position
-                    .filter(|_| !position.unknown.iter().any(is_in_doubt)),
+                    .filter(|_| !position.unknown.iter().any(UnknownCause::doubts_position)),
             )
         });
         // `None` is the least.

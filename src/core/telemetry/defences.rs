@@ -32,8 +32,8 @@ pub enum Defence {
     TrimLock,
     /// The values that an alteration replaces are read again before it is sent.
     LastRead,
-    /// A full memory of positions stops trim.
-    MemoryLimit,
+    /// Positions that are too many to store are stored as bounds.
+    PositionBounds,
 }
 
 impl Defence {

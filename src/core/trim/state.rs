@@ -69,6 +69,7 @@ pub fn trim_state(
         partitions: partitions.iter().map(|found| found.trim.clone()).collect(),
         kept_bytes: kept.fold(0, i64::saturating_add),
         exact: false,
+        sizes_unknown: false,
         waiting_until_ms: None,
         last_success_ms: None,
         retention_ms: None,

@@ -19,6 +19,7 @@ use uuid::Uuid;
 use crate::check::next_batches::next_batches;
 use crate::check::unread::NextBatch;
 use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
+use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::settings::CHECK_INTERVAL_MS;
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::{ClusterState, leader_changed};
@@ -290,7 +291,11 @@ async fn read_timestamps(
         Some((key.clone(), log.log_start..log.high_watermark))
     });
     let missed: Vec<_> = missed.collect();
-    let mut fetched = next_batches(client, missed).await;
+    let limit = FetchLimit::brief(client);
+    let mut fetched = next_batches(&limit, missed.clone()).await;
+    for (key, _) in missed {
+        fetched.entry(key).or_insert_with(|| Err(limit.error()));
+    }
     for (key, listed) in first {
         let first_ms = match fetched.remove(&key) {
             None => listed.map(|listed| listed?.timestamp_ms),

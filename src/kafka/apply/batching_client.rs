@@ -15,9 +15,9 @@ use uuid::Uuid;
 use crate::LogMemory;
 use crate::batcher::Batcher;
 use crate::client::{
-    Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, FetchedBatches,
-    GroupDescription, GroupListing, GroupType, ListedOffset, OffsetAt, Positions, ReplicaOnDisk, Setting,
-    ShareProgress, TopicMetadata, TopicPartition,
+    Answers, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators,
+    FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, OffsetAt, Positions,
+    ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition,
 };
 
 type TopicsOrError = Result<Answers<Arc<str>, TopicMetadata>, ClusterError>;
@@ -324,6 +324,18 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
         self.inner.commits(groups).await
     }
 
+    async fn stable_commits(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits> {
+        self.inner.stable_commits(groups).await
+    }
+
+    fn fetch_quota(&self) -> Option<ClusterError> {
+        self.inner.fetch_quota()
+    }
+
+    async fn check_request(&self, request: ChangeRequest) -> Result<(), ClusterError> {
+        self.inner.check_request(request).await
+    }
+
     async fn epoch_ends(
         &self,
         epochs: &BTreeMap<TopicPartition, i32>,
@@ -404,6 +416,14 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
 
     async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
         self.inner.delete_records(below).await
+    }
+
+    async fn delete_records_at(
+        &self,
+        leader: i32,
+        below: &BTreeMap<TopicPartition, i64>,
+    ) -> Answers<TopicPartition, ()> {
+        self.inner.delete_records_at(leader, below).await
     }
 }
 

@@ -261,7 +261,9 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// When one of these does not answer.
     pub async fn inherited_retention_ms(&self) -> Result<Option<i64>, ClusterError> {
         let settings = self.settings().await.map_err(|error| match error {
-            PlanError::Topic(_, error) | PlanError::Cluster(error) => error,
+            PlanError::Topic(_, error) | PlanError::Cluster(error) | PlanError::ReplicaAway { error, .. } => {
+                error
+            }
             PlanError::Settings(_) | PlanError::Unsupported(_) => ErrorCode::InvalidConfig.into(),
         })?;
         if let Some((_, error)) = settings.silent {

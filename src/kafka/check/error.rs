@@ -1,5 +1,8 @@
 //! The errors of a check.
+use tidemark_core::decision::Doubt;
 use tidemark_core::keys::InvalidValue;
+use tidemark_core::reason::Reason;
+use tidemark_protocol::error_code::ErrorCode;
 
 use crate::client::ClusterError;
 
@@ -18,4 +21,45 @@ pub enum PlanError {
     /// What only Tidemark's own engine can do.
     #[error("{0} is not possible on a Kafka cluster")]
     Unsupported(String),
+    /// A broker with a replica is down, or does not answer.
+    #[error(
+        "nothing is lowered or reset until broker {broker}, which has a replica, {}",
+        until(error)
+    )]
+    ReplicaAway {
+        /// Its node id.
+        broker: i32,
+        /// What is wrong with it.
+        error: ClusterError,
+    },
+}
+
+fn until(error: &ClusterError) -> String {
+    match error {
+        ClusterError::BrokerDown(_) => "is up again".to_owned(),
+        error => format!("answers: {error}"),
+    }
+}
+
+impl PlanError {
+    /// The same as a doubt that blocks one topic, if the cluster answers and the trouble is that topic's alone.
+    pub(crate) fn doubt(&self) -> Option<Doubt> {
+        let (reason, why) = match self {
+            Self::ReplicaAway { .. } => (Reason::ReplicaOffline, self.to_string()),
+            Self::Topic(_, error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => (
+                Reason::TopicMissing,
+                "the topic was deleted during the check".to_owned(),
+            ),
+            Self::Topic(what, error) if error.reason() == Reason::ReplicaOffline => {
+                (Reason::ReplicaOffline, format!("{what} has no leader"))
+            }
+            Self::Topic(what, error @ (ClusterError::Kafka { .. } | ClusterError::Unsettled(_)))
+                if error.is_transient() =>
+            {
+                (Reason::LogUnknown, format!("{what} cannot be read: {error}"))
+            }
+            _ => return None,
+        };
+        Some(Doubt::Because(reason, why))
+    }
 }

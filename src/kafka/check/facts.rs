@@ -12,8 +12,9 @@ use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::newtypes::Millis;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
-    Decision, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader, ReleaseConditions, Role,
-    Rules, ShortStop, TableChange, check_readers, expiry_warning, is_short_headroom, possible_expiry_warning,
+    AtRisk, CountedPosition, Decision, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader,
+    ReleaseConditions, Role, Rules, ShortStop, TableChange, Unknown, check_readers, expiry_warning,
+    is_short_headroom, possible_expiry_warning,
 };
 use tidemark_core::telemetry::text;
 use tidemark_log::fs::checkpoints::format_id;
@@ -201,10 +202,10 @@ impl ObservedChange<'_> {
             true => self.expiry_warning(&found.losses),
             false => self.unproven_mirror(),
         });
-        found
-            .remarks
-            .next_steps
-            .extend(self.doubt_about_mirror(&found.losses));
+        found.remarks.next_steps.extend(
+            self.doubt_about_mirror(&found.losses)
+                .or(self.cure_of_epoch(&found.losses)),
+        );
         facts
     }
 
@@ -298,6 +299,24 @@ impl ObservedChange<'_> {
             .filter(|reader| reader.kind == ReaderKind::Mirror);
         let doubts = &self.state.mirrors;
         mirrors.find_map(|mirror| doubts.doubt_about(&mirror.name, self.topic, mirror.partition))
+    }
+
+    /// A reset commits no epoch. After a cut, that would take from a consumer what makes it go back.
+    fn cure_of_epoch(&self, losses: &GuardVerdict) -> Option<String> {
+        let is_it = |risk: &&AtRisk| {
+            matches!(
+                risk.counted_position,
+                CountedPosition::Unknown(Unknown::BeyondEpoch(_))
+            )
+        };
+        let group = &losses.at_risk.iter().find(is_it)?.name;
+        Some(format!(
+            "If there was no unclean election, stop the group and commit its offsets without an epoch: \
+             `kafka-consumer-groups.sh --bootstrap-server HOST:PORT --group {} --topic {} --reset-offsets --to-current \
+             --execute`",
+            text::shell_word(group),
+            self.topic
+        ))
     }
 
     fn unproven_mirror(&self) -> Option<String> {

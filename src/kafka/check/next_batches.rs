@@ -8,6 +8,7 @@ use tidemark_log::record::batch::batches;
 use super::partition_logs::MAX_CONCURRENT_FETCHES;
 use super::unread::{NextBatch, RemoteLogReader};
 use crate::client::{Answers, ClusterClient, TopicPartition};
+use crate::observe::fetch_limit::FetchLimit;
 
 /// Bytes that are fetched from each position, in turn: a batch of Java's default `batch.size` fits the first.
 /// Kafka sends no part of a larger batch, unless it is the only one asked for.
@@ -15,9 +16,10 @@ const PEEK_BYTES: [i32; 2] = [17 << 10, 256 << 10];
 /// Bytes of responses that are in memory together.
 const MAX_BYTES: i32 = 16 << 20;
 
-/// The first data batch within the offsets of each partition, which end at its high watermark.
-pub async fn next_batches(
-    client: &impl ClusterClient,
+/// The first data batch within the offsets of each partition, which end at its high watermark. Those beyond the
+/// `limit` are left out.
+pub(crate) async fn next_batches(
+    limit: &FetchLimit<'_, impl ClusterClient>,
     mut unread: Vec<(TopicPartition, Range<i64>)>,
 ) -> Answers<TopicPartition, NextBatch> {
     let mut found = Answers::new();
@@ -28,7 +30,9 @@ pub async fn next_batches(
                 .iter()
                 .map(|(key, offsets)| (key.clone(), offsets.start))
                 .collect();
-            let mut responses = client.fetch_each(&positions, bytes).await;
+            let Some(mut responses) = limit.fetch_each(&positions, bytes).await else {
+                return found;
+            };
             for (key, offsets) in part {
                 let next = responses.remove(key).and_then(|response| {
                     let next = response.map(|fetched| first_data(&fetched.batches, offsets));
@@ -45,16 +49,16 @@ pub async fn next_batches(
     let fetches =
         futures::stream::iter(unread).map(|(key, offsets): (TopicPartition, Range<i64>)| async move {
             let reader = RemoteLogReader {
-                client,
+                client: limit.client,
                 partition: &key,
                 high_watermark: offsets.end,
                 compacted: false,
             };
-            let next = reader.next_batch(offsets.start, drop).await;
-            (key, next)
+            let next = limit.allow(reader.next_batch(offsets.start, drop)).await?;
+            Some((key, next))
         });
     let singly: Vec<_> = fetches.buffer_unordered(MAX_CONCURRENT_FETCHES).collect().await;
-    found.extend(singly);
+    found.extend(singly.into_iter().flatten());
     found
 }
 

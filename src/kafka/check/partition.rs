@@ -63,6 +63,7 @@ impl<C: ClusterClient> PartitionCheck<'_, C> {
         if compacts {
             records = self.probe.prove(prover, Prover::records_stay, slowest).await?;
         }
+        self.probe.is_for_figures = true;
         self.probe.budget = FetchBudget {
             left: self.figures_bytes,
             later: 0,

@@ -15,6 +15,7 @@ use crate::client::{
     Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicMetadata, TopicPartition,
 };
 use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
+use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::growth::{Growth, Stamped};
 use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::state::{ClusterState, leader_changed, log_offsets};
@@ -137,7 +138,12 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
             })
         });
         let sized = sized.collect();
-        let deleted = Box::pin(deleted_bytes(self.client, Replicas::Online, sized)).await;
+        let deleted = Box::pin(deleted_bytes(
+            &FetchLimit::brief(self.client),
+            Replicas::Online,
+            sized,
+        ))
+        .await;
         for log in logs {
             log.deleted_bytes = deleted.get(&self.key(log.bounds.partition)).copied().unwrap_or(0);
         }

@@ -133,7 +133,7 @@ pub(crate) async fn gather(
     }
     let mut settings = SettingsChange::read(client, topic, &up, edits).await?;
     if let Some(broker) = down.first() {
-        settings.silent = Some((*broker, ErrorCode::BrokerNotAvailable.into()));
+        settings.silent = Some((*broker, ClusterError::BrokerDown(*broker)));
     }
     let (brokers, tightening) = match change {
         CheckedChange::Proposed(_) => (settings.in_transition(), settings.tightening()?),

@@ -11,6 +11,7 @@ use super::prover::{Evidence, Grounds, Prover, Unproved};
 use super::survey::LogSamples;
 use super::unread::{NextBatch, RemoteLogReader};
 use crate::client::{ClusterClient, ClusterError};
+use crate::observe::fetch_limit::FetchLimit;
 
 /// Bytes that one fetch of a scan asks for.
 const SCAN_BYTES: i32 = 1 << 20;
@@ -46,6 +47,8 @@ pub struct PartitionProbe<'a, C> {
     pub survey: LogSamples,
     next: BTreeMap<i64, NextBatch>,
     pub budget: FetchBudget,
+    /// Whether the proof is done. What is fetched from then on is for figures, which do not wait for a quota.
+    pub is_for_figures: bool,
     /// Whether a next batch was part of a transaction.
     pub is_transactional: bool,
     /// Why this client may not fetch. What needs no record is then all there is.
@@ -65,6 +68,7 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
             survey,
             next: BTreeMap::new(),
             budget,
+            is_for_figures: false,
             is_transactional: false,
             denied: None,
         }
@@ -125,8 +129,9 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
                     survey.add(fetched.runs, grain_bytes);
                 }
             });
-            let peeked = peeked.await;
-            next = self.unless_unavailable(peeked)?.unwrap_or(NextBatch::Unknown);
+            if let Some(peeked) = unless_held_up(self.reader.client, self.is_for_figures, peeked).await {
+                next = self.unless_unavailable(peeked)?.unwrap_or(NextBatch::Unknown);
+            }
         }
         self.next.insert(position, next);
         Ok(next)
@@ -152,7 +157,10 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
         if self.denied.is_some() {
             return Ok(false);
         }
-        let fetched = self.reader.fetch(offset, SCAN_BYTES).await;
+        let fetched = self.reader.fetch(offset, SCAN_BYTES);
+        let Some(fetched) = unless_held_up(self.reader.client, self.is_for_figures, fetched).await else {
+            return Ok(false);
+        };
         let runs = self
             .unless_unavailable(fetched)?
             .map(|fetched| fetched.runs)
@@ -179,5 +187,16 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
             }
             Err(error) => Err(PlanError::Topic(self.reader.partition.to_string(), error)),
         }
+    }
+}
+
+async fn unless_held_up<T>(
+    client: &impl ClusterClient,
+    is_for_figures: bool,
+    fetch: impl Future<Output = T>,
+) -> Option<T> {
+    match is_for_figures {
+        true => FetchLimit::patient(client).allow(fetch).await,
+        false => Some(fetch.await),
     }
 }

@@ -216,10 +216,10 @@ impl SettingsChange {
         let Some((broker, error)) = &self.silent else {
             return Ok(());
         };
-        Err(PlanError::Topic(
-            format!("nothing is lowered or reset until broker {broker}, which has a replica, answers"),
-            error.clone(),
-        ))
+        Err(PlanError::ReplicaAway {
+            broker: *broker,
+            error: error.clone(),
+        })
     }
 
     fn add_changes(&mut self, before: &Overrides, after: &Overrides, edits: &[ConfigEdit]) {

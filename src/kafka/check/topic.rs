@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
 use tidemark_core::contract::{DeclaredReader, ReadersPolicy};
-use tidemark_core::decision::Facts;
+use tidemark_core::decision::{Facts, Unchecked};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::retention::{CountedReader, Reader, counted_readers};
 use tidemark_core::telemetry::defences::Defence;
@@ -138,6 +138,11 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let mut facts = self
             .observed
             .lowering(prover, &readers, &partitions, size_error.as_ref());
+        if let Some(quota) = self.client.fetch_quota() {
+            facts.unchecked.push(Unchecked::Caveat(format!(
+                "Figures may be wider bounds than usual: {quota}"
+            )));
+        }
         // A pending change is checked with every poll, which must not cost more where no transaction can be open.
         if partitions.iter().any(|checked| checked.is_transactional) {
             Box::pin(describe_readers(self.client, state, &mut facts, self.now_ms)).await;

@@ -19,6 +19,9 @@ use super::throttle::throttle_time;
 /// How long a connection may take to be ready, credentials included; another broker may answer meanwhile.
 const CONNECT: Duration = Duration::from_secs(10);
 
+/// Requests that are sent before the first response is read. They have to fit into the buffers of the connection.
+const MAX_IN_FLIGHT: usize = 100;
+
 /// A broker. Requests go one after the other over a connection, which is made when it is needed.
 pub(super) struct BrokerClient {
     /// `host:port`.
@@ -95,6 +98,46 @@ impl BrokerClient {
         api: Api,
         request: &R,
     ) -> Result<RawResponse, ClusterError> {
+        let requests = std::slice::from_ref(request);
+        let response = self.exchange_all(connector, deadline, api, requests).await?.pop();
+        response.ok_or_else(|| self.invalid(api.name, "there is none"))
+    }
+
+    /// Sends small reads without waiting between them, so that they share round trips. Returns their responses in order.
+    pub async fn send_all<R: TypedRequest>(
+        &self,
+        connector: &Connector,
+        api: Api,
+        requests: &[R],
+    ) -> Result<Vec<R::Response>, ClusterError> {
+        let mut all = Vec::new();
+        for requests in requests.chunks(MAX_IN_FLIGHT) {
+            let deadline = Instant::now() + connector.options.deadline;
+            for response in self.exchange_all(connector, deadline, api, requests).await? {
+                all.push(decode::<R>(response).map_err(|problem| self.invalid(api.name, problem))?);
+            }
+        }
+        Ok(all)
+    }
+
+    /// Whether the broker has a version of `api`.
+    pub async fn check_support(
+        &self,
+        connector: &Connector,
+        deadline: Instant,
+        api: Api,
+    ) -> Result<(), ClusterError> {
+        let none: &[FetchRequest] = &[];
+        self.exchange_all(connector, deadline, api, none).await.map(drop)
+    }
+
+    async fn exchange_all<R: Request + Sync>(
+        &self,
+        connector: &Connector,
+        deadline: Instant,
+        api: Api,
+        requests: &[R],
+    ) -> Result<Vec<RawResponse>, ClusterError> {
         let slot = match api.key {
             FetchRequest::KEY => &self.fetch_connection,
             DescribeLogDirsRequest::KEY => &self.size_connection,
@@ -103,7 +146,7 @@ impl BrokerClient {
         let exchange = async {
             let mut slot = slot.lock().await;
             let mut kept = usable(slot.take(), connector).await;
-            let (mut connection, response) = loop {
+            let (connection, responses) = loop {
                 let was_idle = kept.is_some();
                 let mut connection = match kept.take() {
                     Some(kept) => kept,
@@ -119,14 +162,38 @@ impl BrokerClient {
                     *slot = Some(connection);
                     return Err(expired);
                 }
-                connector.options.traffic.asked();
                 // After an error, or when this call is dropped, what comes next on the connection is not known.
-                match connection.exchange(&api, request).await {
+                match self.converse(&mut connection, connector, api, requests).await {
                     // A load balancer that has dropped an idle connection resets it only when it is used.
                     Err(ClusterError::Unreachable { .. }) if was_idle && api.is_read() => {}
-                    response => break (connection, response?),
+                    responses => break (connection, responses?),
                 }
             };
+            *slot = Some(connection);
+            Ok(responses)
+        };
+        connector
+            .throttle
+            .timeout(deadline, exchange.boxed())
+            .await
+            .unwrap_or_else(|| Err(self.timed_out(api, connector)))
+    }
+
+    async fn converse<R: Request + Sync>(
+        &self,
+        connection: &mut BrokerConnection,
+        connector: &Connector,
+        api: Api,
+        requests: &[R],
+    ) -> Result<Vec<RawResponse>, ClusterError> {
+        for request in requests {
+            connector.options.traffic.asked();
+            connection.begin(&api, request).await?;
+        }
+        let mut responses = Vec::new();
+        for later in (0..requests.len()).rev() {
+            let response = connection.receive::<R>(&api, later).await?;
+            connector.options.traffic.received(response.body.len());
             let muted = throttle_time(&response.body);
             if !muted.is_zero() {
                 tracing::debug!(
@@ -138,14 +205,9 @@ impl BrokerClient {
                 connection.mute(muted);
                 connector.throttle.record(muted);
             }
-            *slot = Some(connection);
-            Ok(response)
-        };
-        connector
-            .throttle
-            .timeout(deadline, exchange.boxed())
-            .await
-            .unwrap_or_else(|| Err(self.timed_out(api, connector)))
+            responses.push(response);
+        }
+        Ok(responses)
     }
 
     /// No response by the deadline.

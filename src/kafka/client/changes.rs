@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::broker::BrokerClient;
-use super::requests::CREATE_TOPICS;
+use super::requests::{CREATE_TOPICS, TypedRequest as _};
 use super::routing::{Routing, text};
 use super::settings::TOPIC;
 use super::throttle::MAX_THROTTLE;
@@ -28,7 +28,27 @@ const BACKOFF: Duration = Duration::from_millis(200);
 /// Topics in one request. A KRaft controller takes at most 10,000 changed settings at once.
 const MAX_ALTERED_TOPICS: usize = 250;
 
+/// A change that a plan cannot have the brokers validate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ChangeRequest {
+    CreatePartitions,
+    DeleteRecords,
+    DeleteTopics,
+}
+
 impl Routing {
+    pub async fn check_request(&self, request: ChangeRequest) -> Result<(), ClusterError> {
+        let api = match request {
+            ChangeRequest::CreatePartitions => m::CreatePartitionsRequest::API,
+            ChangeRequest::DeleteRecords => m::DeleteRecordsRequest::API,
+            ChangeRequest::DeleteTopics => m::DeleteTopicsRequest::API,
+        };
+        let broker = self.connected(self.deadline()).await?;
+        broker
+            .check_support(&self.connector(), self.deadline(), api)
+            .await
+    }
+
     pub async fn alter_topics(
         &self,
         edits: &BTreeMap<Arc<str>, Vec<ConfigEdit>>,

@@ -110,12 +110,9 @@ impl Routing {
         let api = for_groups(OffsetFetchRequest::API.since(BATCHED_OFFSET_FETCH), ids.len());
         match self.send_as(&broker, api, &request).await {
             Err(ClusterError::Unsupported { .. }) => {
-                let mut commits = Answers::new();
-                for id in ids {
-                    let response = self.fetch_one_group(&broker, &id, consistency).await?;
-                    commits.insert(id, Commits::of_response(response));
-                }
-                Ok(commits)
+                let responses = self.fetch_one_by_one(&broker, &ids, consistency).await?;
+                let commits = responses.into_iter().map(Commits::of_response);
+                Ok(ids.into_iter().zip(commits).collect())
             }
             response => {
                 let groups = response?.groups.into_iter();
@@ -126,30 +123,39 @@ impl Routing {
         }
     }
 
-    async fn fetch_one_group(
+    /// For brokers that take one group a request.
+    async fn fetch_one_by_one(
         &self,
         broker: &BrokerClient,
-        id: &str,
+        ids: &[Arc<str>],
         consistency: Consistency,
-    ) -> Result<OffsetFetchResponse, ClusterError> {
-        let api = OffsetFetchRequest::API.until(BATCHED_OFFSET_FETCH - 1);
-        let request = OffsetFetchRequest::default()
-            .with_group_id(GroupId(text(id)))
-            .with_topics(None);
+    ) -> Result<Vec<OffsetFetchResponse>, ClusterError> {
+        let (connector, api) = (
+            self.connector(),
+            OffsetFetchRequest::API.until(BATCHED_OFFSET_FETCH - 1),
+        );
+        let requests = |is_stable: bool| {
+            let request = OffsetFetchRequest::default()
+                .with_topics(None)
+                .with_require_stable(is_stable);
+            Vec::from_iter(
+                ids.iter()
+                    .map(|id| request.clone().with_group_id(GroupId(text(id)))),
+            )
+        };
         if consistency == Consistency::Stable {
-            let stable = request.clone().with_require_stable(true);
-            match self
-                .send_as(broker, api.since(STABLE_OFFSET_FETCH), &stable)
+            match broker
+                .send_all(&connector, api.since(STABLE_OFFSET_FETCH), &requests(true))
                 .await
             {
                 // Not Apache Kafka. A verdict says what could not be checked.
                 Err(ClusterError::Unsupported { .. }) => {
                     self.lacks_stable_reads.store(true, Ordering::Relaxed)
                 }
-                response => return response,
+                responses => return responses,
             }
         }
-        self.send_as(broker, api, &request).await
+        broker.send_all(&connector, api, &requests(false)).await
     }
 
     pub async fn epoch_ends(

@@ -231,9 +231,27 @@ impl BrokerConnection {
         api: &Api,
         request: &R,
     ) -> Result<RawResponse, ClusterError> {
+        self.begin(api, request).await?;
+        self.receive::<R>(api, 0).await
+    }
+
+    /// Sends a request without waiting for its response.
+    pub async fn begin<R: Request>(&mut self, api: &Api, request: &R) -> Result<(), ClusterError> {
+        let version = self.version(api)?;
+        let sent = self.client.send_as(api.key, version, request).await;
+        sent.map_err(|error| self.failed(api, error))
+    }
+
+    /// The response to a request after which so many `later` ones were begun.
+    pub async fn receive<R: Request>(
+        &mut self,
+        api: &Api,
+        later: usize,
+    ) -> Result<RawResponse, ClusterError> {
         let version = self.version(api)?;
         self.client.limit_responses(api.max_bytes);
-        let response = self.client.exchange(api.key, version, request).await;
+        let later = i32::try_from(later).unwrap_or(i32::MAX);
+        let response = self.client.receive::<R>(version, later).await;
         let body = response.map_err(|error| self.failed(api, error))?;
         self.suspicion = None;
         self.used_at = Instant::now();

@@ -3,7 +3,6 @@
 //! A call can wait long for its connection, and a process can stand still. A timeout around the call would also
 //! drop a response that is merely slow, so the deadline travels with the task and is checked at the socket.
 use tidemark_core::telemetry::defences::Defence;
-use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
 use super::ClusterError;
@@ -27,10 +26,9 @@ pub(crate) fn has_passed(deadline: Instant) -> bool {
 /// A [refusal](ClusterError::is_refusal), when the call has a deadline and that has passed.
 pub fn check_deadline() -> Result<(), ClusterError> {
     match SEND_BY.try_with(|deadline| has_passed(*deadline)) {
-        Ok(true) => Err(ClusterError::Kafka {
-            code: ErrorCode::BrokerNotAvailable.code(),
-            message: Some("the decision had expired before it could be sent, and is made again".to_owned()),
-        }),
+        Ok(true) => Err(ClusterError::NotSent(
+            "the decision expired while it waited for its connection",
+        )),
         Ok(false) | Err(_) => Ok(()),
     }
 }

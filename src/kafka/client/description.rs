@@ -21,6 +21,26 @@ impl BrokerClient {
         connector: &Connector,
         deadline: Instant,
     ) -> Result<DescribeClusterResponse, ClusterError> {
+        let description = self.ask_for_description(connector, deadline).await?;
+        if description.error_code == 0 && description.brokers.is_empty() {
+            return Err(self.is_starting());
+        }
+        Ok(description)
+    }
+
+    /// The error of a response without brokers. A broker with ZooKeeper sends those until it hears from the controller.
+    pub fn is_starting(&self) -> ClusterError {
+        ClusterError::Unreachable {
+            broker: self.address.clone(),
+            problem: "it is starting, and knows no broker yet".to_owned(),
+        }
+    }
+
+    async fn ask_for_description(
+        &self,
+        connector: &Connector,
+        deadline: Instant,
+    ) -> Result<DescribeClusterResponse, ClusterError> {
         let request = DescribeClusterRequest::default().with_include_cluster_authorized_operations(true);
         let unsupported = match self
             .send(connector, deadline, DescribeClusterRequest::API, &request)

@@ -79,6 +79,15 @@ pub enum ClusterError {
         /// The broker's error message.
         message: Option<String>,
     },
+    /// A broker that has a replica is not among those that are up.
+    #[error("broker {0} is down")]
+    BrokerDown(i32),
+    /// This client has held a request back, for this reason. It is decided on again.
+    #[error("nothing was sent, because {0}")]
+    NotSent(&'static str),
+    /// What the brokers answer does not fit together yet.
+    #[error("{0}")]
+    Unsettled(String),
 }
 
 fn range(known: Option<(i16, i16)>) -> String {
@@ -126,8 +135,11 @@ impl ClusterError {
         match self {
             ClusterError::Authentication { .. } => Reason::NotAuthorized,
             ClusterError::Unsupported { .. } => Reason::Unsupported,
+            ClusterError::BrokerDown(_) => Reason::ReplicaOffline,
+            ClusterError::NotSent(_) => Reason::Progressing,
             error if error.is_denied() => Reason::NotAuthorized,
             error => match error.code() {
+                Some(ErrorCode::LeaderNotAvailable) => Reason::ReplicaOffline,
                 Some(
                     ErrorCode::PolicyViolation
                     | ErrorCode::InvalidConfig
@@ -141,6 +153,14 @@ impl ClusterError {
                 _ => Reason::ClusterUnreachable,
             },
         }
+    }
+
+    /// Whether it may end without anybody's help, so that the next poll tries again.
+    pub fn is_transient(&self) -> bool {
+        matches!(
+            self.reason(),
+            Reason::ClusterUnreachable | Reason::ReplicaOffline | Reason::Progressing
+        )
     }
 
     /// The same error; a denial gets the command that grants `acl`.
@@ -159,7 +179,7 @@ impl ClusterError {
     /// be in force.
     pub fn is_refusal(&self) -> bool {
         let unclear = [ErrorCode::RequestTimedOut, ErrorCode::UnknownServerError];
-        self.code().is_some_and(|code| !unclear.contains(&code))
+        matches!(self, Self::NotSent(_)) || self.code().is_some_and(|code| !unclear.contains(&code))
     }
 
     /// The broker's error code, if it answered one that Kafka 4.4 has.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{FetchRequest, FetchResponse, TopicName};
+use parking_lot::Mutex;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
@@ -34,21 +35,39 @@ const MAX_PARTITIONS: i32 = 2_000;
 const EMPTY_RETRIES: u32 = 4;
 const EMPTY_BACKOFF: Duration = Duration::from_millis(150);
 
+/// How long a quota counts after it has held up a fetch.
+const QUOTA_LASTS: Duration = Duration::from_secs(60);
+
 /// The fetches of one client.
 #[derive(Debug)]
 pub(super) struct BatchFetcher {
     budget: Semaphore,
+    /// When a quota has last held up a fetch, and at which broker.
+    throttled: Mutex<Option<(Instant, String)>>,
 }
 
 impl Default for BatchFetcher {
     fn default() -> Self {
         Self {
             budget: Semaphore::new(BUDGET),
+            throttled: Mutex::default(),
         }
     }
 }
 
 impl BatchFetcher {
+    /// The quota that has lately held up a fetch.
+    pub fn quota(&self) -> Option<ClusterError> {
+        let throttled = self.throttled.lock();
+        let (_, broker) = throttled.as_ref().filter(|(at, _)| at.elapsed() < QUOTA_LASTS)?;
+        Some(ClusterError::Kafka {
+            code: ErrorCode::ThrottlingQuotaExceeded.code(),
+            message: Some(format!(
+                "a quota of the broker at {broker} holds up fetches; raise consumer_byte_rate of this user"
+            )),
+        })
+    }
+
     /// At least one whole batch of a partition, if there is one.
     pub async fn one(
         &self,
@@ -143,6 +162,15 @@ impl BatchFetcher {
             let response = response?;
             connector.options.traffic.fetched(response.body.len());
             let is_throttled = !throttle_time(&response.body).is_zero();
+            if is_throttled {
+                let former = self
+                    .throttled
+                    .lock()
+                    .replace((Instant::now(), broker.address.clone()));
+                if let (None, Some(quota)) = (former, self.quota()) {
+                    tracing::warn!("{quota}");
+                }
+            }
             let response =
                 decode::<FetchRequest>(response).map_err(|problem| broker.invalid(api.name, problem))?;
             if !is_throttled || !response.responses.is_empty() {

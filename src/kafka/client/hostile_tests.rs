@@ -159,14 +159,15 @@ async fn an_advertised_address_that_cannot_be_reached_is_named() {
 async fn only_a_description_follows_the_bootstrap_address_to_another_cluster() {
     static CLUSTER: std::sync::atomic::AtomicU8 = std::sync::atomic::AtomicU8::new(b'x');
     let address = listener(|key, correlation| {
-        // A cluster without brokers, so that every call bootstraps.
+        // Its broker is never connected, so that every call bootstraps.
+        let broker = [&[2, 0, 0, 0, 7, 10][..], b"localhost", &[0, 0, 0, 1, 0, 0]].concat();
         let id = CLUSTER.load(std::sync::atomic::Ordering::SeqCst);
         match key {
             18 => Some(frame(key, correlation, &versions(12))),
             60 => Some(frame(
                 key,
                 correlation,
-                &[0, 0, 0, 0, 0, 0, 0, 1, 2, id, 0, 0, 0, 7, 1, 0, 0, 0, 0, 0],
+                &[&[0, 0, 0, 0, 0, 0, 0, 1, 2, id, 0, 0, 0, 7][..], &broker, &[0; 5]].concat(),
             )),
             _ => None,
         }

@@ -21,9 +21,9 @@ use super::routing::{Routing, metadata_request, text};
 use super::settings::{BROKER, TOPIC};
 use super::sizes::{LogDirectory, SizeReader};
 use super::{
-    Answers, ClusterClient, ClusterDescription, ClusterError, ConnectOptions, Connector, FetchedBatches,
-    GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt, Positions, ReplicaOnDisk,
-    Setting, ShareProgress, TopicMetadata, TopicPartition, Traffic, streams_groups,
+    Answers, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, ConnectOptions, Connector,
+    FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt, Positions,
+    ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition, Traffic, streams_groups,
 };
 use crate::observe::memory::LogMemory;
 
@@ -243,10 +243,14 @@ impl ClusterClient for KafkaClient {
         broker: i32,
         topics: &BTreeSet<Arc<str>>,
     ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
+        let broker = self.routing.broker(broker, self.routing.deadline()).await?;
         let response = self
             .routing
-            .send_to_node(broker, &metadata_request(Some(topics)))
+            .send(&broker, &metadata_request(Some(topics)))
             .await?;
+        if response.brokers.is_empty() {
+            return Err(broker.is_starting());
+        }
         Ok(TopicMetadata::all(response))
     }
 
@@ -398,6 +402,19 @@ impl ClusterClient for KafkaClient {
         self.by_coordinator(groups.iter().cloned().collect(), ask).await
     }
 
+    async fn stable_commits(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits> {
+        let ask = |broker, ids| self.routing.commits_at(broker, ids, Consistency::Stable);
+        self.by_coordinator(groups.iter().cloned().collect(), ask).await
+    }
+
+    fn fetch_quota(&self) -> Option<ClusterError> {
+        self.fetcher.quota()
+    }
+
+    async fn check_request(&self, request: ChangeRequest) -> Result<(), ClusterError> {
+        self.routing.check_request(request).await
+    }
+
     async fn epoch_ends(
         &self,
         epochs: &BTreeMap<TopicPartition, i32>,
@@ -482,7 +499,15 @@ impl ClusterClient for KafkaClient {
     }
 
     async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
-        self.routing.delete_records(below).await
+        self.routing.delete_records(None, below).await
+    }
+
+    async fn delete_records_at(
+        &self,
+        leader: i32,
+        below: &BTreeMap<TopicPartition, i64>,
+    ) -> Answers<TopicPartition, ()> {
+        self.routing.delete_records(Some(leader), below).await
     }
 }
 

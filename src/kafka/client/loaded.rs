@@ -53,8 +53,9 @@ impl Loaded {
         let missing = probes(coordinators, listed)?;
         let has_asked = !missing.is_empty();
         if !Defence::Barrier.is_removed() {
-            for answer in read_stable(missing).await.into_values() {
-                answer.map_err(|error| error.needing(NeededAcl::Groups("Describe")))?;
+            for (group, answer) in read_stable(missing.clone()).await {
+                let partition = missing.get(&group).copied().unwrap_or_default();
+                answer.map_err(|error| stalled(error, coordinators, partition, &group))?;
             }
         }
         self.0.lock().clone_from(coordinators);
@@ -115,6 +116,25 @@ impl Routing {
             return Err(ErrorCode::NotCoordinator.into());
         }
         self.find_coordinators(&broker, groups).await
+    }
+}
+
+/// The error of the probe `group`, with its partition and the cure. A new coordinator of an idle partition can miss that
+/// its followers have caught up, and then fails every stable read until its next commit. The printed one is on a topic
+/// that Tidemark does not guard, so the group never counts as a reader.
+fn stalled(error: ClusterError, coordinators: &Coordinators, partition: i32, group: &str) -> ClusterError {
+    match (&error, coordinators.get(&partition)) {
+        (ClusterError::Kafka { code, .. }, Some((broker, _))) if error.is_transient() => {
+            ClusterError::Kafka {
+                code: *code,
+                message: Some(format!(
+                    "broker {broker} has not shown that it has the last commit in partition {partition} of {OFFSETS_TOPIC}; \
+                 if that lasts, one commit there cures it: `kafka-consumer-groups.sh --bootstrap-server HOST:PORT \
+                 --group {group} --topic {OFFSETS_TOPIC}:{partition} --reset-offsets --to-latest --execute`"
+                )),
+            }
+        }
+        _ => error.needing(NeededAcl::Groups("Describe")),
     }
 }
 

@@ -44,6 +44,7 @@ use std::sync::Arc;
 
 pub use acl::NeededAcl;
 pub use address::bootstrap_addresses;
+pub use changes::ChangeRequest;
 pub use command_config::{ClientProperties, CommandConfig, CommandConfigError};
 pub use commits::Commits;
 pub use deadline::check_deadline;
@@ -186,6 +187,15 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         }
     }
 
+    /// The same once each coordinator has the last commit (`require_stable`). A position with a pending offset of an
+    /// open transaction is the error `UNSTABLE_OFFSET_COMMIT`.
+    fn stable_commits(
+        &self,
+        groups: &BTreeSet<Arc<str>>,
+    ) -> impl Future<Output = Answers<Arc<str>, Commits>> + Send {
+        self.commits(groups)
+    }
+
     /// Where a past leader epoch of each partition ends in the log of its leader: the first offset of a later
     /// epoch. `Ok(None)`: the leader does not know.
     fn epoch_ends(
@@ -242,6 +252,19 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
             }
             fetched
         }
+    }
+
+    /// The quota that has held up a fetch within the last minute, if one has, as an error that names it.
+    fn fetch_quota(&self) -> Option<ClusterError> {
+        None
+    }
+
+    /// Whether the brokers have the request for a change, by their `ApiVersions`. Nothing else is sent.
+    fn check_request(
+        &self,
+        _request: ChangeRequest,
+    ) -> impl Future<Output = Result<(), ClusterError>> + Send {
+        async { Ok(()) }
     }
 
     /// Changes settings of a topic, all or none; with `validate_only` only asks whether the cluster would.
@@ -325,6 +348,17 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         below: &BTreeMap<TopicPartition, i64>,
     ) -> impl Future<Output = Answers<TopicPartition, ()>> + Send {
         std::future::ready(unsupported(below.keys()))
+    }
+
+    /// The same at the broker `leader`, whoever leads by now: another one may have a new topic of the same name. A
+    /// client that cannot choose the broker answers with [`delete_records`](Self::delete_records).
+    #[allow(clippy::disallowed_methods, reason = "it passes a call on")]
+    fn delete_records_at(
+        &self,
+        _leader: i32,
+        below: &BTreeMap<TopicPartition, i64>,
+    ) -> impl Future<Output = Answers<TopicPartition, ()>> + Send {
+        self.delete_records(below)
     }
 }
 

@@ -46,10 +46,20 @@ impl Routing {
             .await
     }
 
-    pub async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
+    /// Sends to `broker`, or else to the leader of each partition.
+    pub async fn delete_records(
+        &self,
+        broker: Option<i32>,
+        below: &BTreeMap<TopicPartition, i64>,
+    ) -> Answers<TopicPartition, ()> {
+        let keys = below.keys().cloned();
+        let leaders = match broker {
+            Some(broker) => keys.map(|key| (key, Ok(broker))).collect(),
+            None => self.leaders(keys.collect(), false).await,
+        };
         let mut deleted = Answers::new();
         let mut by_leader: BTreeMap<i32, Vec<TopicPartition>> = BTreeMap::new();
-        for (key, leader) in self.leaders(below.keys().cloned().collect(), false).await {
+        for (key, leader) in leaders {
             // To Kafka, −1 is the high watermark.
             let is_offset = below.get(&key).is_some_and(|offset| *offset >= 0);
             match leader {

@@ -395,6 +395,9 @@ impl Routing {
     ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
         let broker = self.connected(self.deadline()).await?;
         let answer = self.send(&broker, &metadata_request(topics)).await?;
+        if answer.brokers.is_empty() {
+            return Err(broker.is_starting());
+        }
         self.follow_moves(&answer);
         let is_all = topics.is_none();
         let topics = TopicMetadata::all(answer);
@@ -487,11 +490,13 @@ impl Routing {
             .await
         {
             Err(ClusterError::Unsupported { .. }) => {
-                for group in groups {
-                    let request = FindCoordinatorRequest::default().with_key(text(group));
-                    let found = self
-                        .send_as(broker, api.until(BATCHED_COORDINATORS - 1), &request)
-                        .await?;
+                let request = |group: &Arc<str>| FindCoordinatorRequest::default().with_key(text(group));
+                let (api, requests) = (
+                    api.until(BATCHED_COORDINATORS - 1),
+                    Vec::from_iter(groups.iter().map(request)),
+                );
+                let responses = broker.send_all(&self.connector(), api, &requests).await?;
+                for (group, found) in groups.iter().zip(responses) {
                     let checked = ClusterError::check(found.error_code, found.error_message.as_ref());
                     coordinators.insert(Arc::clone(group), checked.map(|()| found.node_id.0));
                 }

@@ -61,7 +61,11 @@ fn respond(mut request: Bytes, port: i32) -> BytesMut {
                 .collect();
             let topic = MetadataResponseTopic::default().with_partitions(partitions);
             let topics = (0..50).map(|number| topic.clone().with_name(Some(name(number))));
+            let broker = m::metadata_response::MetadataResponseBroker::default()
+                .with_host(text("127.0.0.1"))
+                .with_port(port);
             m::MetadataResponse::default()
+                .with_brokers(vec![broker])
                 .with_topics(topics.collect())
                 .encode(&mut out, version)
         }

@@ -7,12 +7,24 @@ pub struct Traffic {
     requests: AtomicU64,
     fetches: AtomicU64,
     fetched_bytes: AtomicU64,
+    received_bytes: AtomicU64,
 }
 
 impl Traffic {
     /// Counts a request.
     pub(super) fn asked(&self) {
         self.requests.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts the bytes of any answer.
+    pub(super) fn received(&self, bytes: usize) {
+        let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
+        self.received_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Bytes of all answers.
+    pub fn received_bytes(&self) -> u64 {
+        self.received_bytes.load(Ordering::Relaxed)
     }
 
     /// Counts an answer to a fetch.

@@ -11,7 +11,7 @@ type ReaderFigure = fn(&TopicSurvey, &PositionSurvey) -> Option<f64>;
 /// A figure of a topic; `None` where it is unknown, or there is none.
 type TopicFigure = fn(&TopicSurvey) -> Option<f64>;
 
-const READER_GAUGES: [(&str, &str, ReaderFigure); 5] = [
+const READER_GAUGES: [(&str, &str, ReaderFigure); 6] = [
     (
         "tidemark_reader_lag_records",
         "Records that a reader has not read",
@@ -24,6 +24,11 @@ const READER_GAUGES: [(&str, &str, ReaderFigure); 5] = [
             Some(0) => Some(0.0),
             _ => one.behind_ms.map(seconds),
         },
+    ),
+    (
+        "tidemark_reader_age_is_bound",
+        "1 where the age of the next record is only an upper bound, and the headroom a lower one",
+        |_, one| one.is_age_bound.then_some(1.0),
     ),
     (
         "tidemark_reader_headroom_seconds",
@@ -84,7 +89,7 @@ pub(super) fn seconds(ms: i64) -> f64 {
 /// The gauges of the surveys of several clusters.
 #[derive(Debug)]
 pub struct SurveyGauges {
-    readers: [Series<f64>; 5],
+    readers: [Series<f64>; 6],
     unknown: Series<f64>,
     min_age_cut: Series<f64>,
     topics: [Series<f64>; 4],

@@ -1,5 +1,6 @@
 //! Settings that others change on the cluster. They cannot be blocked, only set back before a retention pass.
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidemark_core::contract::{EventKind, OnLoss, Outcome};
 use tidemark_core::keys::effects::is_deciding;
@@ -24,6 +25,9 @@ use crate::observe::snapshot::Snapshot;
 use crate::outside::LogStarts;
 use crate::write::permit::Permit;
 use crate::{CheckedChange, PlanError};
+
+/// How long a repair waits for a check whose fetches a quota holds up. A lowering that cannot be checked is set back.
+const QUOTA_PATIENCE: Duration = Duration::from_secs(5);
 
 /// A change by others of settings that decide what is deleted.
 #[derive(Debug)]
@@ -256,8 +260,7 @@ impl<C: ClusterClient> Drift<'_, C> {
         if compacts {
             self.cluster
                 .surveyor
-                .note_compaction(topic, self.cluster.now_ms())
-                .await;
+                .note_compaction(topic, self.cluster.now_ms());
         }
         Ok(altered?)
     }
@@ -266,10 +269,21 @@ impl<C: ClusterClient> Drift<'_, C> {
     async fn verdict(&self, topic: &Arc<str>, managed: &ManagedTopic, undo: &[ConfigEdit]) -> OutsideVerdict {
         let Cluster { writers, checks, .. } = self.cluster;
         let changing = self.cluster.changing(topic);
-        match changing
-            .verdict_sharing(checks, CheckedChange::Made(undo), managed)
-            .await
-        {
+        let checked = changing.verdict_sharing(checks, CheckedChange::Made(undo), managed);
+        let held_up = async {
+            loop {
+                tokio::time::sleep(QUOTA_PATIENCE).await;
+                if let Some(quota) = changing.client.fetch_quota() {
+                    return Err(quota.into());
+                }
+            }
+        };
+        let checked = tokio::select! {
+            biased;
+            checked = Box::pin(checked) => checked,
+            unchecked = held_up => unchecked,
+        };
+        match checked {
             Ok((verdict, state)) => {
                 let before = writers.log_starts(topic);
                 let lost = before.overtaken(&state, topic, &managed.readers);

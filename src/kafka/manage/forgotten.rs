@@ -161,7 +161,6 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
                 topic: &Arc::from(topic.as_str()),
                 state: &now.state,
                 policy: &managed.readers,
-                trims: self.has_trim(topic, managed),
                 stored,
                 offsets_retention_ms: settings.and_then(|settings| settings.offsets_retention_ms),
                 began_ms: start.wall_ms,

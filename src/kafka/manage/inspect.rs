@@ -23,7 +23,7 @@ use crate::observe::observed::observed;
 use crate::observe::snapshot::Snapshot;
 use crate::planned::TopicPlanner;
 use crate::survey::positions::add_vanished;
-use crate::survey::{SurveyDepth, SurveyRequest};
+use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 use crate::{ClusterState, least_retention_ms};
 
 /// Topics that are observed at a time.
@@ -143,6 +143,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let request = SurveyRequest {
             topics: Some(topics),
             max_fetches: SurveyPage::MAX_ENTRIES,
+            pace: SurveyPace::Request,
             trim_floor_ms: query.trim_older_than_ms,
             outage_ms: query.outage_ms(),
             ..SurveyRequest::new(depth, self.cluster.now_ms())

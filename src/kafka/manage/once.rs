@@ -17,6 +17,7 @@ use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::text;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::ConfigEdit;
+use tidemark_protocol::error_code::ErrorCode;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 use tokio_util::sync::CancellationToken;
@@ -173,7 +174,10 @@ impl<C: ClusterClient> OnceManager<C> {
         };
         // Or a poll for trim would try a blocked change again.
         self.0.topics().forget_unowned(topic);
-        end
+        match end {
+            ChangeEnd::Failed(error) => blocked_or_failed(topic, error),
+            end => end,
+        }
     }
 
     async fn outdated(
@@ -186,7 +190,10 @@ impl<C: ClusterClient> OnceManager<C> {
         let missing = || StorageError::refused_for(Reason::TopicMissing, "the topic has been deleted");
         let id = format_id(known_topic(&state, topic)?.ok_or_else(missing)?.id);
         cluster.mode.identify(cluster.client(), &state).await?;
-        Ok(change.outdated_by(&id, &cluster.changing(topic).overrides().await?))
+        match cluster.changing(topic).overrides().await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Err(missing()),
+            present => Ok(change.outdated_by(&id, &present?)),
+        }
     }
 
     async fn write(&self, topic: &Arc<str>, change: OneChange<'_>) -> ChangeEnd {
@@ -378,15 +385,30 @@ fn standing(report: &ObservedTrim, began_ms: i64) -> TrimStanding {
             _,
         ) => TrimStanding::Stopped(reason, why),
         (_, Some(until_ms)) => TrimStanding::Waits(until_ms),
-        (Reason::ClusterUnreachable | Reason::ReadersIncomplete | Reason::Progressing, _) => {
-            TrimStanding::Hindered(reason, why)
-        }
+        (
+            Reason::ClusterUnreachable
+            | Reason::ReplicaOffline
+            | Reason::ReadersIncomplete
+            | Reason::Progressing,
+            _,
+        ) => TrimStanding::Hindered(reason, why),
         _ if !report.is_active() => TrimStanding::Stopped(reason, why),
         _ if report.last_success_ms >= Some(began_ms) => TrimStanding::Done,
         _ => TrimStanding::Hindered(
             Reason::Progressing,
             "the leaders did not confirm the deletion".to_owned(),
         ),
+    }
+}
+
+/// Trouble with one topic blocks it, as it does in a plan.
+fn blocked_or_failed(topic: &str, error: StorageError) -> ChangeEnd {
+    match error.not_applied().reason {
+        reason @ (Reason::ReplicaOffline | Reason::TopicMissing) => {
+            let message = format!("{topic}: {}", text::without_topic(topic, &error.to_string()));
+            ChangeEnd::Decided(Box::new(Verdict::of(Outcome::Refused, reason, message)))
+        }
+        _ => ChangeEnd::Failed(error),
     }
 }
 

@@ -19,7 +19,7 @@ use super::declarations::PolledTopics;
 use super::drift::Drift;
 use super::other_writers::Rival;
 use super::queue::MAX_CONCURRENT_CHANGES;
-use crate::client::ClusterClient;
+use crate::client::{ClusterClient, TopicMetadata};
 use crate::memory::managed::ManagedTopic;
 use crate::observe::observed::surveyed_readers;
 use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
@@ -44,6 +44,8 @@ struct PolledTopic {
     overrides: Option<Arc<Overrides>>,
     rival: Option<Rival>,
     manages: bool,
+    /// The first partition without a leader.
+    leaderless: Option<i32>,
     readers: PolledReaders,
 }
 
@@ -321,7 +323,15 @@ impl<C: ClusterClient> ClusterStorage<C> {
                 surveyed_readers(self.cluster.client().memory(), &now.state, topic, managed);
             PolledReaders::Reported(checked, slowest.map(|slowest| slowest.name))
         };
+        let mut terms = now
+            .state
+            .metadata(topic)
+            .into_iter()
+            .flat_map(TopicMetadata::terms);
         PolledTopic {
+            leaderless: terms
+                .find(|(_, term)| term.is_none())
+                .map(|(partition, _)| partition),
             overrides: now.settings.of(topic).ok().map(|settings| settings.overrides()),
             rival: self.cluster.rival(topic),
             manages: self.cluster.mode.manages(),

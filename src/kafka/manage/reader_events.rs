@@ -21,7 +21,7 @@ use crate::client::ClusterClient;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::exporter::metrics::MOST_FETCHES;
 use crate::observe::snapshot::Snapshot;
-use crate::survey::{SurveyDepth, SurveyRequest};
+use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 
 /// What a reader of a topic is warned of.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -105,6 +105,7 @@ impl ReaderEvents {
         let request = SurveyRequest {
             topics: Some(guarded.map(|(topic, _)| Arc::from(topic.as_str())).collect()),
             max_fetches: MOST_FETCHES,
+            pace: SurveyPace::Poll,
             ..SurveyRequest::new(SurveyDepth::Topics, cluster.now_ms())
         };
         let policy = |topic: &str| {

@@ -157,7 +157,7 @@ impl<C: ClusterClient> Topics<'_, C> {
                 self.lifetimes
                     .positions
                     .ended(self.cluster, topic, &managed, Some(&id));
-                managed.remembered.positions.clear();
+                managed.remembered.retain_positions(|_| false);
             }
             let why = ": another client has created it anew since it was last declared";
             return self.release(topic, managed, request, why).await;

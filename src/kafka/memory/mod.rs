@@ -10,11 +10,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
-use tidemark_core::reason::Reason;
-use tidemark_core::remembered::{LogEnds, MOST_STORED_POSITIONS, Remembered, RememberedPosition};
+use tidemark_core::remembered::{LogEnds, Remembered};
 use tidemark_core::retention::{PositionState, VanishedGroup};
 use tidemark_core::survey::ReaderLoss;
-use tidemark_core::trim::{TrimObstacle, list_readers};
+use tidemark_core::trim::list_readers;
 use tidemark_log::fs::checkpoints::format_id;
 
 use self::arrivals::Arrivals;
@@ -50,7 +49,6 @@ pub struct PolledTopic<'a> {
     pub topic: &'a Arc<str>,
     pub state: &'a ClusterState,
     pub policy: &'a ReadersPolicy,
-    pub trims: bool,
     /// What its resource has stored, if it has one.
     pub stored: Option<&'a Remembered>,
     pub offsets_retention_ms: Option<i64>,
@@ -86,7 +84,7 @@ impl TopicMemory {
         let id = stored.topic_id.as_ref();
         if let Some(id) = id.filter(|id| self.topic_id.is_empty() || self.topic_id == **id) {
             self.topic_id.clone_from(id);
-            self.positions.recall(&stored.positions);
+            self.positions.recall(stored);
             self.arrivals = Arrivals(stored.log_ends.clone());
         }
     }
@@ -109,7 +107,7 @@ impl TopicMemory {
         if let Some(stored) = poll.stored.filter(|_| !self.is_recalled) {
             let ids = stored.declared_topic_id.as_ref().zip(id.as_ref());
             // With stored positions the loss is reported in figures.
-            if is_confirmed && ids.is_some_and(|(was, is)| was != is) && stored.positions.is_empty() {
+            if is_confirmed && ids.is_some_and(|(was, is)| was != is) && !stored.has_positions() {
                 let message = format!(
                     "{topic}: another client deleted the topic and created it anew while Tidemark was not running; \
                      whether it had unread records is unknown"
@@ -125,9 +123,6 @@ impl TopicMemory {
             self.topic_id = id.clone().unwrap_or_default();
         }
         self.offsets_retention_ms = poll.offsets_retention_ms.or(self.offsets_retention_ms);
-        if !poll.trims {
-            self.positions.accept_gaps();
-        }
         // A group that may be hidden has not vanished.
         if state.groups.incomplete.is_empty() && id.is_some() {
             self.observe_readers(poll, &mut news);
@@ -171,7 +166,12 @@ impl TopicMemory {
             };
             news.events.push(TopicEvent {
                 kind: EventKind::ReaderVanished,
-                message: vanished.to_string(),
+                message: match found.bounded.contains(group) {
+                    true => {
+                        format!("{vanished} (lower bounds, since the positions were too many to store each)")
+                    }
+                    false => vanished.to_string(),
+                },
                 facts: EventFacts::Readers(vec![group.to_string()]),
             });
         }
@@ -234,25 +234,6 @@ impl TopicMemory {
         self.positions.gone()
     }
 
-    /// Why trim cannot rely on this memory.
-    pub fn obstacle(&self, policy: &ReadersPolicy) -> Option<TrimObstacle> {
-        let (needed, most) = (self.positions.needed(policy), MOST_STORED_POSITIONS - 1);
-        let cause = if self.positions.has_gaps() {
-            format!(
-                "more than {most} positions were to be remembered, so a group whose offsets have expired may be \
-                 forgotten; list every group of the topic under readers.required, then take trim out for a minute"
-            )
-        } else if needed > most {
-            format!(
-                "its groups have {needed} positions, and only {most} can be remembered over a restart, in case their \
-                 offsets expire; list the groups under readers.required, whose positions need no memory"
-            )
-        } else {
-            return None;
-        };
-        Some(TrimObstacle::new(Reason::ReadersIncomplete, cause))
-    }
-
     /// By declared reader of `policy` and by partition, the offset below which it has read all by its arrival.
     pub fn arrived(&self, policy: &ReadersPolicy, now_ms: i64) -> BTreeMap<String, Vec<i64>> {
         let arrived = policy.declared.iter().map(|reader| {
@@ -289,11 +270,7 @@ impl TopicMemory {
         trims: bool,
         now_ms: i64,
     ) -> Remembered {
-        // A list that is full tells the next process of the gaps.
-        let positions = match self.positions.has_gaps() && stored.positions.len() >= MOST_STORED_POSITIONS {
-            true => stored.positions.clone(),
-            false => self.positions.to_store(policy, trims),
-        };
+        let positions = self.positions.to_store(policy, trims);
         let log_ends = self.arrivals.0.clone();
         let topic_id = (!positions.is_empty() || !log_ends.is_empty()).then(|| self.topic_id.clone());
         // What an earlier process has stored is of unknown age.
@@ -303,24 +280,20 @@ impl TopicMemory {
             None => i64::MIN,
         };
         self.stored = Some((stored.clone(), stored_ms));
-        let have_only_moved = topic_id == stored.topic_id
-            && log_ends.is_empty() == stored.log_ends.is_empty()
-            && positions
-                .iter()
-                .map(without_offsets)
-                .eq(stored.positions.iter().map(without_offsets));
         // A group that was reset to an earlier offset has more to lose than is stored.
-        let mut pairs = positions.iter().zip(&stored.positions);
-        let keeps_enough = pairs.all(|(now, stored)| stored.offset <= now.offset);
+        let keeps_enough = topic_id == stored.topic_id
+            && log_ends.is_empty() == stored.log_ends.is_empty()
+            && positions.have_only_advanced(stored);
         let interval_ms = self.offsets_retention_ms.map_or(STORE_INTERVAL_MS, |kept_ms| {
             STORE_INTERVAL_MS.min(kept_ms / STORES_UNTIL_EXPIRY)
         });
-        if have_only_moved && keeps_enough && now_ms.abs_diff(stored_ms) < interval_ms.unsigned_abs() {
+        if keeps_enough && now_ms.abs_diff(stored_ms) < interval_ms.unsigned_abs() {
             return stored.clone();
         }
         Remembered {
             topic_id,
-            positions,
+            positions: positions.exact,
+            position_bounds: positions.bounds,
             log_ends,
             ..stored.clone()
         }
@@ -333,10 +306,6 @@ fn lost_with_topic(message: String, losses: &[ReaderLoss]) -> TopicEvent {
         message,
         facts: EventFacts::LossesWithTopic(losses.to_vec()),
     }
-}
-
-fn without_offsets(position: &RememberedPosition) -> impl PartialEq {
-    (&position.group, position.partition, position.standing)
 }
 
 /// `up to 7 records that were unread by group billing`; `None` without a loss.

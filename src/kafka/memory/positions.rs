@@ -2,19 +2,24 @@
 //!
 //! Offsets that have expired and offsets that were deleted look alike. So a group counts as deleted only if it
 //! committed too recently for them to have expired.
+mod stored;
+
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::remembered::{MOST_STORED_POSITIONS, RememberedPosition, Standing};
+use tidemark_core::remembered::Standing;
 use tidemark_core::retention::{LastPosition, PositionState, Reader, Reading, Role, VanishCause};
 
 use crate::LogOffsets;
 
 /// The most commits that are followed on one topic after they are gone.
-const MOST_GONE: usize = 10_000;
+const MOST_GONE: usize = 200_000;
+
+/// It stands for the groups that are too many to remember by name. It never has a commit, so it counts as vanished.
+const OTHER_GROUPS: &str = "tidemark-unremembered-groups";
 
 /// A group and a partition.
 pub type GroupPartition = (Arc<str>, i32);
@@ -37,6 +42,8 @@ pub struct PolledPositions<'a> {
 pub struct PositionNews {
     /// The groups whose commits are gone although they had records to read.
     pub vanished: BTreeMap<(Arc<str>, VanishCause), Vec<LastPosition>>,
+    /// Those among them of which only bounds of the positions were stored.
+    pub bounded: BTreeSet<Arc<str>>,
     /// The offsets that such groups have lost.
     pub lost: Vec<(GroupPartition, Range<i64>)>,
     /// Those that went between the same two polls as their commit, or whose commit went while no process ran.
@@ -47,6 +54,10 @@ pub struct PositionNews {
 #[derive(Debug, Clone, Copy)]
 struct Commit {
     offset: i64,
+    /// How much greater the offset may be, where only bounds were stored.
+    spread: i64,
+    /// Whether it lay beyond the end of its leader epoch. Each poll finds that out anew, while the commit is there.
+    is_beyond_epoch: bool,
     /// The high watermark at the last poll that had it.
     end: i64,
     /// The log start then, unless that was in an earlier process.
@@ -64,27 +75,11 @@ pub struct LastPositions {
     commits: BTreeMap<GroupPartition, Commit>,
     /// When the last poll with every log began, ms.
     polled_ms: Option<i64>,
-    /// A limit has dropped a commit that trim needs, so a group may have vanished unseen.
-    has_gaps: bool,
+    /// The groups of a stored list that was cut off, until the first poll. They may have had further commits.
+    partly_stored: BTreeSet<Arc<str>>,
 }
 
 impl LastPositions {
-    /// Adds what was stored, where nothing newer is known.
-    pub fn recall(&mut self, stored: &[RememberedPosition]) {
-        self.has_gaps |= stored.len() >= MOST_STORED_POSITIONS;
-        for position in stored {
-            let key = (Arc::from(position.group.as_str()), position.partition);
-            self.commits.entry(key).or_insert(Commit {
-                offset: position.offset,
-                end: position.end,
-                log_start: None,
-                standing: position.standing,
-                made_after_ms: None,
-                is_dated: false,
-            });
-        }
-    }
-
     pub fn observe(&mut self, poll: PolledPositions<'_>) -> PositionNews {
         let log = |partition: i32| {
             let index = poll.logs.binary_search_by_key(&partition, |(number, _)| *number);
@@ -97,43 +92,71 @@ impl LastPositions {
             )
         };
         let mut before = std::mem::take(&mut self.commits);
+        let mut partly_stored = std::mem::take(&mut self.partly_stored);
+        let mut seen = Vec::new();
         let groups = poll
             .readers
             .iter()
             .filter(|reader| reader.kind == ReaderKind::Group);
         for group in groups.filter(|group| counts(&group.name)) {
+            partly_stored.remove(&group.name);
             for (partition, position) in (0..).zip(&group.positions) {
-                if let (PositionState::At(offset) | PositionState::BeyondEnd(offset), Some(log)) =
-                    (position.state, log(partition))
-                {
-                    let key = (Arc::clone(&group.name), partition);
-                    let mut commit = Commit::seen(offset, log, before.remove(&key), self.polled_ms);
-                    // Its epoch may show a cut that the log has outgrown.
-                    if matches!(position.state, PositionState::BeyondEnd(_)) {
-                        commit.standing = Standing::BeyondEnd;
-                    }
-                    self.commits.insert(key, commit);
+                let (
+                    PositionState::At(offset)
+                    | PositionState::BeyondEnd(offset)
+                    | PositionState::BeyondEpoch(offset),
+                    Some(log),
+                ) = (position.state, log(partition))
+                else {
+                    continue;
+                };
+                let key = (Arc::clone(&group.name), partition);
+                let mut commit = Commit::seen(offset, log, before.remove(&key), self.polled_ms);
+                commit.is_beyond_epoch = matches!(position.state, PositionState::BeyondEpoch(_));
+                // An earlier poll has shown a cut that the log has outgrown.
+                if matches!(position.state, PositionState::BeyondEnd(_)) {
+                    commit.standing = Standing::BeyondEnd;
                 }
+                seen.push((key, commit));
+            }
+        }
+        self.commits = BTreeMap::from_iter(seen);
+        for group in partly_stored {
+            for (partition, _) in poll.logs {
+                let anywhere = Commit::between(0, i64::MAX, Standing::Committed);
+                before.entry((Arc::clone(&group), *partition)).or_insert(anywhere);
             }
         }
         self.polled_ms = poll.has_all_since_ms.or(self.polled_ms);
         let (mut news, mut gone) = (PositionNews::default(), Vec::new());
         for (key, mut commit) in before.into_iter().filter(|((group, _), _)| counts(group)) {
-            if log(key.1).is_none_or(|log| commit.follow_gone(&key, log, poll, &mut news)) {
+            // The groups that have no name may all be there.
+            let news = if *key.0 == *OTHER_GROUPS {
+                &mut PositionNews::default()
+            } else {
+                &mut news
+            };
+            if log(key.1).is_none_or(|log| commit.follow_gone(&key, log, poll, news)) {
                 gone.push((key, commit));
             }
         }
         gone.sort_by_cached_key(|((group, _), commit)| commit.importance(group, poll.policy));
-        let first_dropped = gone.get(MOST_GONE);
-        self.has_gaps |=
-            first_dropped.is_some_and(|((group, _), commit)| commit.is_needed(group, poll.policy));
-        self.commits.extend(gone.into_iter().take(MOST_GONE));
+        let excess = gone.split_off(gone.len().min(MOST_GONE));
+        self.commits.extend(gone);
+        for ((group, partition), commit) in excess {
+            if commit.is_needed(&group, poll.policy) {
+                let others = self.commits.entry((Arc::from(OTHER_GROUPS), partition));
+                others.and_modify(|others| others.widen(commit)).or_insert(commit);
+            }
+        }
         news
     }
 
     /// What trim is to take instead of the positions of a poll.
     pub fn corrections(&self) -> BTreeMap<GroupPartition, PositionState> {
         let corrected = |(key, commit): (&GroupPartition, &Commit)| match commit.standing {
+            // The next poll shows which offset it is.
+            Standing::BeyondEnd if commit.spread > 0 => None,
             Standing::BeyondEnd => Some((key.clone(), PositionState::BeyondEnd(commit.offset))),
             Standing::Vanished => Some((key.clone(), PositionState::Expired(Some(commit.offset)))),
             Standing::Committed | Standing::Released => None,
@@ -158,59 +181,42 @@ impl LastPositions {
         log_start: impl Fn(i32) -> i64,
         policy: &ReadersPolicy,
     ) -> Vec<(GroupPartition, Range<i64>)> {
-        let unread = self.commits.iter().map(|(key, commit)| {
+        let bounded = self
+            .commits
+            .iter()
+            .filter(|((group, _), commit)| commit.end < i64::MAX && **group != *OTHER_GROUPS);
+        let unread = bounded.map(|(key, commit)| {
             let next = commit.first_unread(&key.0, policy);
             (key.clone(), next.max(log_start(key.1))..commit.end)
         });
         unread.filter(|(_, offsets)| !offsets.is_empty()).collect()
     }
-
-    pub fn has_gaps(&self) -> bool {
-        self.has_gaps
-    }
-
-    /// What is forgotten no longer matters.
-    pub fn accept_gaps(&mut self) {
-        self.has_gaps = false;
-    }
-
-    /// The number of commits that trim has to remember.
-    pub fn needed(&self, policy: &ReadersPolicy) -> usize {
-        let commits = self.commits.iter();
-        commits
-            .filter(|((group, _), commit)| commit.is_needed(group, policy))
-            .count()
-    }
-
-    /// What is worth storing, sorted by group and partition. The list is full only if trim may need more.
-    pub fn to_store(&self, policy: &ReadersPolicy, trims: bool) -> Vec<RememberedPosition> {
-        let mut commits: Vec<_> = self.commits.iter().collect();
-        commits.retain(|(_, commit)| trims || commit.standing != Standing::Committed);
-        commits.sort_by_cached_key(|((group, _), commit)| commit.importance(group, policy));
-        let last = commits.get(MOST_STORED_POSITIONS - 1);
-        let is_full = last.is_some_and(|((group, _), commit)| commit.is_needed(group, policy));
-        commits.truncate(MOST_STORED_POSITIONS - usize::from(!is_full));
-        commits.sort_by_key(|(key, _)| *key);
-        let stored = commits
-            .into_iter()
-            .map(|((group, partition), commit)| RememberedPosition {
-                group: group.to_string(),
-                partition: *partition,
-                offset: commit.offset,
-                end: commit.end,
-                standing: commit.standing,
-            });
-        stored.collect()
-    }
 }
 
 impl Commit {
+    /// One from before this process, at an offset from `least` to `most`.
+    fn between(least: i64, most: i64, standing: Standing) -> Self {
+        Self {
+            offset: least,
+            spread: most.saturating_sub(least),
+            is_beyond_epoch: false,
+            end: most,
+            log_start: None,
+            standing,
+            made_after_ms: None,
+            is_dated: false,
+        }
+    }
+
     fn seen(offset: i64, log: LogOffsets, before: Option<Self>, polled_ms: Option<i64>) -> Self {
-        let same = before.filter(|before| before.offset == offset && !before.is_gone());
+        let may_be_same = |before: &Self| (before.offset..=before.most()).contains(&offset);
+        let same = before.filter(|before| may_be_same(before) && !before.is_gone());
         let is_beyond =
             offset > log.high_watermark || same.is_some_and(|same| same.standing == Standing::BeyondEnd);
         Self {
             offset,
+            spread: 0,
+            is_beyond_epoch: false,
             end: log.high_watermark,
             log_start: Some(log.log_start),
             standing: if is_beyond {
@@ -223,6 +229,23 @@ impl Commit {
         }
     }
 
+    /// The greatest offset that it may have.
+    fn most(&self) -> i64 {
+        self.offset.saturating_add(self.spread)
+    }
+
+    /// Makes it stand for `other` too.
+    fn widen(&mut self, other: Self) {
+        let most = self.most().max(other.most());
+        self.offset = self.offset.min(other.offset);
+        (self.spread, self.end) = (most.saturating_sub(self.offset), self.end.max(other.end));
+    }
+
+    /// Whether other records may have the offsets that the group has read.
+    fn is_doubted(&self) -> bool {
+        self.standing == Standing::BeyondEnd || self.is_beyond_epoch
+    }
+
     fn is_gone(&self) -> bool {
         matches!(self.standing, Standing::Vanished | Standing::Released)
     }
@@ -232,9 +255,9 @@ impl Commit {
     }
 
     fn first_unread(&self, group: &str, policy: &ReadersPolicy) -> i64 {
-        match self.standing {
-            Standing::BeyondEnd => 0,
-            _ => self.next(group, policy),
+        match self.is_doubted() {
+            true => 0,
+            false => self.next(group, policy),
         }
     }
 
@@ -284,12 +307,16 @@ impl Commit {
             }
             let read_ahead = self.next(group, poll.policy) - self.offset;
             let first = log.log_start - read_ahead;
-            self.offset = match self.standing {
-                Standing::BeyondEnd => first,
-                // The log was cut since the commit was last seen.
-                _ if self.offset > log.high_watermark => first,
-                _ => self.offset.max(first),
+            let most = self.most().min(log.high_watermark);
+            // Beyond the end, the log was cut since the commit was last seen.
+            let is_unknown = self.is_doubted() || self.offset > log.high_watermark;
+            self.offset = if is_unknown { first } else { self.offset.max(first) };
+            self.spread = if is_unknown {
+                0
+            } else {
+                (most - self.offset).max(0)
             };
+            self.is_beyond_epoch = false;
             self.end = log.high_watermark;
             let unread = self.end - self.offset - read_ahead;
             if unread <= 0 {
@@ -310,15 +337,25 @@ impl Commit {
                 offset: committed.max(first),
                 unread,
             };
+            news.bounded.extend((self.spread > 0).then(|| Arc::clone(group)));
             news.vanished
                 .entry((Arc::clone(group), cause))
                 .or_default()
                 .push(last);
         }
+        if self.end == i64::MAX {
+            // No bounds were stored of this partition.
+            self.end = log.high_watermark;
+        }
         let next = self.next(group, poll.policy);
         let lost = next..log.log_start.min(self.end);
         if next < log.log_start {
-            (self.offset, self.standing) = (self.offset + (log.log_start - next), Standing::Released);
+            // Trim waits for as long as the log may have its next record.
+            let deleted = log.log_start - next;
+            if deleted > self.spread {
+                self.standing = Standing::Released;
+            }
+            (self.offset, self.spread) = (self.offset + deleted, (self.spread - deleted).max(0));
         }
         if !lost.is_empty() {
             let losses = if self.is_dated {
@@ -333,87 +370,4 @@ impl Commit {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const DAY: i64 = 86_400_000;
-
-    /// A poll on this day, with `billing` at `position` or gone.
-    fn poll(known: &mut LastPositions, day: i64, position: Option<i64>, log: Range<i64>) -> PositionNews {
-        let billing = position.map(|offset| Reader::group("billing", [PositionState::At(offset)]));
-        let log = LogOffsets {
-            log_start: log.start,
-            high_watermark: log.end,
-        };
-        known.observe(PolledPositions {
-            readers: billing.as_slice(),
-            logs: &[(0, log)],
-            policy: &ReadersPolicy::default(),
-            offsets_retention_ms: Some(7 * DAY),
-            has_all_since_ms: Some(day * DAY),
-            now_ms: day * DAY,
-        })
-    }
-
-    fn correction(known: &LastPositions) -> Option<PositionState> {
-        known.corrections().into_values().next()
-    }
-
-    #[test]
-    fn a_vanished_group_holds_trim_until_its_next_record_goes_and_each_loss_counts_once() {
-        let mut before = LastPositions::default();
-        poll(&mut before, 0, Some(2), 0..10);
-        let mut known = LastPositions::default();
-        known.recall(&before.to_store(&ReadersPolicy::default(), true));
-        let news = poll(&mut known, 8, None, 0..10);
-        let causes: Vec<_> = news.vanished.keys().map(|(_, cause)| *cause).collect();
-        assert_eq!(causes, [VanishCause::Unknown]);
-        assert_eq!(poll(&mut known, 9, None, 2..12), PositionNews::default());
-        assert_eq!(correction(&known), Some(PositionState::Expired(Some(2))));
-        for (log, lost) in [
-            (5..12, Some(2..5)),
-            (5..12, None),
-            (11..12, Some(5..10)),
-            (12..12, None),
-        ] {
-            let news = poll(&mut known, 30, None, log);
-            assert_eq!(news.lost, []);
-            assert_eq!(
-                news.possibly_lost.into_iter().next().map(|(_, offsets)| offsets),
-                lost
-            );
-            assert_eq!(correction(&known), None);
-        }
-        assert_eq!(known.to_store(&ReadersPolicy::default(), true), []);
-    }
-
-    #[test]
-    fn only_a_commit_that_is_too_young_to_expire_was_deleted() {
-        for (day, cause) in [(2, VanishCause::Deleted), (7, VanishCause::Unknown)] {
-            let mut known = LastPositions::default();
-            poll(&mut known, 0, Some(2), 0..10);
-            poll(&mut known, 1, Some(3), 0..10);
-            let news = poll(&mut known, day, None, 0..10);
-            assert_eq!(news.vanished[&(Arc::from("billing"), cause)][0].unread, 7);
-            assert_eq!(correction(&known).is_some(), cause == VanishCause::Unknown);
-        }
-    }
-
-    #[test]
-    fn a_group_that_had_read_everything_goes_unnoticed() {
-        let mut known = LastPositions::default();
-        poll(&mut known, 0, Some(10), 0..10);
-        assert_eq!(poll(&mut known, 8, None, 0..10), PositionNews::default());
-        assert_eq!(correction(&known), None);
-    }
-
-    #[test]
-    fn a_commit_beyond_the_end_stays_unknown_until_the_next() {
-        let mut known = LastPositions::default();
-        poll(&mut known, 0, Some(8), 0..5);
-        poll(&mut known, 0, Some(8), 0..10);
-        assert_eq!(correction(&known), Some(PositionState::BeyondEnd(8)));
-        poll(&mut known, 0, Some(9), 0..10);
-        assert_eq!(correction(&known), None);
-    }
-}
+mod tests;

@@ -10,7 +10,6 @@ use futures::StreamExt as _;
 use futures::future::join_all;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::admin::ConfigResource;
-use tidemark_protocol::error_code::ErrorCode;
 
 use super::groups::{OFFSETS_TOPIC, coordinators};
 use super::settings::{MAX_TOPICS, SettingsByBroker, overrides};
@@ -84,10 +83,8 @@ impl Reported<'_> {
             .iter()
             .filter(|(_, ours)| witnesses < 2 && is_unknown(ours))
         {
-            let error = ClusterError::Kafka {
-                code: ErrorCode::BrokerNotAvailable.code(),
-                message: Some("one broker lacks the topic, and no other one answers".to_owned()),
-            };
+            let error =
+                ClusterError::Unsettled("one broker lacks the topic, and no other one answers".to_owned());
             all.topics.insert(Arc::clone(topic), error);
         }
         all
@@ -113,7 +110,7 @@ impl Reported<'_> {
             coordinators: self
                 .coordinators
                 .filter(|ours| theirs.as_ref().ok() != Some(*ours))
-                .map(|_| disagreement(broker, ErrorCode::NotCoordinator, "the coordinators")),
+                .map(|_| disagreement(broker, "the coordinators")),
             ..Unconfirmed::default()
         };
         for (topic, ours) in self.topics {
@@ -124,10 +121,7 @@ impl Reported<'_> {
                 }
                 _ => continue,
             };
-            doubted.insert(
-                Arc::clone(topic),
-                disagreement(broker, ErrorCode::NotLeaderOrFollower, what),
-            );
+            doubted.insert(Arc::clone(topic), disagreement(broker, what));
         }
         unconfirmed
     }
@@ -181,7 +175,7 @@ pub(crate) async fn confirm_override(
                 let ours = snapshot.settings.of(topic).map(SettingsByBroker::overrides);
                 let error = match (ours, theirs) {
                     (Ok(ours), Ok(theirs)) if ours.get(key) == overrides(&theirs).get(key) => continue,
-                    (Ok(_), Ok(_)) => disagreement(broker.id, ErrorCode::NotLeaderOrFollower, key),
+                    (Ok(_), Ok(_)) => disagreement(broker.id, key),
                     (Err(error), _) | (_, Err(error)) => error,
                 };
                 unconfirmed.insert(Arc::clone(topic), error);
@@ -191,13 +185,10 @@ pub(crate) async fn confirm_override(
     unconfirmed
 }
 
-fn disagreement(broker: i32, code: ErrorCode, what: &str) -> ClusterError {
-    ClusterError::Kafka {
-        code: code.code(),
-        message: Some(format!(
-            "broker {broker} and another broker disagree on {what}; one of them lags behind the controller"
-        )),
-    }
+fn disagreement(broker: i32, what: &str) -> ClusterError {
+    ClusterError::Unsettled(format!(
+        "broker {broker} and another broker disagree on {what}; one of them lags behind the controller"
+    ))
 }
 
 /// Whether another broker has the same topic, or lacks it too. Any other error of ours claims nothing.
@@ -276,7 +267,7 @@ mod tests {
             .metadata(None)
             .await
             .unwrap();
-        let unknown = Err(ErrorCode::UnknownTopicOrPartition.into());
+        let unknown = Err(tidemark_protocol::error_code::ErrorCode::UnknownTopicOrPartition.into());
         assert!(is_same_topic(&unknown, Some(&unknown)));
         assert!(!is_same_topic(&unknown, found.get("orders")));
         assert!(!is_same_topic(&unknown, None));

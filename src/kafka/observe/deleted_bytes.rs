@@ -10,6 +10,7 @@ use tidemark_log::record::batch::batches;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::fetch_limit::FetchLimit;
 use super::sizes::Replicas;
 use crate::client::{ClusterClient, TopicPartition};
 
@@ -62,12 +63,13 @@ impl Estimate {
 /// By partition, the bytes below the log start, where there can be any and a sample was fetched. The sizes are
 /// those of these `replicas`.
 pub async fn deleted_bytes(
-    client: &impl ClusterClient,
+    limit: &FetchLimit<'_, impl ClusterClient>,
     replicas: Replicas,
     logs: Vec<SizedLog>,
 ) -> BTreeMap<TopicPartition, i64> {
     let unremembered = DeletedBytesMemory::default();
-    let memory = &client
+    let memory = &limit
+        .client
         .memory()
         .map_or(&unremembered, |memory| &memory.deleted_bytes)
         .0;
@@ -88,9 +90,9 @@ pub async fn deleted_bytes(
         }
     }
     unknown.truncate(MAX_SAMPLED);
-    for part in unknown.chunks(MAX_BATCHED) {
+    for part in unknown.chunks(limit.room(3 * SAMPLE_BYTES, MAX_BATCHED)) {
         let logs: Vec<&SizedLog> = part.iter().map(|(log, _)| log).collect();
-        let sizes = record_bytes(client, &logs).await;
+        let sizes = record_bytes(limit, &logs).await;
         let mut memory = memory.lock();
         memory.retain(|_, known| now.saturating_duration_since(known.used_at) < KEPT_FOR);
         for (log, passed_at) in part {
@@ -116,7 +118,10 @@ pub async fn deleted_bytes(
 }
 
 /// The bytes of an offset in each log: the most of samples at its start, in its middle and near its end.
-async fn record_bytes(client: &impl ClusterClient, logs: &[&SizedLog]) -> BTreeMap<TopicPartition, f64> {
+async fn record_bytes(
+    limit: &FetchLimit<'_, impl ClusterClient>,
+    logs: &[&SizedLog],
+) -> BTreeMap<TopicPartition, f64> {
     let filled: Vec<&SizedLog> = logs
         .iter()
         .copied()
@@ -135,7 +140,7 @@ async fn record_bytes(client: &impl ClusterClient, logs: &[&SizedLog]) -> BTreeM
             .iter()
             .map(|log| (log.key.clone(), at(log, sixteenths)))
             .collect();
-        for (key, fetched) in client.fetch_each(&offsets, SAMPLE_BYTES).await {
+        for (key, fetched) in limit.fetch_each(&offsets, SAMPLE_BYTES).await.unwrap_or_default() {
             let sample = fetched.ok().zip(offsets.get(&key));
             if let Some(size) = sample.and_then(|(fetched, offset)| of_sample(&fetched.batches, *offset)) {
                 let most = sizes.entry(key).or_default();
@@ -147,11 +152,11 @@ async fn record_bytes(client: &impl ClusterClient, logs: &[&SizedLog]) -> BTreeM
     for log in filled
         .iter()
         .filter(|log| !sizes.contains_key(&log.key))
-        .take(MAX_SINGLE)
+        .take(limit.room(1 << 20, MAX_SINGLE))
     {
         let (key, offset) = (log.key.clone(), at(log, 8));
         fetches.push(async move {
-            let fetched = client.fetch(&key, offset, SAMPLE_BYTES).await.ok()?;
+            let fetched = limit.fetch(&key, offset, SAMPLE_BYTES).await?.ok()?;
             Some((key, of_sample(&fetched.batches, offset)?))
         });
     }

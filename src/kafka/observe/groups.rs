@@ -2,19 +2,19 @@
 //!
 //! Kafka leaves out silently what a client may not see, so a list is complete only where everything that
 //! could hide a group was checked. A lowering needs a complete list.
+mod listing;
 mod shares;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use futures::future::join_all;
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::keys::shortened;
 use tidemark_core::retention::{Position, PositionState, Reader};
 use tidemark_core::survey::{ReaderSurvey, restores_table};
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::agreement::Reported;
+use self::listing::{list_loaded, read_commits};
 use super::memory::LogMemory;
 use super::state::LogOffsets;
 use super::truncation::EpochCommit;
@@ -84,6 +84,7 @@ impl ReadersIncomplete {
 /// The groups of a cluster, each with its positions on all topics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClusterGroups {
+    /// The groups of each topic are sorted by name.
     by_topic: BTreeMap<Arc<str>, Vec<GroupPositions>>,
     /// Whether each listed group has members.
     live: BTreeMap<Arc<str>, bool>,
@@ -148,25 +149,28 @@ impl ClusterGroups {
         let (others, share) = (of_kind(false), of_kind(true));
         let (members, committed, shared) = futures::join!(
             client.describe_groups(&described),
-            answers_unless_empty(&others, client.commits(&others)),
+            answers_unless_empty(&others, read_commits(client, &others, coordinators)),
             answers_unless_empty(&share, shares::read(client, &share)),
         );
         let mut groups: BTreeMap<Arc<str>, BTreeMap<TopicPartition, PositionState>> = BTreeMap::new();
         let mut epoch_commits = Vec::new();
         let committed = committed.into_iter().map(|(group, commits)| {
             epoch_commits.extend(commits.iter().flat_map(|commits| with_epochs(&group, commits)));
-            (group, commits.map(|commits| commits.positions))
+            (
+                group,
+                commits.and_then(|commits| known_positions(commits.positions)),
+            )
         });
         let mut share_lags = BTreeMap::new();
         let shared = shared.into_iter().map(|(group, progress)| {
-            let positions = progress.map(|progress| {
+            let positions = progress.and_then(|progress| {
                 share_lags.insert(Arc::clone(&group), progress.lags);
-                progress.positions
+                shares::known_positions(progress.positions)
             });
             (group, positions)
         });
         for (group, positions) in committed.chain(shared) {
-            match positions.and_then(known_positions) {
+            match positions {
                 Ok(positions) => _ = groups.insert(group, positions),
                 Err(error) => incomplete.extend(unread(group, error)),
             }
@@ -307,7 +311,13 @@ impl ClusterGroups {
             "whether a new coordinator serves the last commit, because the brokers have no require_stable";
         let epochs =
             "whether an unclean election has cut a log, because the brokers have no OffsetForLeaderEpoch";
-        let lacking = [(self.lacks_barrier, barrier), (self.lacks_epoch_ends, epochs)];
+        let coordinators = "whether a broker that lags hides a group or serves a former commit, because the brokers \
+                            hide __consumer_offsets";
+        let lacking = [
+            (self.lacks_barrier, barrier),
+            (self.lacks_epoch_ends, epochs),
+            (self.hides_offsets_topic(true), coordinators),
+        ];
         lacking
             .into_iter()
             .filter_map(|(lacks, what)| lacks.then_some(what))
@@ -331,15 +341,37 @@ impl ClusterGroups {
 
     /// Makes the positions on a topic unknown that are still these commits, which lay beyond the end of their log.
     pub(super) fn doubt(&mut self, topic: &str, commits: &[(GroupPartition, i64)]) {
-        for group in self.by_topic.get_mut(topic).into_iter().flatten() {
-            for ((_, partition), offset) in commits.iter().filter(|((name, _), _)| *name == group.name) {
-                if group.positions.get(partition) == Some(&PositionState::At(*offset)) {
-                    group
-                        .positions
-                        .insert(*partition, PositionState::BeyondEnd(*offset));
-                }
+        for ((group, partition), offset) in commits {
+            if let Some(position) = self.position_mut(topic, group, *partition)
+                && matches!(*position, PositionState::At(at) | PositionState::BeyondEpoch(at) if at == *offset)
+            {
+                *position = PositionState::BeyondEnd(*offset);
             }
         }
+    }
+
+    /// Makes the position of a commit unknown that lies beyond the end of its leader epoch.
+    pub(super) fn doubt_epoch(&mut self, commit: &EpochCommit) {
+        let TopicPartition { topic, partition } = &commit.partition;
+        if let Some(position) = self.position_mut(topic, &commit.group, *partition) {
+            *position = PositionState::BeyondEpoch(commit.offset);
+        }
+    }
+
+    fn position_mut(&mut self, topic: &str, group: &str, partition: i32) -> Option<&mut PositionState> {
+        let groups = self.by_topic.get_mut(topic)?;
+        let index = groups.binary_search_by(|one| (*one.name).cmp(group)).ok()?;
+        groups.get_mut(index)?.positions.get_mut(&partition)
+    }
+
+    /// Whether a group has a commit beyond its leader epoch, which its next commit may clear up.
+    pub(super) fn awaits_commit(&self) -> bool {
+        let mut positions = self
+            .by_topic
+            .values()
+            .flatten()
+            .flat_map(|group| group.positions.values());
+        positions.any(|position| matches!(position, PositionState::BeyondEpoch(_)))
     }
 
     /// Whether an application restores a table from this topic, by the topology of a streams group or a client's name.
@@ -393,7 +425,7 @@ impl ClusterGroups {
 impl GroupPositions {
     fn offsets(&self) -> impl Iterator<Item = i64> {
         self.positions.values().filter_map(|position| match position {
-            PositionState::At(offset) => Some(*offset),
+            PositionState::At(offset) | PositionState::BeyondEpoch(offset) => Some(*offset),
             _ => None,
         })
     }
@@ -456,58 +488,6 @@ pub fn coordinators(offsets_topic: Option<Result<TopicMetadata, ClusterError>>) 
     leaders
         .map(|(partition, metadata)| Ok((partition, (metadata.leader?, metadata.leader_epoch))))
         .collect()
-}
-
-/// The groups by id, from coordinators that serve their latest state.
-async fn list_loaded(
-    client: &impl ClusterClient,
-    cluster: &ClusterDescription,
-    coordinators: &CoordinatorsOrError,
-) -> (BTreeMap<Arc<str>, GroupListing>, Vec<ReadersIncomplete>) {
-    // Before the list: that they are current by its end would prove nothing.
-    let barrier = match coordinators {
-        Ok(all) if !client.has_loaded_groups(all) => Box::pin(pass_barrier(client, cluster, all)).await,
-        _ => Ok(()),
-    };
-    let (groups, mut incomplete) = list(client, cluster).await;
-    incomplete.extend(barrier.err().map(ReadersIncomplete::Coordinators));
-    let by_id = groups.into_iter().map(|group| (Arc::clone(&group.id), group));
-    (by_id.collect(), incomplete)
-}
-
-/// Has each of these coordinators show that it serves its latest state.
-async fn pass_barrier(
-    client: &impl ClusterClient,
-    cluster: &ClusterDescription,
-    coordinators: &Coordinators,
-) -> Result<(), ClusterError> {
-    // A broker that lags could pass it as the coordinator that it was in an earlier epoch.
-    let reported = Reported {
-        coordinators: Some(coordinators),
-        topics: &Answers::new(),
-    };
-    match reported.confirm(client, cluster, None).await.coordinators {
-        Some(error) => Err(error),
-        None => client.load_groups(coordinators, &[]).await.map(drop),
-    }
-}
-
-/// The groups that the brokers list.
-async fn list(
-    client: &impl ClusterClient,
-    cluster: &ClusterDescription,
-) -> (Vec<GroupListing>, Vec<ReadersIncomplete>) {
-    let brokers = cluster.brokers.iter();
-    let listings =
-        join_all(brokers.map(async |broker| (broker.id, client.list_groups(broker.id).await))).await;
-    let (mut groups, mut incomplete) = (Vec::new(), Vec::new());
-    for (broker, listing) in listings {
-        match listing {
-            Ok(listing) => groups.extend(listing),
-            Err(error) => incomplete.push(ReadersIncomplete::Broker { broker, error }),
-        }
-    }
-    (groups, incomplete)
 }
 
 async fn answers_unless_empty<V>(

@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::deleted_bytes::DeletedBytesMemory;
 use super::mirrors::MirrorMemory;
+use super::outdated_epochs::OutdatedEpochs;
 use super::truncation::EpochEnds;
 use crate::check::survey::LogSamples;
 use crate::client::TopicPartition;
@@ -28,6 +29,7 @@ pub struct LogMemory {
     topics: Mutex<Topics>,
     pub(crate) mirrors: MirrorMemory,
     pub(super) epoch_ends: EpochEnds,
+    pub(super) outdated_epochs: OutdatedEpochs,
     pub(super) deleted_bytes: DeletedBytesMemory,
     pub(super) commit_moves: Mutex<CommitMoves>,
     /// What the last survey knew of the records that readers read next.

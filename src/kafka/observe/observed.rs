@@ -5,6 +5,7 @@ use tidemark_core::contract::{
     EffectiveConfig, EffectiveValue, Health, InForce, ObservedPartition, ObservedTopic, ReadersSummary,
     SlowestReader, ValueSource, Volume,
 };
+use tidemark_core::reason::Reason;
 use tidemark_core::retention::counted_readers;
 use tidemark_core::settings::Overrides;
 use tidemark_log::fs::checkpoints::format_id;
@@ -40,7 +41,7 @@ pub async fn observed(
         PartitionSizes::read(client, &only, Replicas::Leaders)
     );
     let settings = settings?;
-    let partitions = metadata.partitions.keys().map(|partition| {
+    let partitions = metadata.partitions.iter().map(|(partition, replicas)| {
         let key = TopicPartition {
             topic: Arc::clone(topic),
             partition: *partition,
@@ -63,7 +64,13 @@ pub async fn observed(
                 .map(|error| format!("its offsets are unknown: {error}"))
                 .into_iter()
                 .collect(),
-            unhealthy: None,
+            unhealthy: replicas.leader.is_err().then(|| Health {
+                reason: Reason::ReplicaOffline,
+                message: format!(
+                    "it has no leader; its replicas are on the brokers {:?}",
+                    replicas.replicas
+                ),
+            }),
             last_stable_offset: None,
             compaction: None,
         }

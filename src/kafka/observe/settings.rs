@@ -257,7 +257,7 @@ pub async fn describe(
     resources: &[ConfigResource],
     keys: &[&str],
 ) -> Result<Vec<Described>, ClusterError> {
-    let mut response = Err(ErrorCode::LeaderNotAvailable.into());
+    let mut response = Err(ErrorCode::BrokerNotAvailable.into());
     for broker in brokers {
         response = client.settings(*broker, resources, keys).await;
         if response.is_ok() {

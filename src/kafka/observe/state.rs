@@ -4,12 +4,15 @@ use std::sync::Arc;
 
 use tidemark_core::retention::Reader;
 use tidemark_protocol::error_code::ErrorCode;
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::agreement::Reported;
 use super::groups::{ClusterGroups, CoordinatorsOrError, OFFSETS_TOPIC, ReadersIncomplete, coordinators};
 use super::memory::LogMemory;
 use super::mirrors::{ClusterMirrors, is_sync_topic};
+use super::settling::{PAUSE, SETTLES_WITHIN};
+use super::starting::confirm_absent;
 use super::truncation::doubt_truncated;
 use super::verdict_counts::VerdictCounts;
 use crate::client::{
@@ -78,10 +81,11 @@ impl ClusterState {
         let cluster = client.describe_cluster().await?;
         let memory = client.memory();
         let known = memory.and_then(|memory| memory.mirrors.sync_topics());
-        let mut before = read_topics(client, topics, known).await?;
+        let mut before = read_started(client, &cluster, topics, known).await?;
         let mut attempts = ATTEMPTS;
         loop {
             attempts -= 1;
+            let began = Instant::now();
             let (mut groups, mut mirrors) = futures::join!(
                 ClusterGroups::observe(client, &cluster, &before.coordinators),
                 Box::pin(ClusterMirrors::observe(
@@ -91,9 +95,10 @@ impl ClusterState {
                 ))
             );
             let mut logs = log_offsets(client, &before.topics).await;
-            Box::pin(doubt_truncated(client, &before.topics, &mut groups, &mut logs)).await;
-            let mut after =
-                read_topics(client, topics, Some(before.sync_topics.keys().cloned().collect())).await?;
+            let doubted = doubt_truncated(client, &before.topics, &mut groups, &mut logs, began);
+            let mut sightings = Box::pin(doubted).await;
+            let sync_topics = Some(before.sync_topics.keys().cloned().collect());
+            let mut after = read_started(client, &cluster, topics, sync_topics).await?;
             let moved = moved(&before.topics, &after.topics);
             if attempts > 0 && (!moved.is_empty() || before.coordinators != after.coordinators) {
                 before = after;
@@ -109,6 +114,10 @@ impl ClusterState {
                     .epoch_ends
                     .forget_unconfirmed(&after.topics, &groups, &logs);
                 remember(memory, &after.topics, &logs);
+                if groups.incomplete.iter().all(ReadersIncomplete::is_denied) {
+                    sightings.retain(|one| logs.get(&one.commit.partition).is_some_and(Result::is_ok));
+                    memory.outdated_epochs.record(sightings, began);
+                }
             }
             groups.settle_shares(&logs);
             Box::pin(mirrors.compare_with_logs(client, &logs)).await;
@@ -219,6 +228,34 @@ impl PolledMetadata {
         let doubted = unconfirmed.topics.into_iter();
         self.topics
             .extend(doubted.map(|(topic, error)| (topic, Err(error))));
+    }
+}
+
+/// Reads the topics, and gives a broker that is starting a moment to learn of them.
+async fn read_started(
+    client: &impl ClusterClient,
+    cluster: &ClusterDescription,
+    topics: Polled<'_>,
+    sync_topics: Option<BTreeSet<Arc<str>>>,
+) -> Result<PolledMetadata, ClusterError> {
+    let until = Instant::now() + SETTLES_WITHIN;
+    loop {
+        let found = read_topics(client, topics, sync_topics.clone()).await?;
+        let is_blank = found.coordinators.as_ref().is_ok_and(BTreeMap::is_empty)
+            && found.topics.values().all(is_unknown);
+        if !is_blank || matches!(topics, Polled::Named(named) if named.is_empty()) {
+            return Ok(found);
+        }
+        match Box::pin(confirm_absent(
+            client,
+            cluster,
+            found.topics.keys().cloned().collect(),
+        ))
+        .await
+        {
+            Err(ClusterError::Unsettled(_)) if Instant::now() < until => tokio::time::sleep(PAUSE).await,
+            confirmed => return confirmed.map(|()| found),
+        }
     }
 }
 

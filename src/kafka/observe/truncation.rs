@@ -8,9 +8,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::groups::ClusterGroups;
+use super::outdated_epochs::Sighting;
 use super::state::{LogOffsets, is_unknown};
 use crate::client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 
@@ -59,34 +61,48 @@ impl EpochEnds {
     }
 }
 
-/// Makes the positions unknown that lie beyond the end of their epoch. Where a leader fails to report that end,
-/// its log becomes unknown.
+/// Makes the positions unknown that lie beyond the end of their epoch, in a poll that `began` then. Where a leader fails
+/// to report that end, its log becomes unknown. Returns the commits that later polls compare theirs with.
 pub(super) async fn doubt_truncated(
     client: &impl ClusterClient,
     topics: &Answers<Arc<str>, TopicMetadata>,
     groups: &mut ClusterGroups,
     logs: &mut Answers<TopicPartition, LogOffsets>,
-) {
-    let mut commits = Vec::new();
+    began: Instant,
+) -> Vec<Sighting> {
+    let (mut commits, mut sightings) = (Vec::new(), Vec::new());
     let mut wanted: BTreeMap<TopicPartition, BTreeSet<PastEpoch>> = BTreeMap::new();
     for commit in groups.take_epoch_commits() {
-        if let Some(past) = past_epoch(&commit, topics, logs) {
+        let Some(mut past) = past_epoch(&commit, topics, logs) else {
+            continue;
+        };
+        let outdated = client.memory().map(|memory| &memory.outdated_epochs);
+        let made_in = outdated.and_then(|outdated| outdated.made_in(&commit, past.topic_id, began));
+        past.epoch = made_in.unwrap_or(past.epoch);
+        if past.epoch < past.current_epoch {
             wanted.entry(commit.partition.clone()).or_default().insert(past);
-            commits.push((commit, past));
         }
+        commits.push((commit, past, made_in.is_some()));
     }
     let ends = read_ends(client, wanted).await;
-    for (commit, past) in commits {
+    for (commit, past, mut is_watched) in commits {
         match ends.get(&(commit.partition.clone(), past)) {
             Some(Ok(Some(end))) if *end < commit.offset && !Defence::Epochs.is_removed() => {
-                let doubted = ((commit.group, past.partition), commit.offset);
-                groups.doubt(&commit.partition.topic, &[doubted]);
+                groups.doubt_epoch(&commit);
+                is_watched = true;
             }
             Some(Err(error)) if is_unsupported(error) => groups.lacks_epoch_ends = true,
-            Some(Err(error)) => _ = logs.insert(commit.partition, Err(error.clone())),
+            Some(Err(error)) => _ = logs.insert(commit.partition.clone(), Err(error.clone())),
             _ => {}
         }
+        sightings.extend(is_watched.then_some(Sighting {
+            commit,
+            topic_id: past.topic_id,
+            seen_in: past.current_epoch,
+            made_in: past.epoch,
+        }));
     }
+    sightings
 }
 
 /// The epoch of a commit, if a later leader may have cut the log before a record that the commit passes.

@@ -7,12 +7,13 @@ use super::limits::TopicLimits;
 use super::{SurveyDepth, is_filling, key};
 use crate::client::ClusterClient;
 use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
+use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::sizes::Replicas;
 use crate::observe::state::ClusterState;
 
 /// Adds the bytes below the log starts, where a headroom, a loss or a saving depends on them.
 pub async fn add_deleted_bytes(
-    client: &impl ClusterClient,
+    limit: &FetchLimit<'_, impl ClusterClient>,
     state: &ClusterState,
     limits: &TopicLimits,
     depth: SurveyDepth,
@@ -43,7 +44,7 @@ pub async fn add_deleted_bytes(
             }
         }
     }
-    let deleted = deleted_bytes(client, Replicas::Online, logs).await;
+    let deleted = deleted_bytes(limit, Replicas::Online, logs).await;
     for topic in &mut survey.topics {
         let name: Arc<str> = Arc::from(topic.name.as_str());
         for partition in &mut topic.partitions {

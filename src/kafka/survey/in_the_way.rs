@@ -8,6 +8,7 @@ use tidemark_core::decision::Facts;
 use super::next_records::{NextRecord, NextRecords, UnreadFrom};
 use super::{SurveyProgress, positions, unread_from};
 use crate::client::ClusterClient;
+use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::state::ClusterState;
 
 /// Adds that to `facts`. What cannot be fetched stays unknown.
@@ -32,7 +33,7 @@ pub(crate) async fn describe_readers(
     let mut known = NextRecords::default();
     known
         .fetch(
-            client,
+            &FetchLimit::brief(client),
             &[&**topic].into(),
             &unread.concat(),
             usize::MAX,
@@ -41,6 +42,13 @@ pub(crate) async fn describe_readers(
         .await;
     let mut transaction = None;
     for (total, unread) in readers.listed.iter_mut().zip(&unread) {
+        // The age of some of its next records is no figure for all.
+        if unread
+            .iter()
+            .any(|from| known.is_bound(from) && !known.failures.contains_key(&from.partition))
+        {
+            continue;
+        }
         for from in unread {
             if let Some(NextRecord::Stamped { at, .. }) = known.get(from)
                 && at.record_ms >= 0

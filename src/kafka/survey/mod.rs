@@ -4,6 +4,7 @@
 //! Requests go to brokers, not to partitions: each kind of figure is one request a broker, and the next records
 //! of readers are fetched by the hundred. Nothing is changed.
 mod advice;
+mod ages;
 mod deleted;
 pub mod disks;
 mod expiring;
@@ -25,9 +26,11 @@ use tidemark_core::telemetry::clock::Clock;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
+pub use self::ages::SurveyPace;
+pub(crate) use self::ages::add_next_records;
 use self::expiring::{COMMIT_EXPECTED_MS, StoppedGroups};
 use self::limits::TopicLimits;
-use self::next_records::{NextRecord, NextRecords, UnreadFrom};
+use self::next_records::{NextRecords, UnreadFrom};
 use crate::ages::LifetimeSettings;
 use crate::client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use crate::observe::assumptions::{Assumption, assumptions};
@@ -75,6 +78,7 @@ pub struct SurveyRequest {
     pub topics: Option<BTreeSet<Arc<str>>>,
     /// Positions that are fetched from at most. An earlier record of the partition stands for the others.
     pub max_fetches: usize,
+    pub pace: SurveyPace,
     /// The `olderThan` whose saving is estimated, instead of one that suits each topic, ms.
     pub trim_floor_ms: Option<i64>,
     /// How long readers must be able to stop under an advised `retention.ms`, ms.
@@ -89,6 +93,7 @@ impl SurveyRequest {
             depth,
             topics: None,
             max_fetches: usize::MAX,
+            pace: SurveyPace::Command,
             trim_floor_ms: None,
             outage_ms: DEFAULT_OUTAGE_MS,
             now_ms,
@@ -101,7 +106,9 @@ impl SurveyRequest {
 #[derive(Debug, Default)]
 pub struct Surveyor {
     progress: SurveyProgress,
-    next_records: tokio::sync::Mutex<NextRecords>,
+    next_records: Mutex<Arc<NextRecords>>,
+    /// What the last poll has left of its bytes.
+    poll_bytes_left: Mutex<Option<i64>>,
     stopped: Mutex<StoppedGroups>,
     /// Read once, when they first matter.
     assumptions: OnceCell<Vec<Assumption>>,
@@ -114,8 +121,8 @@ impl Surveyor {
     }
 
     /// Notes that a topic was compacted, for a time that no survey may have seen.
-    pub(crate) async fn note_compaction(&self, topic: &str, now_ms: i64) {
-        self.next_records.lock().await.follow_compaction([topic], now_ms);
+    pub(crate) fn note_compaction(&self, topic: &str, now_ms: i64) {
+        Arc::make_mut(&mut self.next_records.lock()).follow_compaction([topic], now_ms);
     }
 
     /// Polls the cluster and surveys the topics of `request`, or all but the internal ones, at the time of `clock`.
@@ -140,9 +147,15 @@ impl Surveyor {
         clock: &dyn Clock,
     ) -> Result<(Survey, Snapshot), SurveyError> {
         self.progress.set("reading groups and offsets");
+        let none = BTreeSet::new();
         let mut state = match &request.topics {
-            Some(topics) => ClusterState::observe(client, Some(topics)).await?,
-            None => ClusterState::observe_all(client, &BTreeSet::new()).await?,
+            Some(topics) => {
+                Box::pin(ClusterState::settled(|| {
+                    ClusterState::observe(client, Some(topics))
+                }))
+                .await?
+            }
+            None => Box::pin(ClusterState::settled(|| ClusterState::observe_all(client, &none))).await?,
         };
         let polled_at = Instant::now();
         for topic in request.topics.iter().flatten() {
@@ -221,17 +234,21 @@ impl Surveyor {
         }
         positions::confirm_losses(client, &mut survey, &policies).await;
         let mut sizes = self.add_sizes(client, state, request.depth, &mut survey).await;
+        let limit = self.fetch_limit(client, request.pace);
         let unfetched = self
-            .add_ages(client, state, request.max_fetches, &mut survey, &policies)
+            .add_ages(&limit, state, request, &mut survey, &policies)
             .await;
         Box::pin(deleted::add_deleted_bytes(
-            client,
+            &limit,
             state,
             &limits,
             request.depth,
             &mut survey,
         ))
         .await;
+        if request.pace == SurveyPace::Poll {
+            *self.poll_bytes_left.lock() = Some(limit.bytes_left());
+        }
         self.add_headroom(client, state, &limits, &mut survey, &mut sizes)
             .await;
         survey.problems = problems(&survey, &limits, unfetched, &sizes);
@@ -295,59 +312,6 @@ impl Surveyor {
             }
         }
         sizes
-    }
-
-    /// Adds the ages of the next records, and returns why some cannot be fetched.
-    async fn add_ages(
-        &self,
-        client: &impl ClusterClient,
-        state: &ClusterState,
-        max_fetches: usize,
-        survey: &mut Survey,
-        policies: &[ReadersPolicy],
-    ) -> Option<String> {
-        let mut known = self.next_records.lock().await;
-        known.follow(state);
-        let compacted = survey.topics.iter().filter(|topic| topic.compacted);
-        known.follow_compaction(compacted.map(|topic| topic.name.as_str()), survey.at_ms);
-        self.fetch_next(client, &mut known, survey, max_fetches).await;
-        // An application may have committed since the poll, and purged what it has read.
-        let purged = known.out_of_range();
-        if !purged.is_empty() {
-            let is_purged =
-                |topic: &str, one: &PositionSurvey| purged.contains(&key(&Arc::from(topic), one.partition));
-            Box::pin(positions::read_again(client, survey, policies, is_purged)).await;
-            self.fetch_next(client, &mut known, survey, max_fetches).await;
-        }
-        for topic in &mut survey.topics {
-            add_next_records(topic, &known, survey.at_ms);
-        }
-        if let Some(memory) = client.memory() {
-            *memory.next_records.lock() = Arc::new(known.clone());
-        }
-        let (TopicPartition { topic, partition }, error) = known.failures.first_key_value()?;
-        let others = others(known.failures.len() - 1);
-        Some(format!(
-            "records of {topic}, partition {partition}{others} cannot be fetched, so a headroom may be unknown: {error}"
-        ))
-    }
-
-    async fn fetch_next(
-        &self,
-        client: &impl ClusterClient,
-        known: &mut NextRecords,
-        survey: &Survey,
-        most: usize,
-    ) {
-        let mut unread = Vec::new();
-        for topic in &survey.topics {
-            let name: Arc<str> = Arc::from(topic.name.as_str());
-            for position in topic.readers.iter().flat_map(|reader| &reader.positions) {
-                unread.extend(unread_from(&name, &topic.partitions, position));
-            }
-        }
-        let surveyed: BTreeSet<&str> = survey.topics.iter().map(|topic| topic.name.as_str()).collect();
-        Box::pin(known.fetch(client, &surveyed, &unread, most, &self.progress)).await;
     }
 
     async fn add_headroom(
@@ -465,37 +429,6 @@ fn described<'a>(
     found
         .filter_map(|(name, metadata)| Some((name, metadata.as_ref().ok()?)))
         .collect()
-}
-
-/// Adds to each position on a topic what is `known` of its next record.
-pub(crate) fn add_next_records(topic: &mut TopicSurvey, known: &NextRecords, now_ms: i64) {
-    let name: Arc<str> = Arc::from(topic.name.as_str());
-    for position in topic.readers.iter_mut().flat_map(|reader| &mut reader.positions) {
-        if let Some(from) = unread_from(&name, &topic.partitions, position) {
-            add_next_record(position, known, &from, now_ms);
-        }
-    }
-}
-
-/// Adds the age of the next record, and takes what is known to be no record off the lag.
-fn add_next_record(position: &mut PositionSurvey, known: &NextRecords, from: &UnreadFrom, now_ms: i64) {
-    let (unread, unknown) = match known.get(from) {
-        Some(NextRecord::NothingBelow(_)) => (0, None),
-        Some(NextRecord::Stamped { at, gaps, .. }) => {
-            position.set_ages(at.record_ms, at.batch_ms, now_ms);
-            let unknown = (at.batch_ms < 0).then(|| "it has no timestamp".to_owned());
-            (position.unread.saturating_sub(gaps).max(1), unknown)
-        }
-        None => {
-            let failure = known.failures.get(&from.partition);
-            let why = failure.map_or_else(|| "it has not been fetched yet".to_owned(), ToString::to_string);
-            (position.unread, Some(why))
-        }
-    };
-    position.open_transaction = position.position.and_then(|_| known.open_transaction(from));
-    position.unread = unread;
-    position.lag = position.lag.map(|_| unread);
-    position.unknown.extend(unknown.map(UnknownCause::NextRecord));
 }
 
 fn problems(

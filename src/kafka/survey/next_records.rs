@@ -1,7 +1,9 @@
 //! The timestamps of the records that readers read next. Only compaction changes them, so without it each is fetched once.
+//! Where a fetch would cost too much, an earlier record of the log gives a bound.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures::StreamExt;
 use tidemark_core::contract::OpenTransaction;
 use tidemark_log::record::batch::batches;
@@ -12,7 +14,9 @@ use uuid::Uuid;
 use super::SurveyProgress;
 use crate::check::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker, transaction_at};
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
+use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::state::ClusterState;
+use crate::observe::timeline::{Precision, Timelines, Wanted};
 
 /// Bytes that are fetched from each position at first: a batch of Java's default `batch.size` fits.
 const PEEK_BYTES: i32 = 17 << 10;
@@ -20,6 +24,11 @@ const PEEK_BYTES: i32 = 17 << 10;
 const MAX_BATCHED: usize = 480;
 /// Positions with a larger batch that are fetched from at a time, each on its own.
 const MAX_CONCURRENT_FETCHES: usize = 8;
+
+/// The most bytes of a batch, unless a topic allows larger ones.
+const BATCH_BYTES: i32 = 1 << 20;
+/// How close a bound is searched to the age of a next record, ms.
+const BOUND_PRECISION_MS: i64 = 30_000;
 
 /// Fetches that bring only transaction markers, after which the search for a record ends.
 const MAX_MARKER_FETCHES: usize = 256;
@@ -65,22 +74,48 @@ pub struct NextRecords {
     doubted: BTreeSet<(TopicPartition, i64)>,
     /// Of the partitions with an undecided next record, at the last fetch.
     stable_offsets: BTreeMap<TopicPartition, i64>,
+    /// What bounds the ages at the positions that were not fetched from.
+    timelines: Timelines,
+    /// Those positions, at the last search.
+    searched: Wanted,
+    /// The topics that have batches which a first fetch does not bring.
+    large: BTreeSet<Arc<str>>,
     /// Why the last fetch from a partition failed.
     pub failures: BTreeMap<TopicPartition, ClusterError>,
 }
 
 impl NextRecords {
-    /// The record at a position. Where that was not fetched, one further to the front stands for it:
-    /// producers stamp in order for the most part, so the record is hardly older than it seems.
+    /// The record at a position. Where that was not fetched, one further to the front stands for it: see
+    /// [`is_bound`](Self::is_bound).
     pub fn get(&self, from: &UnreadFrom) -> Option<NextRecord> {
-        Some(match self.known(from)? {
-            (offset, NextRecord::Stamped { at, .. }) if offset != from.offset => NextRecord::Stamped {
-                at,
-                gaps: 0,
-                undecided: None,
-            },
-            (_, record) => record,
+        let fetched = match self.known(from) {
+            Some((offset, NextRecord::Stamped { at, .. })) if offset != from.offset => Some(at),
+            Some((_, record)) => return Some(record),
+            None => None,
+        };
+        // A distant milestone alone would make a reader look close to a loss.
+        let milestone = match fetched {
+            Some(_) => self.timelines.before(&from.partition, from.offset),
+            None => self.timelines.close_before(&from.partition, from.offset),
+        };
+        let searched = milestone.map(|found| NextTimestamps {
+            record_ms: found.timestamp_ms,
+            batch_ms: found.timestamp_ms,
+        });
+        Some(NextRecord::Stamped {
+            at: fetched
+                .into_iter()
+                .chain(searched)
+                .max_by_key(|at| at.record_ms)?,
+            gaps: 0,
+            undecided: None,
         })
+    }
+
+    /// Whether [`get`](Self::get) has an earlier record. Producers stamp in order for the most part, so the next one is
+    /// no older than that.
+    pub fn is_bound(&self, from: &UnreadFrom) -> bool {
+        !self.is_known(from)
     }
 
     /// The transaction that is open at the next record, by the last fetch.
@@ -115,6 +150,19 @@ impl NextRecords {
         self.known.retain(|key, _| is_same(&key.topic));
         self.failures.retain(|key, _| is_same(&key.topic));
         self.compacted.retain(|topic, _| is_same(topic));
+        self.timelines.retain(|key| is_same(&key.topic));
+        self.searched.retain(|key, _| is_same(&key.topic));
+        self.large.retain(is_same);
+    }
+
+    /// Takes over the topics that `other` has seen with compaction meanwhile.
+    pub fn add_compacted(&mut self, other: &Self) {
+        for (topic, since_ms) in &other.compacted {
+            if !self.compacted.contains_key(topic) && self.topic_ids.get(topic) == other.topic_ids.get(topic)
+            {
+                self.compacted.insert(Arc::clone(topic), *since_ms);
+            }
+        }
     }
 
     /// Has records fetched again that the cleaner may have removed, from these topics and those named before.
@@ -156,42 +204,92 @@ impl NextRecords {
         (!is_outdated).then_some((*at, *record))
     }
 
-    /// Fetches what is not known of these positions, `limit` of them at most: first where nothing is known,
-    /// then where the record that stands for the next one is oldest, then the doubted, last where a fetch has failed.
-    /// Forgets the other positions on the `surveyed` topics.
-    pub async fn fetch(
+    /// Fetches what is not known of these positions, `most` of them at most: first where a reader has stopped or nothing
+    /// is known, then where the record that stands for the next one is oldest, then the doubted, last where a fetch has
+    /// failed. Forgets the other positions on the `surveyed` topics.
+    pub(crate) async fn fetch(
         &mut self,
-        client: &impl ClusterClient,
+        limit: &FetchLimit<'_, impl ClusterClient>,
         surveyed: &BTreeSet<&str>,
         wanted: &[UnreadFrom],
-        limit: usize,
+        most: usize,
         progress: &SurveyProgress,
     ) {
         self.keep(surveyed, wanted);
         let mut listed = BTreeSet::new();
-        let mut missing: Vec<&UnreadFrom> = wanted
-            .iter()
-            .filter(|from| !self.is_known(from) || self.is_doubted(from))
-            .collect();
+        let mut missing: Vec<&UnreadFrom> = wanted.iter().filter(|from| self.is_missing(from)).collect();
         missing.retain(|from| listed.insert((&from.partition, from.offset)));
+        // A large batch is not worth its bytes for one poll.
+        let is_frugal = limit.room(BATCH_BYTES, MAX_CONCURRENT_FETCHES) < MAX_CONCURRENT_FETCHES;
+        missing.retain(|from| {
+            !is_frugal || !self.large.contains(&from.partition.topic) || self.has_stopped(from)
+        });
         missing.sort_by_cached_key(|from| {
             (
                 self.failures.contains_key(&from.partition),
                 self.is_doubted(from),
+                !self.has_stopped(from),
                 self.assumed_ms(from),
             )
         });
-        missing.truncate(limit);
+        missing.truncate(most);
+        let mut others: BTreeMap<&TopicPartition, Vec<&UnreadFrom>> = BTreeMap::new();
         for from in &missing {
-            self.failures.remove(&from.partition);
+            others.entry(&from.partition).or_default().push(from);
         }
         let (total, mut done) = (missing.len(), 0);
-        for batch in in_batches(missing) {
+        for batch in in_batches(missing, limit.room(PEEK_BYTES, MAX_BATCHED)) {
+            if limit.is_reached() {
+                break;
+            }
             progress.set(format!("fetching next records ({done} of {total})"));
-            self.fetch_batch(client, &batch).await;
             done += batch.len();
+            self.fetch_batch(limit, batch, &others).await;
         }
-        Box::pin(self.follow_transactions(client, wanted)).await;
+        // It asks little, so it goes on when the bytes are spent.
+        let briefly = FetchLimit::brief(limit.client);
+        briefly
+            .allow(self.follow_transactions(limit.client, wanted))
+            .await;
+    }
+
+    /// Bounds the ages at the positions that were not fetched from, with so many requests to each broker at most.
+    pub async fn search(
+        &mut self,
+        client: &impl ClusterClient,
+        (surveyed, wanted): (&BTreeSet<&str>, &[UnreadFrom]),
+        now_ms: i64,
+        rounds: usize,
+    ) {
+        let mut unknown = Wanted::new();
+        for from in wanted.iter().filter(|from| !self.is_known(from)) {
+            let (positions, end) = unknown.entry(from.partition.clone()).or_default();
+            positions.insert(from.offset);
+            *end = from.high_watermark;
+        }
+        let is_other = |key: &TopicPartition| !surveyed.contains(&*key.topic);
+        self.timelines
+            .retain(|key| is_other(key) || unknown.contains_key(key));
+        self.searched.retain(|key, _| is_other(key));
+        self.searched.extend(unknown.clone());
+        // The cause of a fetch that has failed is shown instead.
+        unknown.retain(|key, _| !self.failures.contains_key(key));
+        let precision = Precision {
+            ms: BOUND_PRECISION_MS,
+            is_relative: true,
+            rounds,
+        };
+        self.timelines.search(client, unknown, now_ms, precision).await;
+    }
+
+    fn is_missing(&self, from: &UnreadFrom) -> bool {
+        !self.is_known(from) || self.is_doubted(from)
+    }
+
+    /// Whether a reader was at this position at the last search too.
+    fn has_stopped(&self, from: &UnreadFrom) -> bool {
+        let searched = self.searched.get(&from.partition);
+        self.is_doubted(from) || searched.is_some_and(|(positions, _)| positions.contains(&from.offset))
     }
 
     /// Finds out which undecided records are still open, and which are aborted with all that follows them: two small
@@ -251,32 +349,71 @@ impl NextRecords {
         }
     }
 
-    async fn fetch_batch(&mut self, client: &impl ClusterClient, batch: &[&UnreadFrom]) {
-        let offsets = batch
+    /// What comes for one position also serves the `others` on its partition that lie in it.
+    async fn fetch_batch(
+        &mut self,
+        limit: &FetchLimit<'_, impl ClusterClient>,
+        mut batch: Vec<&UnreadFrom>,
+        others: &BTreeMap<&TopicPartition, Vec<&UnreadFrom>>,
+    ) {
+        batch.retain(|from| self.is_missing(from));
+        let offsets: BTreeMap<_, _> = batch
             .iter()
             .map(|from| (from.partition.clone(), from.offset))
             .collect();
-        let mut responses = client.fetch_each(&offsets, PEEK_BYTES).await;
+        if offsets.is_empty() {
+            return;
+        }
+        let Some(mut responses) = limit.fetch_each(&offsets, PEEK_BYTES).await else {
+            return;
+        };
         let mut larger = Vec::new();
         for from in batch {
+            self.failures.remove(&from.partition);
             match responses.remove(&from.partition).transpose() {
-                Ok(fetched) => match fetched.and_then(|fetched| first_record(&fetched.batches, from).ok()) {
-                    Some(record) => self.insert(from, record),
-                    None => larger.push((*from).clone()),
-                },
+                Ok(fetched) => {
+                    let fetched = fetched.map(|fetched| fetched.batches).unwrap_or_default();
+                    if fetched.is_empty() || fetched.len() > PEEK_BYTES as usize {
+                        self.large.insert(Arc::clone(&from.partition.topic));
+                    }
+                    match first_record(&fetched, from) {
+                        Ok(record) => self.insert_with_others((from, record), &fetched, others),
+                        Err(_) => larger.push(from.clone()),
+                    }
+                }
                 Err(error) => _ = self.failures.insert(from.partition.clone(), error),
             }
         }
         let fetches = futures::stream::iter(larger).map(|from: UnreadFrom| async move {
-            let found = fetch_alone(client, &from).await;
+            let found = fetch_alone(limit, &from).await;
             (from, found)
         });
-        let mut fetches = std::pin::pin!(fetches.buffer_unordered(MAX_CONCURRENT_FETCHES));
+        let mut fetches =
+            std::pin::pin!(fetches.buffer_unordered(limit.room(BATCH_BYTES, MAX_CONCURRENT_FETCHES)));
         while let Some((from, found)) = fetches.next().await {
             match found {
-                Ok(Some(record)) => self.insert(&from, record),
+                Ok(Some((record, fetched))) => self.insert_with_others((&from, record), &fetched, others),
                 Ok(None) => {}
                 Err(error) => _ = self.failures.insert(from.partition, error),
+            }
+        }
+    }
+
+    fn insert_with_others(
+        &mut self,
+        (from, record): (&UnreadFrom, NextRecord),
+        fetched: &[u8],
+        others: &BTreeMap<&TopicPartition, Vec<&UnreadFrom>>,
+    ) {
+        self.insert(from, record);
+        let first = batches(fetched).map_while(Result::ok).next();
+        let start = first.map_or(i64::MAX, |batch| batch.header.base_offset);
+        for other in others.get(&from.partition).into_iter().flatten() {
+            if other.offset >= start
+                && other.offset != from.offset
+                && let Ok(record) = first_record(fetched, other)
+            {
+                self.insert(other, record);
             }
         }
     }
@@ -333,8 +470,8 @@ impl NextRecords {
     }
 }
 
-/// The positions in batches that name no partition twice, as a fetch requires.
-fn in_batches(positions: Vec<&UnreadFrom>) -> Vec<Vec<&UnreadFrom>> {
+/// The positions in batches that name no partition twice, as a fetch requires, of `most` positions each.
+fn in_batches(positions: Vec<&UnreadFrom>, most: usize) -> Vec<Vec<&UnreadFrom>> {
     let mut rounds: Vec<Vec<&UnreadFrom>> = Vec::new();
     let mut counts: BTreeMap<&TopicPartition, usize> = BTreeMap::new();
     for from in positions {
@@ -347,21 +484,28 @@ fn in_batches(positions: Vec<&UnreadFrom>) -> Vec<Vec<&UnreadFrom>> {
     }
     rounds
         .iter()
-        .flat_map(|round| round.chunks(MAX_BATCHED))
+        .flat_map(|round| round.chunks(most))
         .map(<[_]>::to_vec)
         .collect()
 }
 
-/// The next record by fetches that bring whole batches; `None` where they bring nothing, or markers only for long.
+/// The next record by fetches that bring whole batches, with the last of them; `None` where they bring nothing, or
+/// markers only for long, and beyond the `limit`.
 async fn fetch_alone(
-    client: &impl ClusterClient,
+    limit: &FetchLimit<'_, impl ClusterClient>,
     from: &UnreadFrom,
-) -> Result<Option<NextRecord>, ClusterError> {
+) -> Result<Option<(NextRecord, Bytes)>, ClusterError> {
     let mut rest = from.clone();
     for _ in 0..MAX_MARKER_FETCHES {
-        let fetched = client.fetch(&from.partition, rest.offset, PEEK_BYTES).await?;
+        let Some(fetched) = limit
+            .fetch(&from.partition, rest.offset, PEEK_BYTES)
+            .await
+            .transpose()?
+        else {
+            break;
+        };
         match first_record(&fetched.batches, &rest) {
-            Ok(record) => return Ok(Some(record)),
+            Ok(record) => return Ok(Some((record, fetched.batches))),
             Err(offset) if offset > rest.offset => rest.offset = offset,
             Err(_) => break,
         }
@@ -409,154 +553,4 @@ fn first_record(fetched: &[u8], from: &UnreadFrom) -> Result<NextRecord, i64> {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::atomic::Ordering;
-
-    use super::*;
-    use crate::fake_client::{FakeClient, orders};
-
-    fn from(offset: i64) -> UnreadFrom {
-        UnreadFrom {
-            partition: orders(),
-            offset,
-            high_watermark: 10,
-        }
-    }
-
-    fn stamped(ms: i64, gaps: i64) -> Option<NextRecord> {
-        let at = NextTimestamps {
-            record_ms: ms,
-            batch_ms: ms,
-        };
-        Some(NextRecord::Stamped {
-            at,
-            gaps,
-            undecided: None,
-        })
-    }
-
-    #[tokio::test]
-    async fn a_position_is_fetched_from_once() {
-        let client = FakeClient::new((0..10).collect(), Vec::new());
-        let mut known = NextRecords::default();
-        known
-            .fetch(
-                &client,
-                &["orders"].into(),
-                &[from(2), from(5), from(5)],
-                10,
-                &SurveyProgress::default(),
-            )
-            .await;
-        assert_eq!(client.fetches.swap(0, Ordering::SeqCst), 2);
-        assert_eq!(known.get(&from(5)), stamped(5, 0));
-        known
-            .fetch(
-                &client,
-                &["orders"].into(),
-                &[from(2), from(5)],
-                10,
-                &SurveyProgress::default(),
-            )
-            .await;
-        assert_eq!(client.fetches.load(Ordering::SeqCst), 0);
-        assert_eq!(known.get(&from(1)), None);
-    }
-
-    #[tokio::test]
-    async fn a_record_that_the_cleaner_can_have_removed_is_fetched_again() {
-        let mut client = FakeClient::new((0..10).collect(), Vec::new());
-        let (mut known, progress) = (NextRecords::default(), SurveyProgress::default());
-        for (compacted, now_ms, expected, fetches) in [
-            (None, 0, stamped(2, 0), 1),
-            (None, 60_000, stamped(2, 0), 1),
-            (Some("orders"), 70_000, stamped(2, 0), 1),
-            (None, 130_000, stamped(8, 6), 2),
-            (None, 140_000, stamped(8, 6), 2),
-        ] {
-            known.follow_compaction(compacted, now_ms);
-            known
-                .fetch(&client, &["orders"].into(), &[from(2)], 10, &progress)
-                .await;
-            assert_eq!(
-                (known.get(&from(2)), client.fetches.load(Ordering::SeqCst)),
-                (expected, fetches),
-                "at {now_ms}"
-            );
-            client.timestamps[..8].fill(-1);
-        }
-    }
-
-    #[tokio::test]
-    async fn an_earlier_record_stands_for_one_that_was_not_fetched() {
-        let client = FakeClient::new((0..10).collect(), Vec::new());
-        let mut known = NextRecords::default();
-        known
-            .fetch(
-                &client,
-                &["orders"].into(),
-                &[from(2), from(5)],
-                10,
-                &SurveyProgress::default(),
-            )
-            .await;
-        known
-            .fetch(
-                &client,
-                &["orders"].into(),
-                &[from(3), from(7)],
-                1,
-                &SurveyProgress::default(),
-            )
-            .await;
-        assert_eq!(known.get(&from(3)), stamped(3, 0), "the oldest first");
-        assert_eq!(known.get(&from(7)), stamped(5, 0));
-    }
-
-    #[tokio::test]
-    async fn markers_are_read_again_once_the_log_has_grown() {
-        let mut client = FakeClient::new(vec![-1; 10], Vec::new());
-        let mut known = NextRecords::default();
-        known
-            .fetch(
-                &client,
-                &["orders"].into(),
-                &[from(9)],
-                1,
-                &SurveyProgress::default(),
-            )
-            .await;
-        assert_eq!(known.get(&from(9)), Some(NextRecord::NothingBelow(10)));
-        client.timestamps.push(-1);
-        let grown = UnreadFrom {
-            high_watermark: 11,
-            ..from(9)
-        };
-        known
-            .fetch(
-                &client,
-                &["orders"].into(),
-                &[grown],
-                1,
-                &SurveyProgress::default(),
-            )
-            .await;
-        assert_eq!(client.fetches.load(Ordering::SeqCst), 2);
-    }
-
-    #[tokio::test]
-    async fn markers_between_records_are_gaps() {
-        let client = FakeClient::new(vec![0, 1, -1, 3, 4, -1, 6, 7, 8, -1], Vec::new());
-        let mut known = NextRecords::default();
-        known
-            .fetch(
-                &client,
-                &["orders"].into(),
-                &[from(2)],
-                1,
-                &SurveyProgress::default(),
-            )
-            .await;
-        assert_eq!(known.get(&from(2)), stamped(3, 3));
-    }
-}
+mod tests;

@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::retention::{CountedPosition, CountedReader, Reading, Role, counted_readers};
+use tidemark_core::retention::{CountedPosition, CountedReader, Reading, Role, Unknown, counted_readers};
 use tidemark_core::survey::{
     NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, Survey, TopicSurvey, UnknownCause,
 };
@@ -124,6 +124,10 @@ fn position(reader: &CountedReader, partition: &PartitionSurvey) -> Option<Posit
         CountedPosition::FromStart => {
             found.unread = offsets.count();
             found.unknown.push(UnknownCause::NoCommit);
+        }
+        CountedPosition::Unknown(unknown @ Unknown::BeyondEpoch(offset)) => {
+            found.move_to(offset, offsets);
+            found.unknown.push(UnknownCause::Epoch(unknown.to_string()));
         }
         CountedPosition::Unknown(unknown) => {
             found.unread = offsets.count();

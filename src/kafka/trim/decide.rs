@@ -3,6 +3,7 @@ use tidemark_core::trim::TrimStall;
 
 use crate::check::unread::NextBatch;
 use crate::client::ListedOffset;
+use crate::observe::timeline::Milestone;
 
 /// The limits of a topic at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,6 +35,8 @@ pub struct TrimFacts {
     /// Where the record at [`Self::last_to_go`] may have no timestamp: the offset below which records have been seen
     /// for `olderThan`. A search by time passes such records as if they were old.
     pub seen_to: Option<i64>,
+    /// Where the next batch could not be fetched: a record at or before [`Self::position`] that a search has found.
+    pub milestone: Option<Milestone>,
 }
 
 /// What to do with a partition.
@@ -119,7 +122,17 @@ impl TrimFacts {
             return TrimStep::DeleteBelow(below);
         }
         match self.next {
-            None => TrimStep::Peek,
+            // It stays, and stops the time rule before the first unread record.
+            None => match self
+                .milestone
+                .filter(|found| found.timestamp_ms >= kept_from_ms && found.offset <= position)
+            {
+                Some(found) if found.offset > self.log_start => {
+                    TrimStep::DeleteBelow(below.min(found.offset))
+                }
+                Some(_) => TrimStep::Nothing,
+                None => TrimStep::Peek,
+            },
             Some(NextBatch::Nothing) => TrimStep::DeleteBelow(below),
             Some(NextBatch::Data { max_timestamp, .. }) if max_timestamp >= kept_from_ms.max(0) => {
                 TrimStep::DeleteBelow(below)

@@ -9,11 +9,20 @@ use crate::check::next_batches::next_batches;
 use crate::check::unread::NextBatch;
 use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
+use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
+use crate::observe::timeline::{Milestone, Precision, Timelines, Wanted};
 
 /// So few offsets at the end of a log may all be transaction markers, which no reader commits past.
 const MAX_MARKERS: i64 = 64;
+
+/// A search for a record that stands in for a batch. What lies between the two is left to a later round.
+const PRECISION: Precision = Precision {
+    ms: 1_000,
+    is_relative: false,
+    rounds: 24,
+};
 
 /// A partition that has records.
 #[derive(Debug, Clone, Copy)]
@@ -33,8 +42,8 @@ pub struct ExaminedPartition {
     pub stall: Option<TrimStall>,
     /// The records below this offset are older than `olderThan`.
     pub floor: i64,
-    /// The average size of a record in the leader's log; 0 where that is not reported.
-    pub record_bytes: f64,
+    /// The average size of a record in the leader's log, where that is reported.
+    pub record_bytes: Option<f64>,
 }
 
 pub async fn examine(
@@ -54,20 +63,9 @@ pub async fn examine(
         read_facts(client, candidates),
         PartitionSizes::read(client, &topics, Replicas::Leaders)
     );
-    note_unstamped(client, candidates, &mut facts).await;
-    let unread = facts.iter().filter_map(|(key, facts)| {
-        let facts = facts.as_ref().ok()?;
-        needs_next(facts, candidates.get(key)?.limits)
-            .then(|| (key.clone(), facts.position()..facts.high_watermark))
-    });
-    let unread: Vec<_> = unread.collect();
-    for (key, next) in next_batches(client, unread).await {
-        match (facts.get_mut(&key), next) {
-            (Some(Ok(facts)), Ok(next)) => facts.next = Some(next),
-            (Some(facts), Err(error)) => *facts = Err(error),
-            _ => {}
-        }
-    }
+    let limit = FetchLimit::brief(client);
+    note_unstamped(&limit, candidates, &mut facts).await;
+    note_next_batches(&limit, candidates, &mut facts).await;
     let sized = candidates.iter().filter_map(|(key, TrimCandidate { log, .. })| {
         Some(SizedLog {
             key: key.clone(),
@@ -78,18 +76,21 @@ pub async fn examine(
         })
     });
     let sized = sized.collect();
-    let deleted = Box::pin(deleted_bytes(client, Replicas::Leaders, sized)).await;
+    let deleted = Box::pin(deleted_bytes(&limit, Replicas::Leaders, sized)).await;
     let examined = |(key, facts): (TopicPartition, Result<TrimFacts, ClusterError>)| {
         let limits = candidates.get(&key)?.limits;
-        let bytes = sizes.largest(&key).unwrap_or(0) - deleted.get(&key).copied().unwrap_or(0);
+        let bytes = sizes
+            .largest(&key)
+            .map(|bytes| bytes - deleted.get(&key).copied().unwrap_or(0));
         Some((key, facts.map(|facts| conclude(&facts, limits, bytes))))
     };
     facts.into_iter().filter_map(examined).collect()
 }
 
-/// Fetches the last batch that would go, where its time of arrival does not show that it is old.
+/// Fetches the last batch that would go, where its time of arrival does not show that it is old. Beyond the
+/// `limit`, a search finds an old record up to which the log may go.
 async fn note_unstamped(
-    client: &impl ClusterClient,
+    limit: &FetchLimit<'_, impl ClusterClient>,
     candidates: &BTreeMap<TopicPartition, TrimCandidate>,
     facts: &mut Answers<TopicPartition, TrimFacts>,
 ) {
@@ -100,7 +101,22 @@ async fn note_unstamped(
             .then(|| (key.clone(), last..last + 1))
     });
     let doubted: Vec<_> = doubted.collect();
-    for (key, last) in next_batches(client, doubted).await {
+    let fetched = next_batches(limit, doubted.clone()).await;
+    let mut unfetched = Vec::new();
+    for (key, last) in doubted.into_iter().filter(|(key, _)| !fetched.contains_key(key)) {
+        let known = facts.get(&key).and_then(|facts| facts.as_ref().ok());
+        let floor = known
+            .zip(candidates.get(&key))
+            .and_then(|(facts, one)| facts.floor(one.limits));
+        unfetched.push((key, floor.map_or(last.start, |floor| floor - 1)));
+    }
+    for (key, found) in milestones(limit.client, candidates, unfetched).await {
+        if let (Some(Ok(facts)), Some(candidate)) = (facts.get_mut(&key), candidates.get(&key)) {
+            let old = found.filter(|found| found.timestamp_ms < candidate.limits.young_from_ms);
+            facts.seen_to = Some(old.map_or(0, |old| old.offset + 1).max(candidate.seen_to));
+        }
+    }
+    for (key, last) in fetched {
         let (Some(facts), Some(candidate)) = (facts.get_mut(&key), candidates.get(&key)) else {
             continue;
         };
@@ -121,13 +137,75 @@ async fn note_unstamped(
     }
 }
 
+/// Fetches the batches that readers read next, where those matter. Beyond the `limit`, a search finds an earlier record.
+async fn note_next_batches(
+    limit: &FetchLimit<'_, impl ClusterClient>,
+    candidates: &BTreeMap<TopicPartition, TrimCandidate>,
+    facts: &mut Answers<TopicPartition, TrimFacts>,
+) {
+    let unread = facts.iter().filter_map(|(key, facts)| {
+        let facts = facts.as_ref().ok()?;
+        needs_next(facts, candidates.get(key)?.limits)
+            .then(|| (key.clone(), facts.position()..facts.high_watermark))
+    });
+    let unread: Vec<_> = unread.collect();
+    for (key, next) in next_batches(limit, unread).await {
+        match (facts.get_mut(&key), next) {
+            (Some(Ok(facts)), Ok(next)) => facts.next = Some(next),
+            (Some(facts), Err(error)) => *facts = Err(error),
+            _ => {}
+        }
+    }
+    let is_open = |key: &TopicPartition, facts: &TrimFacts| {
+        candidates
+            .get(key)
+            .is_some_and(|one| facts.decide(one.limits) == TrimStep::Peek)
+    };
+    let unfetched = facts.iter().filter_map(|(key, facts)| {
+        let facts = facts.as_ref().ok()?;
+        is_open(key, facts).then(|| (key.clone(), facts.position()))
+    });
+    let unfetched = unfetched.collect();
+    for (key, milestone) in milestones(limit.client, candidates, unfetched).await {
+        if let Some(entry) = facts.get_mut(&key)
+            && let Ok(facts) = entry
+        {
+            facts.milestone = milestone;
+            if is_open(&key, facts) {
+                *entry = Err(limit.error());
+            }
+        }
+    }
+}
+
+/// Searches each partition afresh for the last milestone at or before an offset.
+async fn milestones(
+    client: &impl ClusterClient,
+    candidates: &BTreeMap<TopicPartition, TrimCandidate>,
+    offsets: Vec<(TopicPartition, i64)>,
+) -> Vec<(TopicPartition, Option<Milestone>)> {
+    let (mut wanted, mut latest_ms) = (Wanted::new(), 0);
+    for (key, offset) in &offsets {
+        if let Some(candidate) = candidates.get(key) {
+            wanted.insert(key.clone(), ([*offset].into(), candidate.log.high_watermark));
+            latest_ms = candidate.limits.future_from_ms.max(latest_ms);
+        }
+    }
+    let mut timelines = Timelines::default();
+    Box::pin(timelines.search(client, wanted, latest_ms, PRECISION)).await;
+    let found = offsets
+        .into_iter()
+        .map(|(key, offset)| (timelines.before(&key, offset), key));
+    found.map(|(milestone, key)| (key, milestone)).collect()
+}
+
 fn needs_next(facts: &TrimFacts, limits: TrimLimits) -> bool {
     let position = facts.position();
     let is_behind = facts.floor(limits).is_some_and(|floor| position < floor);
     facts.decide(limits) == TrimStep::Peek || (is_behind && facts.high_watermark - position <= MAX_MARKERS)
 }
 
-fn conclude(facts: &TrimFacts, limits: TrimLimits, bytes: i64) -> ExaminedPartition {
+fn conclude(facts: &TrimFacts, limits: TrimLimits, bytes: Option<i64>) -> ExaminedPartition {
     let mut floor = facts.floor(limits).unwrap_or(facts.log_start);
     if facts.next == Some(NextBatch::Nothing) {
         floor = floor.min(facts.position());
@@ -136,7 +214,8 @@ fn conclude(facts: &TrimFacts, limits: TrimLimits, bytes: i64) -> ExaminedPartit
         step: facts.decide(limits),
         stall: facts.stall(limits),
         floor,
-        record_bytes: bytes as f64 / (facts.high_watermark - facts.log_start).max(1) as f64,
+        record_bytes: bytes
+            .map(|bytes| bytes as f64 / (facts.high_watermark - facts.log_start).max(1) as f64),
     }
 }
 
@@ -172,6 +251,7 @@ async fn read_facts(
             },
             next: None,
             seen_to: None,
+            milestone: None,
         })
     };
     let all = candidates.iter();

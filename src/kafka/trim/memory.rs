@@ -223,12 +223,18 @@ impl TrimMemory {
             }
             Some((_, error)) => {
                 self.failed_rounds = self.failed_rounds.saturating_add(1);
-                if error.reason() == Reason::ClusterUnreachable {
+                if error.is_transient() {
                     self.make_due();
                 }
             }
         }
         self.failure = failure;
+    }
+
+    /// Whether partitions were examined, and the size of none was reported.
+    pub fn lacks_sizes(&self) -> bool {
+        let examined = || self.partitions.values().filter_map(|known| known.examined);
+        examined().next().is_some() && examined().all(|examined| examined.record_bytes.is_none())
     }
 
     pub fn findings(&self, readers: &TrimReaders<'_>) -> Vec<PartitionFinding> {
@@ -246,6 +252,7 @@ impl TrimMemory {
     pub fn state(&self, readers: &TrimReaders<'_>, obstacle: Option<&TrimObstacle>) -> ObservedTrim {
         let declared = readers.declared;
         let mut report = trim_state(declared.policy, obstacle, &self.findings(readers));
+        report.sizes_unknown = self.lacks_sizes();
         for (partition, known) in &self.partitions {
             if let Some(stall) = known.examined.and_then(|examined| examined.stall) {
                 report.stalled_on(*partition, stall);
@@ -267,8 +274,7 @@ impl TrimMemory {
         let mut report = self.state(readers, obstacle.as_ref());
         (report.waiting_until_ms, report.last_success_ms) = (self.waiting_until_ms, self.last_success_ms);
         // A leader that moves fails one round.
-        let is_lasting =
-            |error: &ClusterError| self.failed_rounds > 1 || error.reason() != Reason::ClusterUnreachable;
+        let is_lasting = |error: &ClusterError| self.failed_rounds > 1 || !error.is_transient();
         let failure = self
             .failure
             .as_ref()
@@ -276,6 +282,11 @@ impl TrimMemory {
         if let Some((partition, error)) = failure {
             report.reason = error.reason();
             report.message = format!("partition {partition} is not trimmed: {error}");
+        }
+        if report.is_active() {
+            for unchecked in readers.state.groups.unchecked() {
+                report.message.push_str(&format!("; not checked: {unchecked}"));
+            }
         }
         report
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{DesiredTopic, EffectiveValue, ObservedTrim, Outcome, ValueSource, Verdict};
 use tidemark_core::decision::decide;
 use tidemark_core::reason::Reason;
-use tidemark_core::trim::trim_state;
+use tidemark_core::trim::{TrimObstacle, trim_state};
 use tidemark_protocol::admin::ConfigEdit;
 
 use super::TrimCounters;
@@ -13,7 +13,7 @@ use super::examine::{TrimCandidate, examine};
 use super::memory::TrimMemory;
 use super::topic::{TrimReaders, TrimmedTopic};
 use crate::ages::{DeclaredMaxAge, LifetimeSettings};
-use crate::client::{ClusterClient, ClusterError, TopicPartition};
+use crate::client::{ChangeRequest, ClusterClient, ClusterError, TopicPartition};
 use crate::memory::{PolledTopic, TopicMemory};
 use crate::observe::declared::declared_readers;
 use crate::planned::{KnownSpec, TopicPlanner};
@@ -74,7 +74,6 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             topic,
             state: self.state,
             policy: &desired.readers,
-            trims: true,
             stored: Some(&managed.remembered),
             offsets_retention_ms: None,
             began_ms: self.now_ms,
@@ -91,6 +90,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 self.now_ms.saturating_add(margin_ms.unwrap_or(0)),
             );
         }
+        if let Some(error) = self.lacking(ChangeRequest::DeleteRecords).await {
+            declared.obstacle = Some(TrimObstacle::new(Reason::Unsupported, error.to_string()));
+        }
         let trim = match declared.refused_by(settings.as_ref()) {
             Some(refusal) if refusal.reason == Reason::Invalid && !is_blocked => {
                 verdict.refuse(Reason::Invalid, format!("{topic}: {}", refusal.cause));
@@ -106,6 +108,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             // The plan's own trim says what is in doubt.
             facts.doubts.clear();
             decide(facts).add_warnings_to(verdict);
+            for unchecked in self.state.groups.unchecked() {
+                verdict.add_not_checked(unchecked);
+            }
         }
         verdict.trim = Some(Box::new(ObservedTrim { retention_ms, ..trim }));
         Ok(())
@@ -160,6 +165,14 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         // One failure is reported here: no second round follows.
         memory.failed_rounds = u32::MAX;
         let obstacle = declared.obstacle.clone().or_else(|| readers.mistaken());
-        memory.report(&readers, obstacle.or_else(|| readers.incomplete()))
+        let obstacle = obstacle.or_else(|| readers.incomplete());
+        let is_ruled_out = obstacle
+            .as_ref()
+            .is_some_and(|obstacle| obstacle.reason == Reason::Unsupported);
+        let mut report = memory.report(&readers, obstacle);
+        for one in report.partitions.iter_mut().filter(|_| is_ruled_out) {
+            (one.start_after, one.bytes) = (one.log_start, 0);
+        }
+        report
     }
 }

@@ -24,7 +24,7 @@ impl Trimmer {
                 continue;
             };
             topic.trim_older_than_ms = Some(declared.policy.older_than_ms);
-            if let Some(memory) = of_topic(name) {
+            if let Some(memory) = of_topic(name).filter(|memory| !memory.lacks_sizes()) {
                 add_kept_bytes(topic, &TrimReaders::new(state, name, declared), memory);
             }
         }

@@ -65,14 +65,10 @@ impl TrimmedTopic {
         }
     }
 
-    /// With the groups that have vanished, unless the memory of them cannot be relied on.
+    /// With the groups that have vanished.
     #[must_use]
     pub(crate) fn remembering(self, memory: &TopicMemory) -> Self {
-        let full = memory
-            .obstacle(&self.readers)
-            .filter(|_| !Defence::MemoryLimit.is_removed());
         Self {
-            obstacle: self.obstacle.or(full),
             corrections: memory.corrections(),
             ..self
         }
@@ -341,7 +337,9 @@ impl<'a> TrimReaders<'a> {
         } = log;
         let floor = examined.map_or(log_start, |found| found.floor.min(high_watermark).max(log_start));
         // Where sizes are hidden, a record counts as one byte.
-        let record_bytes = examined.map_or(1.0, |found| found.record_bytes.max(1.0));
+        let record_bytes = examined
+            .and_then(|found| found.record_bytes)
+            .map_or(1.0, |bytes| bytes.max(1.0));
         let bytes = |from: i64, to: i64| (to.saturating_sub(from).max(0) as f64 * record_bytes) as i64;
         let readers = self.counted.iter().filter_map(|counted| {
             let position = counted.counted_position(partition, high_watermark)?;
@@ -389,9 +387,15 @@ fn correct(
     corrections: &BTreeMap<GroupPartition, PositionState>,
     partitions: usize,
 ) {
+    let groups = readers
+        .iter()
+        .enumerate()
+        .filter(|(_, reader)| reader.kind == ReaderKind::Group);
+    let mut places: BTreeMap<Arc<str>, usize> = groups
+        .map(|(index, reader)| (Arc::clone(&reader.name), index))
+        .collect();
     for ((group, partition), remembered) in corrections {
-        let is_it = |reader: &Reader| reader.kind == ReaderKind::Group && reader.name == *group;
-        let index = readers.iter().position(is_it).unwrap_or_else(|| {
+        let index = *places.entry(Arc::clone(group)).or_insert_with(|| {
             readers.push(Reader::group(group, vec![PositionState::Absent; partitions]));
             readers.len() - 1
         });
@@ -400,7 +404,9 @@ fn correct(
             continue;
         };
         match (position.state, *remembered) {
-            (PositionState::At(now), PositionState::BeyondEnd(then)) if now == then => {
+            (PositionState::At(now) | PositionState::BeyondEpoch(now), PositionState::BeyondEnd(then))
+                if now == then =>
+            {
                 position.state = *remembered
             }
             (PositionState::Absent, _) => position.state = *remembered,

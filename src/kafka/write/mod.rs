@@ -119,7 +119,7 @@ impl<C: ClusterClient> Sender<'_, C> {
         let standing = self.authority.standing(topic);
         permit.admit(&standing).map_err(WriteError::Refused)?;
         if has_passed(permit.deadline()) {
-            return Err(changed("what it rests on was read more than a minute ago").into());
+            return Err(ClusterError::NotSent("what it rests on was read more than a minute ago").into());
         }
         tracing::debug!(%topic, write = ?permit.write(), grounds, "writing");
         Ok(permit.deadline().min(leads_until))
@@ -156,7 +156,8 @@ impl<C: ClusterClient> Sender<'_, C> {
         let admit = |permit: &Permit| {
             find_seen(permit, &present)?;
             let deadline = self.admit(permit)?;
-            let outdated = || changed("another client has changed the settings since they were read");
+            let outdated =
+                || ClusterError::NotSent("another client has changed the settings since they were read");
             edits.insert(
                 Arc::clone(permit.topic()),
                 replaced.edits(permit).ok_or_else(outdated)?,
@@ -210,10 +211,14 @@ impl<C: ClusterClient> Sender<'_, C> {
             None => Err(leader_changed()),
         };
         let (mut trimmed, mut below, mut ids) = (Trimmed::new(), BTreeMap::new(), BTreeMap::new());
+        let mut admissions = BTreeMap::new();
         for &(permit, partition, offset) in deletions {
             let key = TopicPartition::new(permit.topic(), partition);
-            let admitted = self
-                .admit(permit)
+            let admission = admissions
+                .entry(permit.topic())
+                .or_insert_with(|| self.admit(permit));
+            let admitted = admission
+                .clone()
                 .and_then(|by| match find_seen(permit, &present)? {
                     Some((seen, now)) if seen.term(partition) == now.term(partition) => Ok((by, seen.id)),
                     _ => Err(leader_changed().into()),
@@ -227,10 +232,10 @@ impl<C: ClusterClient> Sender<'_, C> {
                 Err(error) => _ = trimmed.insert(key, Err(error)),
             }
         }
-        if below.is_empty() {
+        let Some(leader) = leader.filter(|_| !below.is_empty()) else {
             return trimmed;
-        }
-        for (key, result) in send_by(deadline, self.client.delete_records(&below)).await {
+        };
+        for (key, result) in send_by(deadline, self.client.delete_records_at(leader, &below)).await {
             if let (Some(id), Some(offset)) = (ids.get(&key.topic), below.get(&key)) {
                 let mut sent = self.writer.sent.lock();
                 sent.trimmed((&key, *id), *offset, &result, Instant::now());
@@ -252,14 +257,6 @@ fn find_seen<'a>(
     match present.as_ref().map_err(Clone::clone)?.get(permit.topic()) {
         Some(Ok(now)) if now.id == seen.id => Ok(Some((seen, now))),
         Some(Err(error)) => Err(error.clone().into()),
-        _ => Err(changed("the topic was created again since it was read").into()),
-    }
-}
-
-/// A refusal that passes: the write is decided on again.
-fn changed(why: &str) -> ClusterError {
-    ClusterError::Kafka {
-        code: ErrorCode::BrokerNotAvailable.code(),
-        message: Some(format!("nothing was sent, because {why}")),
+        _ => Err(ClusterError::NotSent("the topic was created again since it was read").into()),
     }
 }

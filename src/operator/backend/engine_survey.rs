@@ -181,6 +181,7 @@ fn earlier_position(one: &ReaderPosition, topic: &ObservedTopic) -> PositionSurv
         headroom_bytes: one.headroom_bytes,
         lost: one.already_lost,
         kept_bytes: one.kept_bytes,
+        is_age_bound: one.is_age_bound,
         unknown: unknown.into_iter().collect(),
         ..PositionSurvey::default()
     }

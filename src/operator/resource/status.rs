@@ -226,8 +226,8 @@ pub struct StatusCapacity {
 pub struct StatusTrim {
     /// spec.trim.olderThan in force, for people: 3d.
     pub older_than: String,
-    /// Bytes of one replica that are older and kept. Updated together with the rest of the status; for live figures
-    /// see the metrics.
+    /// Bytes of one replica that are older and kept; 0 where the brokers report no sizes. Updated together with the
+    /// rest of the status; for live figures see the metrics.
     #[serde(default)]
     pub kept_bytes: i64,
     /// Whether bytes are estimates, as on a Kafka cluster.

@@ -24,9 +24,6 @@ const STATUSES: [(&str, &str); 2] = [
     (MAX_AGE_STATUS_ANNOTATION, "Watch"),
 ];
 
-/// The annotations of an object may have 256 KiB together.
-const MAX_REMEMBERED_BYTES: usize = 192 << 10;
-
 /// What a KafkaTopic declares; `None` if it has neither annotation. `is_shared` is whether another one names its
 /// topic too.
 pub(crate) fn declared(
@@ -86,13 +83,9 @@ pub(crate) fn remembered(object: &DynamicObject) -> Option<Remembered> {
     })
 }
 
-/// The edit that stores this, or as much of it as annotations have room for.
-pub(crate) fn remembering(mut remembered: Remembered) -> StatusEdit {
-    let mut text = serde_json::to_string(&remembered).unwrap_or_default();
-    while text.len() > MAX_REMEMBERED_BYTES && !remembered.positions.is_empty() {
-        remembered.positions.truncate(remembered.positions.len() / 2);
-        text = serde_json::to_string(&remembered).unwrap_or_default();
-    }
+/// The edit that stores this. Positions take at most 140 KiB of the 256 KiB that annotations may have.
+pub(crate) fn remembering(remembered: Remembered) -> StatusEdit {
+    let text = serde_json::to_string(&remembered).unwrap_or_default();
     StatusEdit {
         name: REMEMBERED_ANNOTATION,
         value: (remembered != Remembered::default()).then_some(text),

@@ -43,6 +43,7 @@ const TROUBLES: &[Step] = {
     &[
         DeleteGroup,
         ExpireGroup,
+        OutdateEpochs,
         EditSize,
         EditSegments,
         EditClamp,
@@ -77,6 +78,8 @@ const TROUBLES: &[Step] = {
         ElectCoordinator,
         ElectLeader,
         ElectUnclean,
+        StartEmpty,
+        Throttle,
         Reconnect,
         SpoilRead,
         SpoilWrite,

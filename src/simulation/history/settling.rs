@@ -2,6 +2,7 @@
 use tokio::time::sleep_until;
 
 use super::{Step, Team, crowd};
+use crate::cluster::partitions;
 use crate::log::DAY_MS;
 use crate::{Breach, Spec};
 
@@ -60,12 +61,14 @@ impl Team<'_> {
     }
 
     /// The polls of what has a documented time of its own: a request that hangs or comes late, the minute before a
-    /// deletion, and the ten minutes after which a competing writer is forgotten.
+    /// deletion, the one after a quota, and the ten minutes after which a competing writer is forgotten.
     fn polls_owed(&self) -> u64 {
         use Step::*;
         let count = |steps: &[Step]| self.taken.iter().filter(|step| steps.contains(step)).count();
         let owed = [
             (count(&[SpoilRead, SpoilWrite]) > 0, 7),
+            (count(&[StartEmpty]) > 0, 2),
+            (count(&[Throttle]) > 0, 6),
             (count(&[DeleteResource, DeleteWithDelay]) > 0, 9),
             (
                 count(&[Alter, AlterSize, RaiseAndAlter, ApplyChange, SpoilWrite, Replace]) > 1,
@@ -79,6 +82,12 @@ impl Team<'_> {
 
     /// Has the readers catch up and the Topic declared. Returns what has not come about yet.
     fn missing(&mut self, topic: usize, old_before_ms: i64) -> Option<&'static str> {
+        // Only a commit of another offset shows that an outdated epoch is no sign of a cut.
+        if self.taken.contains(&Step::OutdateEpochs) {
+            for partition in partitions(topic) {
+                self.simulation.world().produce(partition, 1, 0);
+            }
+        }
         self.catch_up(topic);
         let spec = self.specs[topic];
         let declared = self.simulation.world().resources[topic]

@@ -34,6 +34,8 @@ pub enum Step {
     ExpireGroup,
     /// A thousand groups commit on one partition.
     Crowd,
+    /// The client of a group commits the first leader epoch from now on, and a leader is elected.
+    OutdateEpochs,
     EditSize,
     EditSegments,
     EditClamp,
@@ -78,6 +80,10 @@ pub enum Step {
     ElectCoordinator,
     ElectLeader,
     ElectUnclean,
+    /// The brokers list no topic for some seconds.
+    StartEmpty,
+    /// A quota holds up each fetch until the next `Heal`.
+    Throttle,
     Reconnect,
     SpoilRead,
     SpoilWrite,
@@ -294,6 +300,7 @@ impl Team<'_> {
     pub(super) fn heal(&mut self) {
         let cluster = &mut self.simulation.world().cluster;
         cluster.is_tailed = false;
+        cluster.throttle(None);
         cluster
             .troubled()
             .into_iter()
@@ -406,6 +413,13 @@ impl Team<'_> {
                 );
                 world.produce(partition, random.index(12), 20);
             }
+            Step::OutdateEpochs => {
+                world.outdated_group.get_or_insert(group);
+                world.cluster.elect_leader(partition);
+                world.produce(partition, 2, 20);
+            }
+            Step::StartEmpty => world.cluster.start_empty(random.pick(&[300, 5_000, 15_000])),
+            Step::Throttle => world.cluster.throttle(Some(seconds(random.pick(&[1, 3, 9])))),
             Step::Reconnect => world.connect_to(broker),
             _ => unreachable!("{step:?} is taken elsewhere"),
         }

@@ -12,6 +12,7 @@ use tidemark_kafka::client::{ClusterClient, KafkaClient};
 use tidemark_operator::backend::storage::Storage as _;
 use tokio::sync::Notify;
 
+use super::cures;
 use super::peers::{OFFSETS_TOPIC, now_ms};
 use super::scenes::{FLOOR, events};
 use super::{HEADROOM_MS, MONTH, TrimProcess, desired};
@@ -31,6 +32,9 @@ async fn one_brokers_word_deletes_nothing() {
     a_deposed_coordinator_is_not_believed(cluster).await;
     a_trim_that_stood_still_spares_a_new_topic(cluster).await;
     offsets_that_are_used_twice_are_not_read(cluster).await;
+    cures::an_outdated_epoch_is_cured_without_a_rewind(cluster).await;
+    cures::a_commit_for_a_stalled_coordinator_makes_no_reader(cluster).await;
+    cures::an_absent_replica_blocks_only_its_topic(cluster).await;
 }
 
 fn process<C: ClusterClient>(client: C) -> TrimProcess<C> {

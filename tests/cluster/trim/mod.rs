@@ -1,5 +1,6 @@
 //! Trim and `maxAge` on real brokers. Each case has topics of its own.
 mod acceptance;
+mod cures;
 mod faults;
 mod forgotten;
 mod healthy;

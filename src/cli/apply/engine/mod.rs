@@ -100,7 +100,11 @@ impl Applier for EngineApplier {
         let Asking { readers, asked, .. } = asking;
         let engine = RunningEngine(&self.client);
         let mut candidates = Vec::new();
-        for mut plan in asking.settings.plan(&engine, topics, readers, asked).await? {
+        for mut plan in asking
+            .settings
+            .plan(&engine, (topics, asking.was_planned.get()), readers, asked)
+            .await?
+        {
             let found = self.observe(&plan.planned.topic).await?;
             if let Some(verdict) = taken(&found) {
                 let changes = std::mem::take(&mut plan.planned.verdict.changes);

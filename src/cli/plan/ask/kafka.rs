@@ -14,6 +14,7 @@ use tidemark_kafka::planned::{KnownSpec, TopicPlanner, is_missing, replicas};
 use tidemark_kafka::{ClusterState, PlanError};
 use tidemark_operator::backend::kafka::manifests::{self, AppliedManifest, EarlierManifest, ManifestVersion};
 use tidemark_operator::resource::target::Target;
+use tidemark_protocol::error_code::ErrorCode;
 
 use super::planner::Planner;
 use super::settings::SettingsPlanner;
@@ -43,7 +44,7 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
     /// The cluster does not answer.
     pub async fn poll_topics(client: &'a C, topics: impl Iterator<Item = &str>) -> anyhow::Result<Self> {
         let topics: BTreeSet<Arc<str>> = topics.map(Arc::from).collect();
-        let state = ClusterState::observe(client, Some(&topics)).await?;
+        let state = ClusterState::settled(|| ClusterState::observe(client, Some(&topics))).await?;
         Ok(Self { client, state })
     }
 
@@ -142,9 +143,15 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
             return Ok(None);
         }
         let settings = match self.state.topics.get(topic) {
-            Some(Err(error)) => Err(error.clone()),
+            Some(Err(error)) if !error.is_transient() => Err(error.clone()),
             _ => describe_topic(self.client, &self.state.broker_ids(), topic, &[]).await,
         };
+        if settings
+            .as_ref()
+            .is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopicOrPartition))
+        {
+            return Ok(None);
+        }
         let settings = settings.map_err(|error| PlanError::Topic(topic.to_owned(), error));
         Ok(Some(DesiredTopic {
             config: overrides(&settings.with_context(|| format!("plan {topic}"))?),

@@ -148,24 +148,32 @@ impl SettingsFlags {
         }
     }
 
-    /// The verdicts of `planner`, which errors call `asked`, on these topics.
+    /// The verdicts of `planner`, which errors call `asked`, on these topics. One that has been deleted since it was
+    /// listed, or since it `was_planned` before, is left out.
     ///
     /// # Errors
-    /// A value is invalid, there is no such topic, or storage cannot be asked.
+    /// A value is invalid, a topic that is named does not exist, or storage cannot be asked.
     pub async fn plan<P: SettingsPlanner>(
         &self,
         planner: &P,
-        topics: &[String],
+        (topics, was_planned): (&[String], bool),
         readers: &GivenReaders<'_>,
         asked: &str,
     ) -> anyhow::Result<Vec<PlannedSettings>> {
         let settings = self.asked(P::TARGET)?;
         let change = Waiver::of_settings(&settings.values);
         let plan = async |topic: &String| {
-            let former = planner.in_force(topic).await?.with_context(|| {
+            let Some(former) = planner.in_force(topic).await? else {
                 let name = text::name(topic);
-                format!("{asked} has no topic {name}; `tidemark topics` lists them")
-            })?;
+                anyhow::ensure!(
+                    was_planned || !self.topic.contains(topic),
+                    "{asked} has no topic {name}; `tidemark topics` lists them"
+                );
+                note(&format!(
+                    "topic {name} has been deleted meanwhile, and is left out"
+                ));
+                return Ok(None);
+            };
             let mut desired = settings.over(former.clone());
             desired.readers = readers.over(topic, desired.readers, Some(&change));
             let mut verdict = match planner.settings(topic, &former.config, &desired).await {
@@ -182,15 +190,16 @@ impl SettingsFlags {
             if let Some(why) = state.filter(|why| is_trim_asked && !verdict.message.contains(why)) {
                 verdict.add_warning(format!("{why}, so records that are read may still be needed"));
             }
-            anyhow::Ok(PlannedSettings {
+            anyhow::Ok(Some(PlannedSettings {
                 former,
                 desired,
                 is_trim_asked,
                 planned: planned(topic, verdict),
-            })
+            }))
         };
         let plans = stream::iter(topics).map(plan);
-        plans.buffered(MAX_CONCURRENT_PLANS).try_collect().await
+        let plans: Vec<_> = plans.buffered(MAX_CONCURRENT_PLANS).try_collect().await?;
+        Ok(plans.into_iter().flatten().collect())
     }
 
     fn asked(&self, target: Target) -> anyhow::Result<AskedSettings> {

@@ -25,6 +25,7 @@ pub async fn declared<C: ClusterClient>(
     };
     let known = KnownSpec {
         has_policies: false,
+        is_applied_by_others: true,
         removes_others: facts.resets == Resets::Others,
         ..KnownSpec::of(&managed)
     };

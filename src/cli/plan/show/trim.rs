@@ -2,7 +2,6 @@
 use tidemark_core::contract::{ObservedTrim, Verdict};
 use tidemark_core::spec_rules::trim_summary;
 use tidemark_core::telemetry::text;
-use tidemark_core::units::about_bytes;
 
 use super::layout::Layout;
 
@@ -37,8 +36,8 @@ fn partitions(trim: &ObservedTrim, layout: Layout) -> String {
             one.partition.to_string(),
             one.log_start.to_string(),
             one.start_after.to_string(),
-            bytes(trim, one.bytes),
-            bytes(trim, one.kept_bytes),
+            trim.amount(one.bytes),
+            trim.amount(one.kept_bytes),
         ]
     });
     listed(
@@ -53,15 +52,10 @@ fn readers(trim: &ObservedTrim, layout: Layout) -> String {
     let rows = trim.readers.iter().map(|reader| {
         [
             format!("{} {}", reader.kind.noun(), text::name(&reader.name)),
-            bytes(trim, reader.bytes),
+            trim.amount(reader.bytes),
         ]
     });
     listed(["COUNTED READER", "KEPT"], rows.collect(), "readers", layout)
-}
-
-fn bytes(trim: &ObservedTrim, bytes: i64) -> String {
-    let about = if trim.exact || bytes == 0 { "" } else { "about " };
-    format!("{about}{}", about_bytes(bytes))
 }
 
 fn listed<const COLUMNS: usize>(

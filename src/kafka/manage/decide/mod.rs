@@ -121,7 +121,12 @@ pub fn settle(
         managed.own(declared.config);
     }
     // A broker that restarts is no news about a change that was blocked before.
-    let is_of_broker = |reason| matches!(reason, Reason::ClusterUnreachable | Reason::ReadersIncomplete);
+    let is_of_broker = |reason| {
+        matches!(
+            reason,
+            Reason::ClusterUnreachable | Reason::ReplicaOffline | Reason::ReadersIncomplete
+        )
+    };
     let reported = managed
         .reported
         .filter(|_| verdict.pending && earlier_reason.is_some());

@@ -22,6 +22,7 @@ fn log(read_to: i64) -> TrimFacts {
         largest_ms: None,
         next: None,
         seen_to: None,
+        milestone: None,
     }
 }
 
@@ -104,5 +105,23 @@ fn records_without_a_timestamp_go_once_they_have_been_seen_for_long_enough() {
         };
         assert_eq!(facts(0).decide(LIMITS), TrimStep::Nothing);
         assert_eq!(facts(30).decide(LIMITS), TrimStep::DeleteBelow(30));
+    }
+}
+
+#[test]
+fn without_the_next_batch_a_record_that_outlasts_the_headroom_stays() {
+    let kept_from_ms = LIMITS.kept_from_ms.unwrap();
+    for (offset, timestamp_ms, step) in [
+        (22, kept_from_ms, TrimStep::DeleteBelow(22)),
+        (10, kept_from_ms, TrimStep::Nothing),
+        (22, kept_from_ms - 1, TrimStep::Peek),
+        (26, kept_from_ms, TrimStep::Peek),
+    ] {
+        let milestone = Some(Milestone { offset, timestamp_ms });
+        assert_eq!(
+            TrimFacts { milestone, ..log(25) }.decide(LIMITS),
+            step,
+            "{milestone:?}"
+        );
     }
 }

@@ -113,6 +113,7 @@ pub async fn declared<C: ClusterClient>(
         removes_others: manifest.removes_others,
         renamed_from: (earlier_name != name).then_some(earlier_name),
         trims_once: false,
+        is_applied_by_others: manifest.removes_others,
     };
     let verdict = planner.plan_known(&Arc::from(name), known, &desired).await;
     let mut verdict = preview::if_paused(now.topic, verdict.or_else(condition)?);
@@ -130,6 +131,16 @@ pub async fn declared<C: ClusterClient>(
 /// # Errors
 /// The cluster cannot be asked.
 pub async fn deleted<C: ClusterClient>(
+    planner: &TopicPlanner<'_, C>,
+    manifest: ManifestVersion<'_>,
+) -> Result<Verdict, StorageError> {
+    match planner.unsupported_deletion(manifest.topic.topic_name()).await {
+        Some(refusal) => Ok(refusal),
+        None => deleted_by_anybody(planner, manifest).await,
+    }
+}
+
+async fn deleted_by_anybody<C: ClusterClient>(
     planner: &TopicPlanner<'_, C>,
     manifest: ManifestVersion<'_>,
 ) -> Result<Verdict, StorageError> {
@@ -153,7 +164,7 @@ pub async fn deleted_kafka_topic<C: ClusterClient>(
         Waiver::lift(&mut desired.readers);
     }
     let desired = &desired;
-    let mut verdict = deleted(planner, ManifestVersion { desired, ..manifest }).await?;
+    let mut verdict = deleted_by_anybody(planner, ManifestVersion { desired, ..manifest }).await?;
     waiver.offer(&mut verdict);
     Ok(verdict)
 }

@@ -18,9 +18,7 @@ pub(super) fn stored(managed: &ManagedTopic) -> Option<PendingDeletion> {
     let owner = managed.retained_for.as_ref()?;
     let mut remembered = managed.remembered.clone();
     // Only trim needs those that the cluster has too.
-    remembered
-        .positions
-        .retain(|position| position.standing != Standing::Committed);
+    remembered.retain_positions(|standing| standing != Standing::Committed);
     Some(PendingDeletion {
         owner: format!("{}/{}", owner.namespace, owner.name),
         uid: owner.uid.clone(),

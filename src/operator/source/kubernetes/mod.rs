@@ -50,7 +50,6 @@ use crate::metrics::{OperatorMetrics, RunningReconciliation};
 use crate::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler, Reconciliation};
 use crate::resource::bounded::Bounded;
 use crate::resource::topic::{DeletionPolicy, FINALIZER, Topic};
-use crate::status_of_trim;
 
 /// What every reconciliation shares.
 struct Context<S> {
@@ -301,7 +300,7 @@ fn vanished_groups(topic: &Topic) -> Option<u64> {
         .as_ref()
         .and_then(|status| status.remembered.as_ref());
     let groups = remembered
-        .map(status_of_trim::vanished_groups)
+        .map(|remembered| remembered.vanished_groups())
         .unwrap_or_default();
     Some(BuildHasherDefault::<DefaultHasher>::default().hash_one(groups))
 }

@@ -1,5 +1,5 @@
-//! What the readers of a Kafka cluster cost: `cargo bench --bench cluster [-- [trim] TOPICS]`, by
-//! default 1,000 Topics. With `trim`, only the trim of all their partitions is measured.
+//! What the readers of a Kafka cluster cost: `cargo bench --bench cluster [-- [PART] TOPICS]`, by
+//! default 1,000 Topics. The parts `trim`, `moving`, `batches`, `quota` and `far` are each measured alone.
 //!
 //! Three real brokers, 12 partitions a topic, a group for every second topic that reads two of them. Requests
 //! are checked; times and memory are printed. First a directory of Topics adopts them and lowers them all,
@@ -16,18 +16,15 @@
     reason = "what a measurement needs it takes, or fails; it prints its figures"
 )]
 
+mod moving;
+mod slow;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt, stream};
-use kafka_protocol::messages::offset_commit_request::{
-    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
-use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{
-    FindCoordinatorRequest, GroupId, OffsetCommitRequest, ProduceRequest, TopicName,
-};
+use kafka_protocol::messages::FindCoordinatorRequest;
 use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::{DesiredTopic, IgnoredReader, Owner, TrimPolicy, WhenNone};
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
@@ -44,7 +41,7 @@ use tidemark_operator::backend::storage::Storage as _;
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
 use tidemark_protocol::admin::ConfigResource;
-use tidemark_protocol::client::{Client, ClientRecord, encode_batch};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use tokio_util::sync::CancellationToken;
 
@@ -52,7 +49,7 @@ use tidemark_testkit as support;
 
 use support::kafka::{Kafka, NODE_ID};
 use support::manual_clock::ManualClock;
-use support::many_topics::create_topics;
+use support::many_topics::{addresses, commit_all, create_topics, produce};
 use support::temp::TempDir;
 
 const PARTITIONS: i32 = 12;
@@ -89,6 +86,24 @@ fn main() {
 }
 
 async fn measure(names: &[String]) {
+    let parts = ["trim", "moving", "batches", "quota", "far"];
+    let part = std::env::args().find(|argument| parts.contains(&argument.as_str()));
+    let wants = |name: &str| part.as_ref().is_none_or(|part| part == name);
+    if wants("batches") {
+        moving::large_batches().await;
+    }
+    if wants("quota") {
+        slow::under_a_quota().await;
+    }
+    if wants("far") {
+        slow::far_away().await;
+    }
+    if wants("trim") || wants("moving") {
+        many_topics(names, part.as_deref()).await;
+    }
+}
+
+async fn many_topics(names: &[String], part: Option<&str>) {
     let topics = names.len();
     let of_all = [
         ("offsets.topic.num.partitions", "12"),
@@ -100,10 +115,13 @@ async fn measure(names: &[String]) {
     let bootstrap = brokers.each_ref().map(|broker| broker.bootstrap().to_owned());
     let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
     create(&client, names).await;
-    if std::env::args().any(|argument| argument == "trim") {
+    if part == Some("trim") {
         return trim(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), names).await;
     }
     read(&client, names).await;
+    if part == Some("moving") {
+        return moving::many_groups(&client, &bootstrap, names).await;
+    }
     adopt_and_lower(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), names).await;
 
     println!(
@@ -130,6 +148,7 @@ async fn measure(names: &[String]) {
         times[VERDICTS - 1].as_millis()
     );
     trim(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), names).await;
+    moving::many_groups(&client, &bootstrap, names).await;
 }
 
 /// Two polls that trim every partition: to a reader that is behind, which takes a fetch, then to the floor.
@@ -170,7 +189,7 @@ async fn trim(other: &KafkaClient, client: KafkaClient, names: &[String]) {
         storage.topics().recall(name, managed);
     }
     for (position, to) in [(1, "a reader that is behind"), (3, "the floor")] {
-        commit_all(other, GROUP, names, position).await;
+        commit_all(other, GROUP, names, PARTITIONS, position).await;
         // The position counts a headroom after it is observed.
         clock.advance_ms(60_000);
         let before = storage.poll().await.unwrap();
@@ -210,99 +229,6 @@ fn owner(name: &str) -> Owner {
         uid: name.to_owned(),
         namespace: "default".to_owned(),
         name: name.to_owned(),
-    }
-}
-
-fn topic_name(name: &str) -> TopicName {
-    TopicName(StrBytes::from_string(name.to_owned()))
-}
-
-async fn addresses(client: &KafkaClient) -> BTreeMap<i32, String> {
-    let brokers = client.describe_cluster().await.unwrap().brokers.into_iter();
-    brokers
-        .map(|broker| (broker.id, format!("{}:{}", broker.host, broker.port)))
-        .collect()
-}
-
-/// Appends one batch to each partition. A broker refuses those that it does not lead, or not yet.
-async fn produce(client: &KafkaClient, mut open: BTreeSet<(&str, i32)>, records: &[ClientRecord]) {
-    let (addresses, batch) = (addresses(client).await, encode_batch(records).unwrap());
-    for address in addresses.values().cycle() {
-        let topics = open.iter().map(|(name, partition)| {
-            let data = PartitionProduceData::default()
-                .with_index(*partition)
-                .with_records(Some(batch.clone()));
-            (*name, data)
-        });
-        let mut by_topic: BTreeMap<&str, Vec<PartitionProduceData>> = BTreeMap::new();
-        topics.for_each(|(name, data)| by_topic.entry(name).or_default().push(data));
-        let topics = by_topic.into_iter().map(|(name, data)| {
-            TopicProduceData::default()
-                .with_name(topic_name(name))
-                .with_partition_data(data)
-        });
-        let request = ProduceRequest::default()
-            .with_acks(1)
-            .with_timeout_ms(30_000)
-            .with_topic_data(topics.collect());
-        let response = Client::connect(address, "bench")
-            .await
-            .unwrap()
-            .call(9, &request)
-            .await
-            .unwrap();
-        let mut taken = BTreeSet::new();
-        for topic in &response.responses {
-            let results = topic
-                .partition_responses
-                .iter()
-                .filter(|result| result.error_code == 0);
-            taken.extend(results.map(|result| (topic.name.as_str(), result.index)));
-        }
-        open.retain(|(name, partition)| !taken.contains(&(*name, *partition)));
-        if open.is_empty() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-}
-
-/// Commits one position on every partition, at whichever broker takes it.
-async fn commit_all(client: &KafkaClient, group: &str, names: &[String], position: i64) {
-    let addresses = addresses(client).await;
-    for names in names.chunks(100) {
-        let partitions = (0..PARTITIONS).map(|partition| {
-            OffsetCommitRequestPartition::default()
-                .with_partition_index(partition)
-                .with_committed_offset(position)
-        });
-        let topics = names.iter().map(|name| {
-            OffsetCommitRequestTopic::default()
-                .with_name(topic_name(name))
-                .with_partitions(partitions.clone().collect())
-        });
-        let request = OffsetCommitRequest::default()
-            .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
-            .with_generation_id_or_member_epoch(-1)
-            .with_topics(topics.collect());
-        for address in addresses.values().cycle() {
-            let response = Client::connect(address, "bench")
-                .await
-                .unwrap()
-                .call(7, &request)
-                .await
-                .unwrap();
-            if response
-                .topics
-                .iter()
-                .flat_map(|topic| &topic.partitions)
-                .all(|result| result.error_code == 0)
-            {
-                break;
-            }
-            // The topic of all commits comes into being with the first question.
-            let _offsets = client.committed_offsets(&[group.into()].into()).await;
-        }
     }
 }
 
@@ -439,6 +365,16 @@ async fn as_the_exporter(client: KafkaClient) {
 /// Polls with a Topic for every topic.
 async fn as_the_operator(client: KafkaClient, names: &[String]) {
     let home = TempDir::new("managed");
+    let traffic = client.traffic();
+    let metrics = ClusterMetrics::new("bench", Arc::clone(&traffic));
+    let storage = managing(client, names, &home).with_metrics(Arc::clone(&metrics));
+    polls("operator", &traffic, &metrics, async || {
+        drop(storage.poll().await.unwrap())
+    })
+    .await;
+}
+
+fn managing(client: KafkaClient, names: &[String], home: &TempDir) -> ClusterStorage<KafkaClient> {
     let topics = ManagedTopics::open(&home.join("cluster.store")).unwrap();
     for name in names {
         topics.recall(
@@ -449,14 +385,7 @@ async fn as_the_operator(client: KafkaClient, names: &[String]) {
             },
         );
     }
-    let traffic = client.traffic();
-    let metrics = ClusterMetrics::new("bench", Arc::clone(&traffic));
-    let storage =
-        ClusterStorage::new(client, topics, Arc::new(SystemClock::new())).with_metrics(Arc::clone(&metrics));
-    polls("operator", &traffic, &metrics, async || {
-        drop(storage.poll().await.unwrap())
-    })
-    .await;
+    ClusterStorage::new(client, topics, Arc::new(SystemClock::new()))
 }
 
 async fn polls(who: &str, traffic: &Traffic, metrics: &Arc<ClusterMetrics>, mut poll: impl AsyncFnMut()) {

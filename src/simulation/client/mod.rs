@@ -1,15 +1,16 @@
 //! The way from one process to the simulated brokers. Like the real client it keeps to one broker for metadata,
 //! and sends the rest where that one has named the leader.
+mod requests;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_kafka::LogMemory;
 use tidemark_kafka::client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, FetchedBatches,
     GroupDescription, GroupListing, GroupMember, GroupType, ListedOffset, Loaded, OffsetAt, Positions,
-    ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition, check_deadline,
+    ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition,
 };
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
@@ -18,18 +19,12 @@ use uuid::Uuid;
 
 use crate::answers;
 use crate::cluster::{
-    COORDINATORS, Health, ORDERS, Partition, TAIL, TOPICS, Term, coordinator_of, partitions, topic_named,
+    COORDINATORS, ORDERS, Partition, TAIL, TOPICS, Term, coordinator_of, partitions, topic_named,
 };
-use crate::faults::Fault;
 use crate::hidden::{SHARE_GROUP, SYNCS_TOPIC};
 use crate::log::{Log, RECORD_BYTES};
 use crate::world::{Shared, World};
-use crate::writes::{Write, arrive};
-
-/// The deadline of a request.
-const TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a stable read waits for the followers.
-const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::writes::Write;
 
 #[derive(Debug)]
 pub struct SimulatedClient {
@@ -42,14 +37,8 @@ pub struct SimulatedClient {
     listed_by: Mutex<[Option<i32>; COORDINATORS]>,
     /// The term of each partition, by the last metadata that had its topic.
     terms: Mutex<BTreeMap<Partition, Term>>,
-}
-
-fn timed_out(broker: i32) -> ClusterError {
-    ClusterError::TimedOut {
-        broker: format!("broker-{broker}"),
-        api: "a request",
-        after_ms: TIMEOUT.as_millis() as u64,
-    }
+    /// When a quota has last held up a fetch.
+    throttled_at: Mutex<Option<Instant>>,
 }
 
 /// The syncs of the mirror are with the leader of `orders`.
@@ -70,6 +59,7 @@ impl SimulatedClient {
             names: TOPICS.map(Arc::from),
             listed_by: Mutex::default(),
             terms: Mutex::default(),
+            throttled_at: Mutex::default(),
         }
     }
 
@@ -78,195 +68,6 @@ impl SimulatedClient {
             topic: Arc::clone(&self.names[partition.topic]),
             partition: partition.number as i32,
         }
-    }
-
-    /// The broker that is asked whatever any broker knows. One that is down is left at once, one that is
-    /// frozen only by the description with which a poll begins.
-    fn connected(&self, leaves_frozen: bool) -> i32 {
-        let world = &mut *self.world.lock();
-        let id = &mut world.processes[self.process].connected;
-        loop {
-            match world.cluster.broker(*id).health {
-                Health::Down => {}
-                Health::Frozen if leaves_frozen => {}
-                _ => return *id,
-            }
-            *id = *id % 3 + 1;
-        }
-    }
-
-    /// Waits until a request can be handed to a broker, and returns what is to happen to it.
-    async fn connect(&self, broker: i32, is_write: bool) -> Result<Option<Fault>, ClusterError> {
-        let deadline = Instant::now() + TIMEOUT;
-        let (fault, delay_ms) = {
-            let mut world = self.world.lock();
-            let fault = world.network.begin(is_write);
-            if let Some(fault) = fault {
-                let time = match fault {
-                    Fault::Refused => Duration::from_millis(5),
-                    Fault::SlowConnection(delay) | Fault::Late(delay) => delay + Duration::from_millis(5),
-                    Fault::Lost | Fault::ResponseLost => TIMEOUT + Duration::from_secs(1),
-                };
-                world.cluster.unsettle(time.as_millis() as i64);
-                world.note(format_args!(
-                    "a request of process {} meets {fault:?}",
-                    self.process
-                ));
-                if !is_write {
-                    world.processes[self.process].spoiled_read_ms = world.now_ms();
-                }
-            }
-            (fault, 1 + world.random.below(4))
-        };
-        sleep(match fault {
-            Some(Fault::SlowConnection(delay)) => delay,
-            _ => Duration::from_millis(delay_ms),
-        })
-        .await;
-        loop {
-            let health = self.world.lock().cluster.broker(broker).health;
-            match (health, fault) {
-                (Health::Down, _) => {
-                    return Err(ClusterError::Unreachable {
-                        broker: format!("broker-{broker}"),
-                        problem: "connection refused".to_owned(),
-                    });
-                }
-                (Health::Frozen, _) | (_, Some(Fault::Lost)) if Instant::now() >= deadline => {
-                    return Err(timed_out(broker));
-                }
-                (Health::Frozen, _) | (_, Some(Fault::Lost)) => sleep(Duration::from_secs(1)).await,
-                (_, Some(Fault::Refused)) => return Err(ErrorCode::BrokerNotAvailable.into()),
-                _ => return Ok(fault),
-            }
-        }
-    }
-
-    async fn read<T>(&self, broker: i32, answer: impl FnOnce(&World) -> T) -> Result<T, ClusterError> {
-        let fault = self.connect(broker, false).await?;
-        let answer = answer(&self.world.lock());
-        match fault {
-            Some(Fault::ResponseLost) => sleep(TIMEOUT).await,
-            Some(Fault::Late(delay)) => sleep(delay.min(TIMEOUT)).await,
-            _ => {}
-        }
-        match fault {
-            Some(Fault::ResponseLost) => Err(timed_out(broker)),
-            Some(Fault::Late(delay)) if delay >= TIMEOUT => Err(timed_out(broker)),
-            _ => Ok(answer),
-        }
-    }
-
-    async fn write(&self, broker: i32, topic: usize, write: Write) -> Result<(), ClusterError> {
-        let terms = self.world.lock().hand_over(self.process, topic, &write);
-        let fault = self.connect(broker, true).await?;
-        check_deadline()?;
-        let in_flight = self.world.lock().send(self.process, topic, terms, write);
-        let delay = match fault {
-            Some(Fault::Late(delay)) => delay,
-            _ => Duration::ZERO,
-        };
-        let world = Arc::clone(&self.world);
-        let arrival = tokio::spawn(async move {
-            sleep(delay).await;
-            arrive(&world, broker, in_flight, delay < TIMEOUT)
-        });
-        if fault == Some(Fault::ResponseLost) || delay >= TIMEOUT {
-            sleep(TIMEOUT).await;
-            return Err(timed_out(broker));
-        }
-        arrival.await.unwrap()
-    }
-
-    fn term(&self, partition: Partition) -> Result<Term, ClusterError> {
-        let (connected, world) = (self.connected(false), self.world.lock());
-        let topic = world.cluster.broker(connected).image.topics[partition.topic].as_ref();
-        let term = topic.and_then(|topic| topic.terms.get(partition.number));
-        Ok(*term.ok_or(ErrorCode::UnknownTopicOrPartition)?)
-    }
-
-    /// As the real client, it looks for the leader again only if the one that it knows does not answer as such.
-    fn known_term(&self, partition: Partition) -> Result<Term, ClusterError> {
-        let known = self.terms.lock().get(&partition).copied();
-        let answers = |term: &Term| {
-            let cluster = &self.world.lock().cluster;
-            cluster.broker(term.leader).health != Health::Down && cluster.log_in(*term, partition).is_ok()
-        };
-        known.filter(answers).map_or_else(|| self.term(partition), Ok)
-    }
-
-    /// Asks the leader of each partition, with one request for each leader.
-    async fn by_leader<'a, V>(
-        &self,
-        keys: impl Iterator<Item = &'a TopicPartition>,
-        answer: impl Fn(&TopicPartition, &Log, i32) -> Result<V, ClusterError>,
-    ) -> Answers<TopicPartition, V> {
-        let (mut answers, mut led) = (Answers::new(), BTreeMap::<i32, Vec<_>>::new());
-        for key in keys {
-            match self.known_term(partition(key)) {
-                Ok(term) => led.entry(term.leader).or_default().push((key, term)),
-                Err(error) => _ = answers.insert(key.clone(), Err(error)),
-            }
-        }
-        for (leader, keys) in led {
-            let at_leader = |world: &World| {
-                let log = |key, term| world.cluster.log_in(term, partition(key));
-                Vec::from_iter(
-                    keys.iter()
-                        .map(|&(key, term)| answer(key, log(key, term)?, leader)),
-                )
-            };
-            let found = self.read(leader, at_leader).await;
-            let names = keys.iter().map(|(key, _)| (*key).clone());
-            match found {
-                Ok(found) => answers.extend(names.zip(found)),
-                Err(error) => answers.extend(names.map(|key| (key, Err(error.clone())))),
-            }
-        }
-        answers
-    }
-
-    /// An `OffsetFetch` with `require_stable`, which waits a while for the followers of a new coordinator.
-    async fn read_stable(&self, broker: i32, number: usize) -> Result<(), ClusterError> {
-        let is_stale = |world: &World| {
-            world
-                .cluster
-                .groups_at(broker, number)
-                .ok_or(ErrorCode::NotCoordinator)?;
-            Ok::<_, ClusterError>(world.cluster.has_stable_reads && world.cluster.is_stale(broker, number))
-        };
-        if self.read(broker, is_stale).await?? {
-            sleep(BARRIER_TIMEOUT).await;
-            if is_stale(&self.world.lock())? {
-                return Err(ErrorCode::CoordinatorNotAvailable.into());
-            }
-        }
-        Ok(())
-    }
-
-    /// The commits of those of `groups` that are in one partition of `__consumer_offsets`.
-    async fn commits_in(&self, number: usize, groups: &[&Arc<str>]) -> Result<Vec<Commits>, ClusterError> {
-        let (connected, listed_by) = (self.connected(false), self.listed_by.lock()[number]);
-        let named = self.world.lock().cluster.broker(connected).image.coordinators[number];
-        let broker = listed_by.unwrap_or(named.leader);
-        let at_coordinator = |world: &World| {
-            let all = world.cluster.groups_at(broker, number);
-            let all = all.ok_or(ErrorCode::NotCoordinator)?;
-            let of_group = |group: &&Arc<str>| {
-                let mut commits = Commits::default();
-                for (partition, commit) in all.get(*group).into_iter().flatten() {
-                    commits
-                        .positions
-                        .insert(self.key(*partition), Ok(Some(commit.offset)));
-                    commits
-                        .leader_epochs
-                        .extend(commit.epoch.map(|epoch| (self.key(*partition), epoch)));
-                }
-                commits
-            };
-            Ok(groups.iter().map(of_group).collect())
-        };
-        self.read(broker, at_coordinator).await?
     }
 }
 
@@ -296,7 +97,7 @@ impl ClusterClient for SimulatedClient {
                 .flat_map(partitions)
                 .filter_map(|one| Some((one, image.term(one)?.1)));
             self.terms.lock().extend(terms);
-            answers::metadata(image, world.has_syncs(), topics)
+            answers::metadata(world, broker, topics)
         })
         .await
     }
@@ -306,14 +107,8 @@ impl ClusterClient for SimulatedClient {
         broker: i32,
         topics: &BTreeSet<Arc<str>>,
     ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
-        self.read(broker, |world| {
-            answers::metadata(
-                &world.cluster.broker(broker).image,
-                world.has_syncs(),
-                Some(topics),
-            )
-        })
-        .await
+        self.read(broker, |world| answers::metadata(world, broker, Some(topics)))
+            .await
     }
 
     async fn list_offsets(
@@ -360,11 +155,24 @@ impl ClusterClient for SimulatedClient {
                 .read(self.connected(false), |world| world.syncs_from(offset))
                 .await;
         }
+        let throttle = self.world.lock().cluster.fetch_throttle;
+        if let Some(throttle) = throttle {
+            *self.throttled_at.lock() = Some(Instant::now());
+            sleep(throttle).await;
+        }
         let one = std::iter::once(partition);
         let mut fetched = self
             .by_leader(one, |_, log, leader| answers::batches(log, leader, offset))
             .await;
         fetched.remove(partition).unwrap()
+    }
+
+    fn fetch_quota(&self) -> Option<ClusterError> {
+        let is_recent = self
+            .throttled_at
+            .lock()
+            .is_some_and(|at| at.elapsed().as_secs() < 60);
+        is_recent.then(|| ErrorCode::ThrottlingQuotaExceeded.into())
     }
 
     async fn log_directories(
@@ -495,6 +303,17 @@ impl ClusterClient for SimulatedClient {
         answers
     }
 
+    async fn stable_commits(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits> {
+        let mut refusals = Answers::new();
+        for group in groups {
+            let number = coordinator_of(group);
+            if let Err(error) = self.read_stable(self.coordinator(number), number).await {
+                refusals.insert(Arc::clone(group), Err(error));
+            }
+        }
+        self.commits(groups).await.into_iter().chain(refusals).collect()
+    }
+
     async fn committed_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
         let commits = self.commits(groups).await.into_iter();
         commits
@@ -565,17 +384,15 @@ impl ClusterClient for SimulatedClient {
             .await
     }
 
-    async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
+    async fn delete_records_at(
+        &self,
+        leader: i32,
+        below: &BTreeMap<TopicPartition, i64>,
+    ) -> Answers<TopicPartition, ()> {
         let requests = below.iter().map(|(key, offset)| async move {
             let Partition { topic, number } = partition(key);
-            let deleted = match self.term(partition(key)) {
-                Ok(Term { leader, .. }) => {
-                    self.write(leader, topic, Write::DeleteRecords(number, *offset))
-                        .await
-                }
-                Err(error) => Err(error),
-            };
-            (key.clone(), deleted)
+            let deleted = self.write(leader, topic, Write::DeleteRecords(number, *offset));
+            (key.clone(), deleted.await)
         });
         futures::future::join_all(requests).await.into_iter().collect()
     }

@@ -1,0 +1,247 @@
+use tidemark_core::remembered::{Remembered, RememberedPosition};
+
+use super::stored::StoredPositions;
+use super::*;
+
+const DAY: i64 = 86_400_000;
+
+/// A poll on this day, with `billing` at `position` or gone.
+fn poll(known: &mut LastPositions, day: i64, position: Option<i64>, log: Range<i64>) -> PositionNews {
+    let billing = position.map(|offset| Reader::group("billing", [PositionState::At(offset)]));
+    let log = LogOffsets {
+        log_start: log.start,
+        high_watermark: log.end,
+    };
+    known.observe(PolledPositions {
+        readers: billing.as_slice(),
+        logs: &[(0, log)],
+        policy: &ReadersPolicy::default(),
+        offsets_retention_ms: Some(7 * DAY),
+        has_all_since_ms: Some(day * DAY),
+        now_ms: day * DAY,
+    })
+}
+
+fn correction(known: &LastPositions) -> Option<PositionState> {
+    known.corrections().into_values().next()
+}
+
+#[test]
+fn a_vanished_group_holds_trim_until_its_next_record_goes_and_each_loss_counts_once() {
+    let mut before = LastPositions::default();
+    poll(&mut before, 0, Some(2), 0..10);
+    let mut known = LastPositions::default();
+    known.recall(&stored(&before));
+    let news = poll(&mut known, 8, None, 0..10);
+    let causes: Vec<_> = news.vanished.keys().map(|(_, cause)| *cause).collect();
+    assert_eq!(causes, [VanishCause::Unknown]);
+    assert_eq!(poll(&mut known, 9, None, 2..12), PositionNews::default());
+    assert_eq!(correction(&known), Some(PositionState::Expired(Some(2))));
+    for (log, lost) in [
+        (5..12, Some(2..5)),
+        (5..12, None),
+        (11..12, Some(5..10)),
+        (12..12, None),
+    ] {
+        let news = poll(&mut known, 30, None, log);
+        assert_eq!(news.lost, []);
+        assert_eq!(
+            news.possibly_lost.into_iter().next().map(|(_, offsets)| offsets),
+            lost
+        );
+        assert_eq!(correction(&known), None);
+    }
+    assert_eq!(stored(&known), Remembered::default());
+}
+
+#[test]
+fn only_a_commit_that_is_too_young_to_expire_was_deleted() {
+    for (day, cause) in [(2, VanishCause::Deleted), (7, VanishCause::Unknown)] {
+        let mut known = LastPositions::default();
+        poll(&mut known, 0, Some(2), 0..10);
+        poll(&mut known, 1, Some(3), 0..10);
+        let news = poll(&mut known, day, None, 0..10);
+        assert_eq!(news.vanished[&(Arc::from("billing"), cause)][0].unread, 7);
+        assert_eq!(correction(&known).is_some(), cause == VanishCause::Unknown);
+    }
+}
+
+#[test]
+fn a_group_that_had_read_everything_goes_unnoticed() {
+    let mut known = LastPositions::default();
+    poll(&mut known, 0, Some(10), 0..10);
+    assert_eq!(poll(&mut known, 8, None, 0..10), PositionNews::default());
+    assert_eq!(correction(&known), None);
+}
+
+#[test]
+fn a_commit_beyond_the_end_stays_unknown_until_the_next() {
+    let mut known = LastPositions::default();
+    poll(&mut known, 0, Some(8), 0..5);
+    poll(&mut known, 0, Some(8), 0..10);
+    assert_eq!(correction(&known), Some(PositionState::BeyondEnd(8)));
+    poll(&mut known, 0, Some(9), 0..10);
+    assert_eq!(correction(&known), None);
+}
+
+fn stored(known: &LastPositions) -> Remembered {
+    let StoredPositions { exact, bounds } = known.to_store(&ReadersPolicy::default(), true);
+    Remembered {
+        positions: exact,
+        position_bounds: bounds,
+        ..Remembered::default()
+    }
+}
+
+fn restarted(known: &LastPositions) -> LastPositions {
+    let mut recalled = LastPositions::default();
+    recalled.recall(&stored(known));
+    recalled
+}
+
+/// A poll of so many `partitions`, which all have this `log`.
+fn poll_wide(
+    known: &mut LastPositions,
+    readers: &[Reader],
+    partitions: i32,
+    log: Range<i64>,
+) -> PositionNews {
+    let log = LogOffsets {
+        log_start: log.start,
+        high_watermark: log.end,
+    };
+    known.observe(PolledPositions {
+        readers,
+        logs: &Vec::from_iter((0..partitions).map(|partition| (partition, log))),
+        policy: &ReadersPolicy::default(),
+        offsets_retention_ms: None,
+        has_all_since_ms: None,
+        now_ms: 0,
+    })
+}
+
+fn group_at(name: &str, offset: i64, partitions: usize) -> Reader {
+    Reader::group(name, vec![PositionState::At(offset); partitions])
+}
+
+/// The least offset at which a vanished group holds trim on partition 0.
+fn held_at(known: &LastPositions) -> Option<i64> {
+    let corrections = known.corrections().into_iter();
+    let offsets = corrections.filter_map(|((_, partition), state)| match state {
+        PositionState::Expired(offset) if partition == 0 => offset,
+        _ => None,
+    });
+    offsets.min()
+}
+
+#[test]
+fn a_hundred_groups_on_a_thousand_partitions_take_little_space_and_none_is_forgotten() {
+    const BASE: i64 = 5_000_000_000;
+    let groups = Vec::from_iter((0..100).map(|number| {
+        group_at(
+            &format!("com.example.payments.settlement-{number:03}"),
+            BASE + 100_000 * number,
+            1_000,
+        )
+    }));
+    let (mut known, end) = (LastPositions::default(), BASE + 20_000_000);
+    poll_wide(&mut known, &groups, 1_000, 0..end);
+    let mut known = restarted(&known);
+    assert_eq!(
+        poll_wide(&mut known, &groups, 1_000, 0..end),
+        PositionNews::default()
+    );
+
+    // The fastest one vanishes while no process runs.
+    let mut known = restarted(&known);
+    let news = poll_wide(&mut known, &groups[..99], 1_000, 0..end);
+    assert_eq!((news.vanished.len(), news.bounded.len()), (1, 1));
+    assert!(serde_json::to_string(&stored(&known)).unwrap().len() < 70 << 10);
+    for (log_start, held) in [
+        (0, Some(BASE)),
+        (BASE + 9_900_000, Some(BASE + 9_900_000)),
+        (BASE + 9_900_001, None),
+    ] {
+        known = restarted(&known);
+        let news = poll_wide(&mut known, &groups[..99], 1_000, log_start..end);
+        assert_eq!(
+            (held_at(&known), news.vanished.len(), news.lost.len()),
+            (held, 0, 0),
+            "{log_start}"
+        );
+    }
+}
+
+#[test]
+fn a_group_does_not_vanish_from_partitions_that_it_never_read() {
+    let states = (0..1_200).map(|partition| match partition % 7 {
+        0 | 2 => PositionState::Absent,
+        _ => PositionState::At(4),
+    });
+    let groups = [Reader::group("some", states), group_at("all", 9, 1_200)];
+    let mut known = LastPositions::default();
+    poll_wide(&mut known, &groups, 1_200, 0..10);
+    assert_eq!(
+        poll_wide(&mut restarted(&known), &groups, 1_200, 0..10),
+        PositionNews::default()
+    );
+}
+
+#[test]
+fn groups_that_are_too_many_to_name_hold_trim_after_a_restart() {
+    let groups = Vec::from_iter((0..5_000).map(|number| group_at(&format!("group-{number}"), 4, 1)));
+    let mut known = LastPositions::default();
+    poll_wide(&mut known, &groups, 1, 0..10);
+    assert!(serde_json::to_string(&stored(&known)).unwrap().len() < 24 << 10);
+    let mut known = restarted(&known);
+    poll_wide(&mut known, &groups, 1, 0..10);
+    assert_eq!(
+        (held_at(&known), Vec::from_iter(known.gone().map(|name| &**name))),
+        (Some(4), vec![OTHER_GROUPS])
+    );
+}
+
+#[test]
+fn many_commits_beyond_the_end_stay_unknown_over_a_restart() {
+    let (groups, mut known) = ([group_at("billing", 8, 1_200)], LastPositions::default());
+    poll_wide(&mut known, &groups, 1_200, 0..5);
+    let mut known = restarted(&known);
+    poll_wide(&mut known, &groups, 1_200, 0..10);
+    assert_eq!(correction(&known), Some(PositionState::BeyondEnd(8)));
+}
+
+#[test]
+fn a_list_that_release_0_4_0_has_cut_off_still_counts() {
+    let position = |index: i32| RememberedPosition {
+        group: format!("group-{}", index / 190),
+        partition: 10 + index % 190,
+        offset: 4,
+        end: 10,
+        standing: Standing::Committed,
+    };
+    let stored = Remembered {
+        positions: (0..1_000).map(position).collect(),
+        ..Remembered::default()
+    };
+    let groups = Vec::from_iter((0..6).map(|number| group_at(&format!("group-{number}"), 6, 200)));
+    for (present, held) in [(6, None), (5, Some(0))] {
+        let mut known = LastPositions::default();
+        known.recall(&stored);
+        poll_wide(&mut known, &groups[..present], 200, 0..10);
+        assert_eq!(held_at(&known), held);
+    }
+}
+
+#[test]
+fn a_commit_beyond_its_epoch_counts_from_the_log_start_once_it_is_gone() {
+    let (groups, mut known) = (
+        [Reader::group("billing", [PositionState::BeyondEpoch(8)])],
+        LastPositions::default(),
+    );
+    poll_wide(&mut known, &groups, 1, 2..10);
+    for mut known in [restarted(&known), known] {
+        assert_eq!(correction(&known), None);
+        poll_wide(&mut known, &[], 1, 2..10);
+        assert_eq!(held_at(&known), Some(2));
+    }
+}

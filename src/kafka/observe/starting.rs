@@ -1,0 +1,78 @@
+//! Whether a cluster that shows no topic has none.
+//!
+//! The first broker with ZooKeeper that starts after a stop of the cluster lists itself and no topic for some seconds,
+//! without an error. Its disks and the controller know better.
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::future::join_all;
+use tidemark_protocol::admin::NewTopic;
+use tidemark_protocol::error_code::ErrorCode;
+
+use super::groups::OFFSETS_TOPIC;
+use super::state::is_unknown;
+use crate::client::{ClusterClient, ClusterDescription, ClusterError};
+
+/// The log of a KRaft controller, which is on disk and no topic.
+const METADATA_LOG: &str = "__cluster_metadata";
+
+/// Checks a response in which neither the `missing` topics nor `__consumer_offsets` exist.
+///
+/// # Errors
+/// [`ClusterError::Unsettled`] if that response is not to be believed.
+pub(super) async fn confirm_absent(
+    client: &impl ClusterClient,
+    cluster: &ClusterDescription,
+    mut missing: BTreeSet<Arc<str>>,
+) -> Result<(), ClusterError> {
+    let mut found = client.metadata(None).await?;
+    let mut exists = None;
+    if found.is_empty()
+        && let Some(topic) = existing_topic(client, cluster, missing.first()).await
+    {
+        // The list leaves out what this client may not see, which has another error by its name.
+        let names = missing
+            .iter()
+            .cloned()
+            .chain([Arc::clone(&topic), Arc::from(OFFSETS_TOPIC)]);
+        found = client.metadata(Some(&names.collect())).await?;
+        exists = found.get(&topic).is_some_and(is_unknown).then_some(topic);
+    }
+    missing.insert(Arc::from(OFFSETS_TOPIC));
+    let has_come = |topic: &Arc<str>| found.get(topic).is_some_and(Result::is_ok);
+    match exists.or_else(|| missing.into_iter().find(has_come)) {
+        Some(topic) => Err(ClusterError::Unsettled(format!(
+            "the brokers list no topic although {} exists, as they do while they start",
+            tidemark_core::telemetry::text::name(&topic)
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// A topic that a broker has on disk. Where none shows its disks, the controller is asked whether it has `wanted`.
+async fn existing_topic(
+    client: &impl ClusterClient,
+    cluster: &ClusterDescription,
+    wanted: Option<&Arc<str>>,
+) -> Option<Arc<str>> {
+    let brokers = cluster.brokers.iter();
+    let disks = join_all(brokers.map(|broker| client.log_directories(broker.id, None))).await;
+    if disks.iter().any(Result::is_ok) {
+        let replicas = disks
+            .iter()
+            .flatten()
+            .flat_map(|directories| directories.values().flatten().flatten());
+        let mut topics = replicas.map(|replica| &replica.partition.topic);
+        return topics.find(|topic| ***topic != *METADATA_LOG).cloned();
+    }
+    let new = NewTopic {
+        name: wanted?.to_string(),
+        partitions: None,
+        config: Vec::new(),
+        made_by: None,
+    };
+    let refusal = client.validate_topic(&new, None).await.err()?;
+    wanted
+        .filter(|_| refusal.code() == Some(ErrorCode::TopicAlreadyExists))
+        .cloned()
+}
