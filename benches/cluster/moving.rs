@@ -37,7 +37,7 @@ async fn most_bytes(bootstrap: &[String], names: &[String], mut step: impl Async
     let metrics = ClusterMetrics::new("bench", Arc::default());
     let mut exporter = Exporter::new(watching, metrics, Arc::new(SystemClock::new()));
     let home = TempDir::new("moving");
-    let storage = managing(managed, names, &home);
+    let storage = managing(managed, names, &home).with_metrics(ClusterMetrics::new("bench", Arc::default()));
     let mut most = [0; 2];
     for round in 0..=POLLS as i64 {
         step(round).await;

@@ -19,7 +19,7 @@ use crate::log::{Log, RECORD_BYTES, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS};
 use crate::world::World;
 
 pub const CLUSTER_ID: &str = "simulated";
-const OFFSETS_TOPIC: &str = "__consumer_offsets";
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// The defaults of the three limits are those of the image.
 const OF_TOPICS: [(&str, &str); 12] = [

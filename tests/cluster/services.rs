@@ -187,7 +187,7 @@ async fn other_services_moves_and_quotas_break_nothing() {
 fn a_plan_promises_no_request_that_is_missing(kafka: &Kafka) {
     let service = StandIn::start(kafka.bootstrap(), Quirks::warpstream());
     for (setting, words, exit_code) in [
-        ("retention.ms=1d", "IncrementalAlterConfigs", 1),
+        ("retention.ms=1d", "IncrementalAlterConfigs", 2),
         ("trim.olderThan=1d", "nothing is trimmed: the broker", 0),
     ] {
         let (code, text) = run(

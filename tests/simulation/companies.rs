@@ -177,3 +177,22 @@ fn where_the_offsets_topic_is_hidden_trim_reads_the_last_commit_and_names_the_re
         assert!(message.contains("hide __consumer_offsets"), "{message}");
     });
 }
+
+#[test]
+fn a_group_that_vanishes_under_an_outdated_epoch_has_no_certain_loss() {
+    for restarts in [false, true] {
+        play(TRIMMED, async |simulation| {
+            outdate_epochs(simulation).await;
+            simulation.wait(60).await;
+            simulation.world().remove_groups(&["billing".into()], true);
+            simulation.wait(30).await;
+            if restarts {
+                simulation.restart();
+            }
+            simulation.world().purge(0, 8);
+            simulation.wait(30).await;
+            let lost = simulation.events(EventKind::RecordsLost).concat();
+            assert!(lost.contains("may "), "{lost}");
+        });
+    }
+}

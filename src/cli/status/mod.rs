@@ -164,7 +164,9 @@ impl StatusView {
     /// Fails where a name matches none of these.
     pub(crate) fn check_names(&self, topics: &Shown, others: &[ObjectMeta]) -> anyhow::Result<()> {
         match self.unmatched(topics, others) {
-            Some(name) => bail!("there is no Topic {name}; without a name, all are listed"),
+            Some(name) => bail!(
+                "there is no Topic {name}; without a name, all are listed, and --data also has those that were never applied"
+            ),
             None => Ok(()),
         }
     }

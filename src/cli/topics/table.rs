@@ -337,6 +337,7 @@ fn headroom(topic: &TopicSurvey) -> String {
         }
         0 if limits.is_empty() => none(),
         0 if may_hide_readers(topic) => painted(PARTLY, &format!("{limits}, partly unknown")),
+        0 if topic.counted().any(ReaderSurvey::is_age_bound) => format!("at least {limits}"),
         0 => limits,
         lost => painted(BAD, &format!("lost {lost}")),
     }

@@ -146,8 +146,14 @@ impl AtRisk {
         }
         let last = self.lost.end.saturating_sub(1);
         let (start, unread, from) = (self.start, unread_records(self.records()), self.lost.start);
-        let at_least = self
-            .records_at_least()
+        // The group may well have read them.
+        let is_doubted = matches!(
+            self.counted_position,
+            CountedPosition::Unknown(Unknown::BeyondEpoch(_))
+        );
+        let at_least = is_doubted
+            .then_some(0)
+            .or(self.records_at_least())
             .filter(|at_least| *at_least < self.records());
         _ = match at_least {
             None => write!(

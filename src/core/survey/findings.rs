@@ -165,10 +165,11 @@ impl TopicSurvey {
         }
         let mut message = format!("{} {} is stopped", reader.kind.noun(), text::name(&reader.name));
         if behind_ms > 0 {
-            let is_bound = reader
-                .positions
-                .iter()
-                .any(|one| one.position.is_none() && one.unread > 0);
+            let is_bound = reader.is_age_bound()
+                || reader
+                    .positions
+                    .iter()
+                    .any(|one| one.position.is_none() && one.unread > 0);
             let bound = if is_bound { "at most " } else { "" };
             message.push_str(&format!(" and is {bound}{} behind", about_duration_ms(behind_ms)));
         }
@@ -368,6 +369,10 @@ fn loss(reader: &ReaderSurvey) -> Option<String> {
     Some(match (reader.lost(), reader.headroom_ms()) {
         (0, None) => return None,
         (0, Some(0)) => "the next retention pass may delete unread records".to_owned(),
+        (0, Some(left_ms)) if reader.is_age_bound() => format!(
+            "it may lose records in {} at the earliest",
+            about_duration_ms(left_ms)
+        ),
         (0, Some(left_ms)) => format!("it may lose records in {}", about_duration_ms(left_ms)),
         (1, _) => "it has lost 1 record".to_owned(),
         (lost, _) => format!("it has lost {lost} records"),

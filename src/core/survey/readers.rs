@@ -60,7 +60,10 @@ impl fmt::Display for UnknownCause {
             Self::Offsets(why) => write!(formatter, "the offsets of the partition are unknown: {why}"),
             Self::NoCommit => write!(formatter, "no committed offset; counted from the log start"),
             Self::Position(why) => write!(formatter, "{why}; counted from the log start"),
-            Self::Epoch(why) => write!(formatter, "{why}; the figures are those of that offset"),
+            Self::Epoch(why) => write!(
+                formatter,
+                "{why}; the figures are those of that offset; see `tidemark explain ReaderUnknown`"
+            ),
             Self::NextRecord(why) => write!(formatter, "the age of the next record is unknown: {why}"),
             Self::Limits(why) => write!(formatter, "the limits of the topic are unknown: {why}"),
             Self::Size(why) => write!(formatter, "the size of the partition is unknown: {why}"),

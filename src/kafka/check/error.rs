@@ -37,6 +37,7 @@ pub enum PlanError {
 fn until(error: &ClusterError) -> String {
     match error {
         ClusterError::BrokerDown(_) => "is up again".to_owned(),
+        ClusterError::Unreachable { problem, .. } => format!("answers again: {problem}"),
         error => format!("answers: {error}"),
     }
 }
@@ -52,6 +53,9 @@ impl PlanError {
             ),
             Self::Topic(what, error) if error.reason() == Reason::ReplicaOffline => {
                 (Reason::ReplicaOffline, format!("{what} has no leader"))
+            }
+            Self::Topic(what, error @ (ClusterError::Unreachable { .. } | ClusterError::TimedOut { .. })) => {
+                (Reason::ReplicaOffline, format!("{what} cannot be read: {error}"))
             }
             Self::Topic(what, error @ (ClusterError::Kafka { .. } | ClusterError::Unsettled(_)))
                 if error.is_transient() =>

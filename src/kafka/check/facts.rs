@@ -1,4 +1,5 @@
 //! From what the checks of the partitions found to the facts of a decision. Pure.
+use std::collections::BTreeSet;
 use std::collections::HashSet;
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -301,8 +302,11 @@ impl ObservedChange<'_> {
         mirrors.find_map(|mirror| doubts.doubt_about(&mirror.name, self.topic, mirror.partition))
     }
 
-    /// A reset commits no epoch. After a cut, that would take from a consumer what makes it go back.
+    /// A reset commits no epoch. After a cut, that would take from a consumer what makes it go back. The command
+    /// names its partitions, because on one without a commit it would skip to the end.
     fn cure_of_epoch(&self, losses: &GuardVerdict) -> Option<String> {
+        /// The most partitions in one command. The next verdict names the rest.
+        const MAX_CURED: usize = 100;
         let is_it = |risk: &&AtRisk| {
             matches!(
                 risk.counted_position,
@@ -310,12 +314,19 @@ impl ObservedChange<'_> {
             )
         };
         let group = &losses.at_risk.iter().find(is_it)?.name;
+        let doubted = losses
+            .at_risk
+            .iter()
+            .filter(|risk| is_it(risk) && risk.name == *group);
+        let partitions: BTreeSet<i32> = doubted.map(|risk| risk.partition).collect();
+        let partitions = Vec::from_iter(partitions.iter().take(MAX_CURED).map(i32::to_string));
         Some(format!(
             "If there was no unclean election, stop the group and commit its offsets without an epoch: \
-             `kafka-consumer-groups.sh --bootstrap-server HOST:PORT --group {} --topic {} --reset-offsets --to-current \
+             `kafka-consumer-groups.sh --bootstrap-server HOST:PORT --group {} --topic {}:{} --reset-offsets --to-current \
              --execute`",
             text::shell_word(group),
-            self.topic
+            self.topic,
+            partitions.join(",")
         ))
     }
 

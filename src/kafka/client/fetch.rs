@@ -63,7 +63,7 @@ impl BatchFetcher {
         Some(ClusterError::Kafka {
             code: ErrorCode::ThrottlingQuotaExceeded.code(),
             message: Some(format!(
-                "a quota of the broker at {broker} holds up fetches; raise consumer_byte_rate of this user"
+                "a quota of the broker at {broker} holds up fetches; raise consumer_byte_rate of this user or client id"
             )),
         })
     }

@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::client::{ClusterClient, ClusterError};
-use crate::{ClusterState, assumptions};
+use crate::{Assumption, ClusterState, assumptions};
 
 /// How long it is taken as known what the brokers are.
 const KNOWN_FOR: Duration = Duration::from_secs(60);
@@ -82,6 +82,9 @@ impl ManagingMode {
         if has_topic || !found.is_empty() {
             permission.assumptions = found.iter().map(ToString::to_string).collect();
             permission.read_at = Some(Instant::now());
+        } else {
+            let hidden = Assumption::HiddenOffsets.to_string();
+            permission.assumptions.retain(|assumed| *assumed != hidden);
         }
         Ok(())
     }

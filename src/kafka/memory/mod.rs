@@ -168,7 +168,7 @@ impl TopicMemory {
                 kind: EventKind::ReaderVanished,
                 message: match found.bounded.contains(group) {
                     true => {
-                        format!("{vanished} (lower bounds, since the positions were too many to store each)")
+                        format!("by the lower bounds that were stored of its positions, {vanished}")
                     }
                     false => vanished.to_string(),
                 },

@@ -65,7 +65,7 @@ struct Commit {
     standing: Standing,
     /// A time before it was made, ms, if it was seen to replace another.
     made_after_ms: Option<i64>,
-    /// Whether it vanished before this process saw it. The group may have read on after it was stored.
+    /// Whether the group may have read further: this process has not seen the commit, or has doubted it.
     is_dated: bool,
 }
 
@@ -204,7 +204,7 @@ impl Commit {
             log_start: None,
             standing,
             made_after_ms: None,
-            is_dated: false,
+            is_dated: true,
         }
     }
 
@@ -296,7 +296,6 @@ impl Commit {
     ) -> bool {
         let (group, partition) = key;
         if !self.is_gone() {
-            self.is_dated = self.log_start.is_none();
             let committed = self.offset;
             // What lay below the log start of the poll before was reported while the group was there.
             let from = self
@@ -316,7 +315,7 @@ impl Commit {
             } else {
                 (most - self.offset).max(0)
             };
-            self.is_beyond_epoch = false;
+            (self.is_beyond_epoch, self.is_dated) = (false, self.is_dated || is_unknown);
             self.end = log.high_watermark;
             let unread = self.end - self.offset - read_ahead;
             if unread <= 0 {

@@ -163,7 +163,7 @@ pub fn add_vanished(survey: &mut Survey, topic: &str, vanished: &[(GroupPartitio
             });
         }
         survey.problems.push(format!(
-            "group {} has vanished from topic {topic}: trim waits for it at its last position, but it blocks no change \
+            "group {} has vanished from topic {topic}: trim waits for it at or before its last position, but it blocks no change \
              unless it is under readers.required; readers.ignored lets trim go on",
             text::name(group)
         ));

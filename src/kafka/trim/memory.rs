@@ -275,11 +275,14 @@ impl TrimMemory {
         (report.waiting_until_ms, report.last_success_ms) = (self.waiting_until_ms, self.last_success_ms);
         // A leader that moves fails one round.
         let is_lasting = |error: &ClusterError| self.failed_rounds > 1 || !error.is_transient();
-        let failure = self
-            .failure
-            .as_ref()
-            .filter(|(_, error)| obstacle.is_none() && is_lasting(error));
-        if let Some((partition, error)) = failure {
+        let failure = self.failure.clone().filter(|(_, error)| is_lasting(error));
+        // The readers of a partition show only with its log.
+        let hiding = || {
+            let mut logs = readers.logs().into_iter();
+            logs.find_map(|(partition, log)| Some((partition, log.err()?)))
+                .filter(|_| report.reason == Reason::NoReadersKnown)
+        };
+        if let Some((partition, error)) = failure.or_else(hiding).filter(|_| obstacle.is_none()) {
             report.reason = error.reason();
             report.message = format!("partition {partition} is not trimmed: {error}");
         }

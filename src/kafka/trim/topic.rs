@@ -269,6 +269,12 @@ impl<'a> TrimReaders<'a> {
     pub fn mistaken(&self) -> Option<TrimObstacle> {
         let id = match self.state.topics.get(self.topic) {
             Some(Ok(metadata)) => metadata.id,
+            Some(Err(_)) if self.state.lacks(self.topic) => {
+                return Some(TrimObstacle::new(
+                    Reason::TopicMissing,
+                    "the topic does not exist",
+                ));
+            }
             Some(Err(error)) => {
                 return Some(TrimObstacle::new(
                     error.reason(),

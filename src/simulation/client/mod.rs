@@ -178,7 +178,7 @@ impl ClusterClient for SimulatedClient {
     async fn log_directories(
         &self,
         broker: i32,
-        _: Option<&BTreeMap<Arc<str>, Vec<i32>>>,
+        topics_wanted: Option<&BTreeMap<Arc<str>, Vec<i32>>>,
     ) -> Result<Answers<String, Vec<ReplicaOnDisk>>, ClusterError> {
         self.read(broker, |world| {
             let topics = (0..TOPICS.len()).filter(|topic| world.cluster.image.topics[*topic].is_some());
@@ -190,6 +190,15 @@ impl ClusterClient for SimulatedClient {
                     future: false,
                 }
             });
+            let of_offsets = ReplicaOnDisk {
+                partition: TopicPartition {
+                    topic: answers::OFFSETS_TOPIC.into(),
+                    partition: 0,
+                },
+                bytes: 0,
+                future: false,
+            };
+            let replicas = replicas.chain(topics_wanted.is_none().then_some(of_offsets));
             Answers::from([("/logs".to_owned(), Ok(replicas.collect()))])
         })
         .await

@@ -28,6 +28,7 @@ pub async fn an_outdated_epoch_is_cured_without_a_rewind(cluster: &TroubledClust
         cluster.peers.produce(TOPIC, &[now_ms() - age_ms; 5], 10).await;
     }
     cluster.peers.commit_in_epoch("sarama", TOPIC, 12, 0).await;
+    cluster.peers.client.create_partitions(TOPIC, 2).await.unwrap();
     let plan = "plan --topic outdated --set retention.ms=5d";
     let blocked = until_says(cluster, plan, 2, "ReaderUnknown").await;
     let (_, cure) = blocked.split_once("HOST:PORT ").unwrap();
@@ -40,6 +41,13 @@ pub async fn an_outdated_epoch_is_cured_without_a_rewind(cluster: &TroubledClust
     tool_on(cluster.address(1), CONSUMER_GROUPS)
         .args(cure.split(' '))
         .run();
+    let commits = cluster
+        .peers
+        .client
+        .committed_offsets(&["sarama".into()].into())
+        .await;
+    let offsets = Vec::from_iter(commits["sarama"].as_ref().unwrap().values());
+    assert_eq!(offsets, [&Ok(Some(12))], "the new partition has no commit");
     until_says(cluster, plan, 0, TOPIC).await;
     lag(cluster).await;
 }

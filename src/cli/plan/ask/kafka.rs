@@ -183,7 +183,13 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
 
 /// The topics of a cluster but the internal ones.
 pub async fn listed_topics(client: &impl ClusterClient) -> anyhow::Result<Vec<String>> {
-    let topics = client.metadata(None).await?.into_iter();
-    let listed = topics.filter(|(_, found)| !found.as_ref().is_ok_and(|found| found.internal));
+    let mut topics = client.metadata(None).await?;
+    if topics.is_empty() {
+        // A poll finds out whether the brokers are only starting.
+        topics = ClusterState::observe(client, None).await?.topics;
+    }
+    let listed = topics
+        .into_iter()
+        .filter(|(_, found)| !found.as_ref().is_ok_and(|found| found.internal));
     Ok(listed.map(|(topic, _)| topic.to_string()).collect())
 }

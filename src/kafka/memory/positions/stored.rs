@@ -203,7 +203,6 @@ fn bounded(bounds: &PositionBounds, partition: i32) -> Commit {
     let above = |figures: &[i64]| at(figures).map_or(i64::MAX, |more| least.saturating_add(more.max(0)));
     Commit {
         end: above(&bounds.lags),
-        is_dated: true,
         ..Commit::between(least, above(&bounds.spreads), bounds.standing)
     }
 }
