@@ -28,9 +28,12 @@ pub(super) struct Sighting {
     pub made_in: i32,
 }
 
+/// A group and a partition.
+type CommitKey = (Arc<str>, TopicPartition);
+
 /// The last sighting of each such group and partition, with when it was recorded.
 #[derive(Debug, Default)]
-pub(crate) struct OutdatedEpochs(Mutex<HashMap<(Arc<str>, TopicPartition), (Sighting, Instant)>>);
+pub(crate) struct OutdatedEpochs(Mutex<HashMap<CommitKey, (Sighting, Instant)>>);
 
 impl OutdatedEpochs {
     /// The earliest epoch in which a commit can have been made that a poll has read which `began` then; `None` unless
@@ -57,6 +60,6 @@ impl OutdatedEpochs {
     }
 }
 
-fn key(commit: &EpochCommit) -> (Arc<str>, TopicPartition) {
+fn key(commit: &EpochCommit) -> CommitKey {
     (Arc::clone(&commit.group), commit.partition.clone())
 }
