@@ -22,6 +22,7 @@ use crate::support::kube::KubeApi;
 use crate::support::many_topics::{commit_all, create_topics, produce};
 use crate::support::peers;
 use crate::support::ports::free_port;
+use crate::support::random::is_long;
 use crate::support::wait::{eventually, until};
 
 const DAY: &str = "86400000";
@@ -265,7 +266,7 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     each_condition_of_a_blocked_change_names_the_reader(kube);
     deletion_delay::one_is_reverted_and_one_deleted(kube, &operator, &pruned, |name| cluster.has(name));
 
-    a_hundred_groups_on_a_thousand_partitions_are_trimmed(kube, &cluster);
+    more_positions_than_are_stored_do_not_stop_trim(kube, &cluster);
 
     // Sooner than the resync, which is longer than the test waits.
     kubectl(kube, ["delete", "kafkacluster", "prod"]).run();
@@ -478,22 +479,22 @@ fn the_name_of_a_secret_stays_text(kube: &KubeApi) {
     );
 }
 
-fn a_hundred_groups_on_a_thousand_partitions_are_trimmed(kube: &KubeApi, cluster: &Cluster) {
-    const PARTITIONS: i32 = 1_000;
+fn more_positions_than_are_stored_do_not_stop_trim(kube: &KubeApi, cluster: &Cluster) {
+    let (groups, partitions) = if is_long() { (100, 1_000) } else { (6, 200) };
     let (names, client) = (["wide".to_owned()], &cluster.client);
     let then = SystemClock::new().wall_ms() - 48 * 3_600_000;
     cluster.runtime.block_on(async {
-        create_topics(cluster.kafka.bootstrap(), &names, PARTITIONS).await;
+        create_topics(cluster.kafka.bootstrap(), &names, partitions).await;
         let records = Vec::from_iter((0..10).map(|_| ClientRecord::new(then, "old")));
         produce(
             client,
-            (0..PARTITIONS).map(|number| ("wide", number)).collect(),
+            (0..partitions).map(|number| ("wide", number)).collect(),
             &records,
         )
         .await;
-        for group in 0..100 {
+        for group in 0..groups {
             let name = format!("com.example.payments.settlement-worker-{group}");
-            commit_all(client, &name, &names, PARTITIONS, 3 + group % 5).await;
+            commit_all(client, &name, &names, partitions, 3 + group % 5).await;
         }
     });
     apply(
@@ -505,7 +506,7 @@ fn a_hundred_groups_on_a_thousand_partitions_are_trimmed(kube: &KubeApi, cluster
         topic: "wide".into(),
         partition,
     };
-    let starts = (0..PARTITIONS)
+    let starts = (0..partitions)
         .map(|number| (key(number), OffsetAt::Earliest))
         .collect();
     eventually("every partition to be trimmed", TIMEOUT, || {
@@ -519,6 +520,6 @@ fn a_hundred_groups_on_a_thousand_partitions_are_trimmed(kube: &KubeApi, cluster
             .ok_or(status["conditions"].to_string())
     });
     let bytes = topic(kube, "wide")["status"].to_string().len();
-    eprintln!("the status of 100 groups on 1,000 partitions has {bytes} bytes");
+    eprintln!("the status of {groups} groups on {partitions} partitions has {bytes} bytes");
     assert!(bytes < 100 << 10, "{bytes}");
 }

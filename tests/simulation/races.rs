@@ -371,3 +371,22 @@ fn a_trim_that_a_deposed_leader_has_confirmed_does_not_go_to_a_new_topic() {
         });
     }
 }
+
+#[test]
+fn a_round_of_trim_is_put_off_by_a_lowering_that_another_client_overwrites() {
+    for requests in 1..40 {
+        play(TRIMMED, async |simulation| {
+            // Under 35 days, only the records that trim is about to delete keep the two unread ones.
+            simulation.world().produce(0, 2, 40);
+            commit(simulation, "billing", 10);
+            after_requests(simulation, requests).await;
+            simulation.declare(Spec {
+                retention_days: 45,
+                ..TRIMMED
+            });
+            simulation.until(Moment::Write, Duration::from_secs(11)).await;
+            simulation.world().alter(ORDERS, 35);
+            simulation.wait(30).await;
+        });
+    }
+}

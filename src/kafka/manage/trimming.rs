@@ -36,12 +36,16 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
             };
             let managed = self.cluster.topics().get(&topic);
             let polled_applied_ms = start.last_applied_ms.get(&*topic).copied().flatten();
+            let writer = self.cluster.writer.as_ref();
+            let is_altered = writer.is_some_and(|writer| writer.sent.lock().has_altered(&topic, start.at));
             let evidence = TrimEvidence {
                 declared: declared.declared(),
                 state: &now.state,
                 polled_at: start.at,
                 excludes_changes: lock.is_ok(),
-                has_polled_settings: managed.note.is_none() && managed.last_applied_ms == polled_applied_ms,
+                has_polled_settings: managed.note.is_none()
+                    && managed.last_applied_ms == polled_applied_ms
+                    && !is_altered,
             };
             match Permit::trim(&decide(declared.facts(&now.state, &topic, &below)), &evidence) {
                 Ok(permit) => permits.push(permit),

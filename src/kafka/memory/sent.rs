@@ -24,6 +24,8 @@ pub struct SentWrites {
     trims: BTreeMap<(TopicPartition, Uuid), SentTrims>,
     /// The values that alterations without a response have set, each with when it was last sent.
     settings: BTreeMap<(Arc<str>, String, Option<String>), Instant>,
+    /// When the last alteration of each topic ended that was not refused.
+    altered_at: BTreeMap<Arc<str>, Instant>,
 }
 
 #[derive(Debug)]
@@ -46,12 +48,21 @@ impl SentWrites {
         result: &Result<(), ClusterError>,
         now: Instant,
     ) {
-        if result.is_err() && !is_refused(result) {
+        if is_refused(result) {
+            return;
+        }
+        self.altered_at.insert(Arc::clone(topic), now);
+        if result.is_err() {
             let keys = edits
                 .iter()
                 .map(|edit| (Arc::clone(topic), edit.name.clone(), edit.value.clone()));
             self.settings.extend(keys.map(|key| (key, now)));
         }
+    }
+
+    /// Whether the settings of a topic may have been altered after `since`, also if that was then undone or overwritten.
+    pub fn has_altered(&self, topic: &str, since: Instant) -> bool {
+        self.altered_at.get(topic).is_some_and(|at| *at > since)
     }
 
     /// Whether the `present` value of a key is one that a request without a response was to set.
@@ -82,6 +93,7 @@ impl SentWrites {
     /// moved, each with the offset below which. `state` was polled after all of them were sent.
     pub fn take_late_trims(&mut self, state: &ClusterState, now: Instant) -> Vec<(TopicPartition, i64)> {
         self.settings.retain(|_, at| now - *at < IN_FLIGHT_FOR);
+        self.altered_at.retain(|_, at| now - *at < IN_FLIGHT_FOR);
         let mut late = Vec::new();
         self.trims.retain(|(key, id), sent| {
             let is_in_flight = sent.unanswered_at.is_some_and(|at| now - at < IN_FLIGHT_FOR);

@@ -101,7 +101,7 @@ pub struct TrimEvidence<'a> {
     pub polled_at: Instant,
     /// Whether the lock of the topic is held. The proof of a lowering may rest on a record that trim deletes.
     pub excludes_changes: bool,
-    /// Whether no change of ours has come into force since the poll began, or is unverified.
+    /// Whether no change of ours was sent since the poll began, or is unverified.
     pub has_polled_settings: bool,
 }
 

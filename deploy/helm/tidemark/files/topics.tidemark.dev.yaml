@@ -2161,6 +2161,61 @@ spec:
                       - offsets
                       type: object
                     type: array
+                  positionBounds:
+                    description: "The same in less space, where the positions are too many: one entry for each standing."
+                    items:
+                      description: >-
+                        Between which offsets some groups were. A partition that the lists lack has no
+                        bounds.
+                      properties:
+                        groups:
+                          description: The groups.
+                          items:
+                            description: The partitions on which a group had committed.
+                            properties:
+                              name:
+                                description: The id of the group.
+                                type: string
+                              partitions:
+                                description: Numbers and ranges, such as 0-11,14.
+                                type: string
+                            required:
+                            - name
+                            - partitions
+                            type: object
+                          type: array
+                        lags:
+                          description: By partition, how far the end of the log lay above the least offset.
+                          items:
+                            format: int64
+                            type: integer
+                          type: array
+                        least:
+                          description: By partition, the least offset that any of them had committed.
+                          items:
+                            format: int64
+                            type: integer
+                          type: array
+                        spreads:
+                          description: By partition, how far the greatest offset lay above the least.
+                          items:
+                            format: int64
+                            type: integer
+                          type: array
+                        standing:
+                          description: What has become of their commits.
+                          enum:
+                          - Committed
+                          - BeyondEnd
+                          - Vanished
+                          - Released
+                          type: string
+                      required:
+                      - groups
+                      - standing
+                      type: object
+                    maxItems: 3
+                    type: array
                   positions:
                     description: "Where groups were last seen: those that are gone or beyond the end, and with trim all; up to an hour old."
                     items:
@@ -2236,8 +2291,8 @@ spec:
                   keptBytes:
                     default: 0
                     description: |-
-                      Bytes of one replica that are older and kept. Updated together with the rest of the status; for live figures
-                      see the metrics.
+                      Bytes of one replica that are older and kept; 0 where the brokers report no sizes. Updated together with the
+                      rest of the status; for live figures see the metrics.
                     format: int64
                     type: integer
                   keptFor:
