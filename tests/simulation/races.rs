@@ -390,3 +390,27 @@ fn a_round_of_trim_is_put_off_by_a_lowering_that_another_client_overwrites() {
         });
     }
 }
+
+#[test]
+fn a_size_limit_is_checked_against_the_log_that_a_pass_has_left() {
+    for requests in 1..30 {
+        play(
+            Spec {
+                segment_s: Some(1),
+                ..Spec::days(18)
+            },
+            async |simulation| {
+                simulation.world().produce(0, 2, 20);
+                simulation.world().produce(0, 1, 0);
+                simulation.declare(Spec {
+                    segment_s: Some(1),
+                    retention_bytes: Some(1_000),
+                    ..Spec::days(18)
+                });
+                after_requests(simulation, requests).await;
+                simulation.world().pass();
+                simulation.wait(30).await;
+            },
+        );
+    }
+}

@@ -143,10 +143,12 @@ impl Ledger {
                 sets_back.then_some((Breach::RaiseSetBack, DAY_MS)),
             ];
             for (breach, margin_ms) in margins.into_iter().flatten() {
-                let taken = lowering
-                    .takes(log, offsets.clone(), sent.checked_ms + margin_ms)
-                    .last();
-                self.may_go(sent, terms, partition, taken, breach)?;
+                // What a pass has taken from the disk meanwhile no longer counts against a size limit.
+                let starts = [start, log.on_disk_from.clamp(start, offsets.end)];
+                any_passes(starts.into_iter().map(|start| {
+                    let taken = lowering.takes(log, start..offsets.end, sent.checked_ms + margin_ms);
+                    self.may_go(sent, terms, partition, taken.last(), breach)
+                }))?;
             }
         }
         Ok(())
