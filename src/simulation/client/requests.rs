@@ -60,8 +60,11 @@ impl SimulatedClient {
                     "a request of process {} meets {fault:?}",
                     self.process
                 ));
-                if !is_write {
-                    world.processes[self.process].spoiled_read_ms = world.now_ms();
+                let now_ms = world.now_ms();
+                let process = &mut world.processes[self.process];
+                match is_write {
+                    true => process.writing_until_ms = now_ms + time.min(TIMEOUT).as_millis() as i64,
+                    false => process.spoiled_read_ms = now_ms,
                 }
             }
             (fault, 1 + world.random.below(4))
