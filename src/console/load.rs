@@ -31,6 +31,7 @@ const MOST_SIMILAR: usize = 5;
 pub enum PageKind {
     Topics,
     Findings,
+    Disks,
     /// A topic by name, with the controls of the sandbox where there is one.
     Topic(String, Option<Markup>),
     /// The picture and the verdict of a topic alone, for a slider that moves.
@@ -100,6 +101,17 @@ impl PageLoader<'_> {
                 let findings = survey.findings(&self.flags(cluster.as_deref()));
                 pages::findings::page(&findings, &survey.incomplete, address)
             }
+            PageKind::Disks => match storage.survey().await? {
+                Some(cluster) => {
+                    let (problems, flags) = (cluster.survey.all_problems(), self.flags(Some(&cluster)));
+                    pages::disks::page(&cluster.directories, &problems, address, &flags, false)
+                }
+                None => {
+                    let survey = self.survey_of_engine().await?;
+                    let volume = [pages::disks::volume_of_engine(&survey)];
+                    pages::disks::page(&volume, &survey.all_problems(), address, &self.flags(None), true)
+                }
+            },
             PageKind::Readers => {
                 let list = match address.get("q") {
                     "" => storage.all_readers(ReaderQuery { offset, limit }).await?,

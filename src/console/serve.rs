@@ -152,6 +152,7 @@ fn routes(
     Router::new()
         .route("/", get(list))
         .route("/findings", get(list))
+        .route("/disks", get(list))
         .route("/readers", get(list))
         .route("/groups/{name}", get(group))
         .route("/events", get(list))
@@ -256,6 +257,7 @@ fn address(uri: &Uri) -> PageAddress {
 async fn list(State(console): Served, uri: Uri) -> Response {
     let kind = match uri.path() {
         "/findings" => PageKind::Findings,
+        "/disks" => PageKind::Disks,
         "/readers" => PageKind::Readers,
         "/events" => PageKind::Events,
         _ => PageKind::Topics,

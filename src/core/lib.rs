@@ -21,6 +21,7 @@ pub mod remembered;
 pub mod retention;
 pub mod settings;
 pub mod spec_rules;
+pub mod state_topics;
 pub mod storage;
 pub mod suggestions;
 pub mod survey;

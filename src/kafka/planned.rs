@@ -329,6 +329,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             self.now_ms,
         ))
         .await?;
+        if matches!(change, CheckedChange::Proposed(_)) {
+            self.count_whole_segments(topic, &mut facts).await;
+        }
         if facts
             .readers
             .listed

@@ -292,12 +292,12 @@ fn free_the_disk(scene: &Scene, volume: &Volume) {
     let promised = found["estimatedSavingBytes"].as_i64().unwrap();
     assert!(promised > 24 * MIB, "{found}");
 
-    let printed = scene.run(&look, 0, "TRIM FREES");
+    let printed = scene.run(&look, 0, "CAN FREE");
     let [advised] = commands(&printed)[..] else {
         panic!("{printed}")
     };
     let written = trim.replace("localhost:9092", scene.kafka.bootstrap());
-    assert_eq!(format!("{advised} --headroom 10s"), written.trim());
+    assert_eq!(advised, written.trim());
     std::fs::write(
         scene.shell.join("readers.yaml"),
         "- {topics: [views], minAge: 1d}\n",
@@ -330,6 +330,6 @@ fn free_the_disk(scene: &Scene, volume: &Volume) {
         [700, 700]
     );
     assert_eq!(scene.overrides("clicks").len(), 1);
-    let printed = scene.run(&look, 0, "TRIM FREES");
+    let printed = scene.run(&look, 0, "CAN FREE");
     assert_eq!(commands(&printed), [""; 0]);
 }

@@ -24,6 +24,7 @@ mod logins;
 mod manage;
 mod managing;
 mod oldest;
+mod on_disk;
 mod orders;
 mod plan_rules;
 mod readers;

@@ -99,6 +99,7 @@ fn every_page_is_for_everybody() {
         "/topics/orders/what-if?retention.bytes=1Ki&at=1d",
         "/readers",
         "/groups/billing",
+        "/disks",
         "/events",
         "/reasons/SlowReader",
     ] {

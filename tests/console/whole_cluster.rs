@@ -270,8 +270,20 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
         &address,
         "/topics/payments/what-if?retention.ms=9d",
         200,
-        &[command, "not declared"],
+        &[command, "not declared", "Copy apply"],
     );
+    browser.open("/disks", json!({"width": 1280}));
+    let disks: [(&str, &[&str]); 3] = [
+        ("#brokers tr", &["%"]),
+        ("#steps .copy", &["--topic orders", "trim.olderThan"]),
+        (
+            "section tr",
+            &["clicks", "90d", "retention.ms", "keeps records for months"],
+        ),
+    ];
+    has_rows(&mut browser, "disks", &disks);
+    browser.is_accessible();
+    browser.open("/", json!({}));
     assert_shows(&address, "/groups/nobody", 404, &["No reader nobody is known"]);
     assert_shows(&address, "/events", 200, &["records nothing"]);
     assert_shows(&address, "/api/v1/topics", 200, &["audit-log"]);

@@ -1,27 +1,24 @@
-//! `tidemark topics --by broker`: the log directories of a Kafka cluster, and the trim that makes room in them.
-use std::collections::{BTreeMap, BTreeSet};
+//! `tidemark topics --by broker`: the log directories of a Kafka cluster, what keeps their bytes, and what frees them.
 use std::sync::Arc;
 
 use anyhow::bail;
 use serde_json::json;
-use tidemark_core::survey::Survey;
+use tidemark_core::survey::{DirectorySurvey, FreeingStep, SharedStep, Survey, TopicOnDisk};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock, millis};
 use tidemark_core::telemetry::text;
-use tidemark_core::units::{about_bytes, show_duration_ms};
-use tidemark_kafka::survey::disks::{DirectorySurvey, TopicOnDisk};
+use tidemark_core::units::about_bytes;
 use tidemark_kafka::survey::{SurveyDepth, SurveyRequest, Surveyor};
 
 use super::{TopicsCommand, TopicsFormat};
 use crate::flags::backend::Backend;
-use crate::flags::given::flag_with;
 use crate::flags::rules::{note_unmatched, topics_of};
 use crate::output::progress_line::ProgressLine;
 use crate::output::table::{fitted, indented};
 use crate::output::{columns, show, wrapped};
-use crate::plan::{TRIM_KEY, listed_topics};
+use crate::plan::listed_topics;
 use crate::surveying::{has_pattern, keep_matching};
 
-/// The directories whose topics are listed without `--all`, and the topics of each.
+/// The directories whose topics are listed without `--all`, and the largest topics of each.
 const MAX_DIRECTORIES: usize = 3;
 const MAX_TOPICS: usize = 5;
 
@@ -73,10 +70,10 @@ fn totals(directory: &DirectorySurvey) -> (Option<i64>, i64) {
     let read = topics()
         .filter_map(|topic| topic.read_bytes)
         .reduce(i64::saturating_add);
-    let freed = topics()
-        .map(|topic| topic.freed_bytes)
-        .fold(0, i64::saturating_add);
-    (read.or(directory.topics.is_empty().then_some(0)), freed)
+    (
+        read.or(directory.topics.is_empty().then_some(0)),
+        directory.freed_bytes,
+    )
 }
 
 /// A figure that is unknown is `null`.
@@ -87,7 +84,10 @@ fn entry(directory: &DirectorySurvey) -> serde_json::Value {
             "sizeBytes": topic.bytes,
             "estimatedReadBytes": topic.read_bytes,
             "estimatedSavingBytes": topic.freed_bytes,
-            "trimOlderThanMs": topic.older_than_ms,
+            "estimatedDueBytes": topic.due_bytes,
+            "keptBy": topic.kept_by.as_ref().map(|(cause, _)| cause),
+            "step": topic.step,
+            "trimOlderThanMs": topic.step.as_ref().and_then(|step| step.trim_older_than_ms),
             "noAdvice": topic.no_advice,
         })
     });
@@ -138,52 +138,67 @@ fn screen(directories: &[DirectorySurvey], typed: &str, columns: Option<usize>, 
         (MAX_DIRECTORIES, MAX_TOPICS)
     };
     let filled = || directories.iter().filter(|one| !one.topics.is_empty());
-    let mut trims: BTreeMap<i64, BTreeSet<&str>> = BTreeMap::new();
+    let mut shown = Vec::new();
     let mut is_cut = filled().count() > most_directories;
     for directory in filled().take(most_directories) {
-        let topics: Vec<&TopicOnDisk> = directory.topics.iter().take(most_topics).collect();
+        let topics = directory.leading_topics(most_topics);
         is_cut |= topics.len() < directory.topics.len();
         page.push_str(&format!(
             "\n{}:\n{}",
             title(directory),
             topic_table(&topics, room)
         ));
-        for topic in topics {
-            if let Some(older_than_ms) = topic.older_than_ms {
-                trims.entry(older_than_ms).or_default().insert(&topic.name);
-                page.push_str(&line(
-                    "  ",
-                    &format!("{}: read by {}", text::escaped(&topic.name), topic.readers),
-                ));
-            } else if let Some(why) = topic.no_advice.as_ref().filter(|_| topic.bytes > 0) {
-                page.push_str(&line("  ", &format!("{}: {why}", text::escaped(&topic.name))));
+        // A small topic is not what fills the disk.
+        for topic in topics
+            .iter()
+            .filter(|topic| topic.bytes > directory.log_bytes / 100)
+        {
+            let due = (topic.due_bytes > 0).then(|| {
+                format!(
+                    "about {} is deleted or expired, and not yet removed",
+                    about_bytes(topic.due_bytes)
+                )
+            });
+            let clauses = Vec::from_iter(due.into_iter().chain(topic.no_advice.clone()));
+            if !clauses.is_empty() {
+                let words = format!("{}: {}", topic.name, clauses.join("; "));
+                page.push_str(&line("  ", &text::escaped(&words)));
             }
         }
+        shown.extend(topics);
     }
     if is_cut {
         page.push_str("\n--all lists every directory with all its topics.\n");
     }
-    if !trims.is_empty() {
-        let words = "This frees it and deletes nothing that those readers have yet to read, but what it deletes cannot be read again:";
+    let steps = SharedStep::of_topics(shown.into_iter());
+    if !steps.is_empty() {
+        let words = "Run these from the top until enough is free. They delete nothing that a known reader has yet to read, but \
+                     what they delete cannot be read again:";
         page.push_str(&format!("\n{}", line("", words)));
     }
-    for (older_than_ms, topics) in trims.into_iter().rev() {
-        let topics = topics.into_iter().map(|topic| flag_with("topic", topic));
-        let words = ["tidemark apply".to_owned(), typed.to_owned()]
-            .into_iter()
-            .chain(topics);
-        let words: Vec<String> = words.filter(|word| !word.is_empty()).collect();
-        let floor = floor(older_than_ms);
-        page.push_str(&format!("  {} --set {TRIM_KEY}={floor}\n", words.join(" ")));
+    for shared in &steps {
+        let words = format!(
+            "Frees about {}; {}.",
+            about_bytes(shared.freed_bytes),
+            shared.cautions()
+        );
+        page.push_str(&format!("\n{}", line("  ", &text::escaped(&words))));
+        for command in shared.step.commands(typed, &shared.names()) {
+            page.push_str(&format!("  {command}\n"));
+        }
+    }
+    let has_trim = steps
+        .iter()
+        .any(|shared| shared.step.trim_older_than_ms.is_some());
+    let has_volume = directories.iter().any(|one| one.volume.is_some());
+    let notes = [
+        has_trim.then(FreeingStep::short_margin),
+        has_volume.then(|| DirectorySurvey::RESERVED_BLOCKS.to_owned()),
+    ];
+    for words in notes.into_iter().flatten() {
+        page.push_str(&format!("\n{}", line("", &words)));
     }
     page
-}
-
-fn floor(older_than_ms: i64) -> String {
-    match older_than_ms {
-        0 => "0s".to_owned(),
-        ms => show_duration_ms(ms),
-    }
 }
 
 fn directory_table(directories: &[DirectorySurvey], room: usize) -> String {
@@ -201,15 +216,7 @@ fn directory_table(directories: &[DirectorySurvey], room: usize) -> String {
             estimate(known.map(|(_, freed)| freed)),
         ]
     });
-    let headers = [
-        "BROKER",
-        "DIRECTORY",
-        "FULL",
-        "FREE",
-        "LOGS",
-        "READ",
-        "TRIM FREES",
-    ];
+    let headers = ["BROKER", "DIRECTORY", "FULL", "FREE", "LOGS", "READ", "CAN FREE"];
     let rows = std::iter::once(headers.map(str::to_owned)).chain(rows);
     fitted(
         rows.map(Vec::from).collect(),
@@ -224,12 +231,19 @@ fn topic_table(topics: &[&TopicOnDisk], room: usize) -> String {
         [
             text::escaped(&topic.name),
             about_bytes(topic.bytes),
+            topic.limits.clone().unwrap_or_else(|| "?".to_owned()),
+            topic
+                .kept_by
+                .as_ref()
+                .map_or_else(|| "-".to_owned(), |(_, words)| text::escaped(words)),
             estimate(topic.read_bytes),
-            estimate(Some(topic.freed_bytes)),
-            topic.older_than_ms.map_or_else(|| "-".to_owned(), floor),
+            match topic.freed_bytes {
+                0 => "-".to_owned(),
+                bytes => estimate(Some(bytes)),
+            },
         ]
     });
-    let headers = ["TOPIC", "SIZE", "READ", "TRIM FREES", "OLDER THAN"];
+    let headers = ["TOPIC", "SIZE", "LIMIT", "KEPT BY", "READ", "CAN FREE"];
     let rows = std::iter::once(headers.map(str::to_owned)).chain(rows);
     let room = if room == usize::MAX {
         room
@@ -238,8 +252,8 @@ fn topic_table(topics: &[&TopicOnDisk], room: usize) -> String {
     };
     indented(&fitted(
         rows.map(Vec::from).collect(),
-        &["TOPIC"],
-        &["OLDER THAN"],
+        &["TOPIC", "KEPT BY"],
+        &["READ", "LIMIT"],
         room,
     ))
 }
@@ -271,15 +285,15 @@ mod tests {
         assert_eq!(
             screen(&[down, old], "", Some(80), false),
             "\
-BROKER   DIRECTORY   FULL   FREE   LOGS      READ   TRIM FREES
+BROKER   DIRECTORY   FULL   FREE   LOGS      READ   CAN FREE
 2        ?           ?      ?      ?         ?      ?
 1        /logs       ?      ?      2.0 KiB   ?      0
 
 Broker 2 is unknown: it is down
 
 Broker 1, /logs:
-  TOPIC    SIZE      READ   TRIM FREES   OLDER THAN
-  orders   2.0 KiB   ?      0            -
+  TOPIC    SIZE      LIMIT   KEPT BY   READ   CAN FREE
+  orders   2.0 KiB   ?       -         ?      -
   orders: readers may be missing
 "
         );

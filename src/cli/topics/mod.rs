@@ -151,7 +151,13 @@ impl TopicsCommand {
         })?;
         let (topics, findings) = (self.sort.sorted(&survey), survey.findings(&self.typed.words));
         show(&match self.output {
-            TopicsFormat::Table => table::text(&topics, &findings, survey.at_ms, self.sort, self.all),
+            TopicsFormat::Table => table::text(
+                &topics,
+                &findings,
+                (survey.at_ms, &self.typed.words),
+                self.sort,
+                self.all,
+            ),
             TopicsFormat::Json => {
                 let report = TopicsReport::new(source, &survey, &topics, &findings);
                 text::escaped_json(&serde_json::to_string_pretty(&report)?) + "\n"

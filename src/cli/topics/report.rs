@@ -1,7 +1,7 @@
 //! The JSON of `tidemark topics`. A figure that is unknown is `null`, and `unknown` has its cause.
 use serde::Serialize;
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::survey::{ReaderSurvey, Survey, TopicFinding, TopicSurvey};
+use tidemark_core::survey::{Diagnosis, GoesEarly, ReaderSurvey, Survey, TopicFinding, TopicSurvey};
 
 /// All topics and findings.
 #[derive(Debug, Serialize)]
@@ -24,7 +24,14 @@ struct TopicEntry<'a> {
     /// -1 for no limit, as Kafka writes it.
     retention_ms: Option<i64>,
     retention_bytes: Option<i64>,
+    /// The most that `retention.bytes` lets all replicas take.
+    size_ceiling_bytes: Option<i64>,
     compacted: bool,
+    /// The keys among the policy, the limits and the segment's limits whose values are the brokers' defaults.
+    inherited: Option<&'a [String]>,
+    diagnosis: Option<&'a Diagnosis>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    goes_early: Option<GoesEarly>,
     readers: usize,
     slowest_reader: Option<SlowestEntry<'a>>,
     headroom_ms: Option<i64>,
@@ -82,14 +89,17 @@ impl<'a> TopicsReport<'a> {
             source,
             readers_complete: survey.incomplete.is_empty(),
             problems: survey.all_problems(),
-            topics: topics.iter().map(|topic| TopicEntry::of(topic)).collect(),
+            topics: topics
+                .iter()
+                .map(|topic| TopicEntry::new(topic, survey.at_ms))
+                .collect(),
             findings,
         }
     }
 }
 
 impl<'a> TopicEntry<'a> {
-    fn of(topic: &'a TopicSurvey) -> Self {
+    fn new(topic: &'a TopicSurvey, now_ms: i64) -> Self {
         Self {
             name: &topic.name,
             partitions: topic.partitions.len(),
@@ -97,7 +107,11 @@ impl<'a> TopicEntry<'a> {
             size_bytes: topic.size_bytes(),
             retention_ms: topic.limits.map(|limits| limits.age_ms.unwrap_or(-1)),
             retention_bytes: topic.limits.map(|limits| limits.size_bytes.unwrap_or(-1)),
+            size_ceiling_bytes: topic.size_ceiling_bytes(),
             compacted: topic.compacted,
+            inherited: topic.disk.as_ref().map(|disk| disk.inherited.as_slice()),
+            diagnosis: topic.diagnosis.as_ref(),
+            goes_early: topic.goes_early(now_ms),
             readers: topic.counted().count(),
             slowest_reader: topic.slowest().map(|reader| SlowestEntry {
                 kind: reader.kind,

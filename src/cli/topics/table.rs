@@ -3,10 +3,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use tidemark_core::deletion::describe_pending;
-use tidemark_core::survey::{FindingKind, NoSafeValue, ReaderSurvey, TopicFinding, TopicSurvey, TrimAdvice};
+use tidemark_core::survey::{
+    FindingKind, KeptBy, MIN_DIAGNOSED_BYTES, NoSafeValue, ReaderSurvey, TopicFinding, TopicSurvey,
+    TrimAdvice,
+};
 use tidemark_core::telemetry::short_names::ShortNames;
 use tidemark_core::telemetry::text;
-use tidemark_core::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms};
+use tidemark_core::units::{about_bytes, about_duration_ms, show_duration_ms};
 
 use super::TopicsSort;
 use crate::output::table::{SHORT_NAME, fitted, table};
@@ -31,6 +34,9 @@ const ON_A_TERMINAL: [usize; 8] = [0, 1, 2, 3, 4, 8, 9, 7];
 /// Those that a narrow terminal does without, the least important first.
 const DISPENSABLE: [&str; 5] = ["TRIM SAVES", "SIZE", "SLOWEST READER", "FREES", "RETENTION"];
 
+/// What follows a value that a topic inherits.
+const INHERITED: &str = "*";
+
 /// The rows that a terminal gets without `--all`.
 const MAX_ROWS: usize = 20;
 /// So many of them go to the largest savings, where the closest to a loss come first.
@@ -41,7 +47,7 @@ const SAVING_ROWS: usize = 5;
 pub(super) fn text(
     topics: &[&TopicSurvey],
     findings: &[TopicFinding],
-    now_ms: i64,
+    (now_ms, flags): (i64, &str),
     sort: TopicsSort,
     is_whole: bool,
 ) -> String {
@@ -59,6 +65,12 @@ pub(super) fn text(
     if has_estimate {
         page.push_str("\n~ is an estimate.\n");
     }
+    if page.contains(INHERITED) && shown.iter().any(|topic| retention(topic).contains(INHERITED)) {
+        page.push_str(&format!(
+            "{INHERITED} marks a value that is inherited from the brokers.\n"
+        ));
+    }
+    let on_disk = on_disk(topics, findings, now_ms, flags);
     if shown.iter().any(|topic| topic.looks_like_state().is_some()) {
         page.push_str(&paragraph(
             "state: ",
@@ -93,6 +105,7 @@ pub(super) fn text(
         ("Pending deletions", deletions.collect()),
         ("Unknown", unknown.collect()),
         ("Findings", findings.collect()),
+        ("On disk", on_disk),
         ("Trim", trims(topics, is_fitted)),
     ];
     page.extend(lists.map(|(heading, entries)| match is_fitted {
@@ -280,21 +293,39 @@ fn row(topic: &TopicSurvey, readers: &ShortNames) -> [String; 10] {
     ]
 }
 
+/// Scripts read a pipe, so only a terminal gets the mark.
 fn retention(topic: &TopicSurvey) -> String {
-    let Some(limits) = topic.limits else {
-        return unknown();
+    let mark = if columns().is_some() { INHERITED } else { "" };
+    topic.shown_limits(mark).unwrap_or_else(unknown)
+}
+
+/// What keeps the oldest bytes of the largest topics, each with its step. A finding may have said that already.
+fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64, flags: &str) -> Vec<String> {
+    let stalled = findings.iter().filter(|finding| finding.kind.is_stall());
+    let stalled = BTreeSet::from_iter(stalled.map(|finding| &finding.topic));
+    let large = topics.iter();
+    let mut large = Vec::from_iter(large.filter(|topic| topic.size_bytes() >= Some(MIN_DIAGNOSED_BYTES)));
+    large.sort_by_cached_key(|topic| Reverse(topic.size_bytes()));
+    let entry = |topic: &&TopicSurvey| {
+        let clauses = [topic.shown_diagnosis(now_ms)?]
+            .into_iter()
+            .chain(topic.shown_ceiling());
+        let mut entry = format!(
+            "{}: {}",
+            text::name(&topic.name),
+            Vec::from_iter(clauses).join("; ")
+        );
+        // Under a limit that works, the advice of the table is the lasting one.
+        let is_limit = matches!(
+            topic.diagnosis.as_ref()?.kept_by,
+            KeptBy::RetentionMs | KeptBy::RetentionBytes | KeptBy::NoLimit
+        );
+        if !stalled.contains(&topic.name) && (!is_limit || topics.len() == 1) {
+            entry.push_str(&format!("\n  next: {}", topic.shown_step(flags)?));
+        }
+        Some(entry)
     };
-    let limits = [
-        limits.age_ms.map(show_duration_ms),
-        limits.size_bytes.map(show_bytes),
-    ];
-    let limits = limits.into_iter().flatten().collect::<Vec<_>>().join(" or ");
-    match (limits.is_empty(), topic.compacted) {
-        (true, true) => "compact".to_owned(),
-        (true, false) => "unlimited".to_owned(),
-        (false, true) => format!("{limits}, compact"),
-        (false, false) => limits,
-    }
+    large.into_iter().filter_map(entry).collect()
 }
 
 fn slowest(topic: &TopicSurvey, readers: &ShortNames) -> String {

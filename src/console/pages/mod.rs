@@ -1,6 +1,7 @@
 //! The pages. Each is a function from observations to HTML.
 pub mod cluster;
 mod compaction;
+pub mod disks;
 pub mod error_pages;
 pub mod events;
 mod figures;
@@ -31,17 +32,19 @@ use super::assets;
 pub const ROWS: usize = 100;
 
 /// Path, name and key of the pages in the header.
-const PAGES: [(&str, &str, char); 3] = [
+const PAGES: [(&str, &str, char); 4] = [
     ("/", "Topics", 't'),
     ("/readers", "Readers", 'r'),
+    ("/disks", "Disks", 'd'),
     ("/events", "Events", 'e'),
 ];
 
-const KEYS: [(&str, &str); 7] = [
+const KEYS: [(&str, &str); 8] = [
     ("/", "Search topics or readers"),
     ("j k", "Next and previous row"),
     ("g t", "Go to topics"),
     ("g r", "Go to readers"),
+    ("g d", "Go to disks"),
     ("g e", "Go to events"),
     ("← →", "Move a slider to its next stop"),
     ("?", "Show or hide this help"),

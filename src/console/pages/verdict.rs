@@ -226,7 +226,7 @@ fn readers_at_risk(view: &TopicView, verdict: &Verdict) -> Markup {
     }
 }
 
-/// The lines for the manifest, and the command that checks it in a pipeline.
+/// The lines for the manifest, the command that checks the change, and the one that makes it.
 fn next_steps(view: &TopicView) -> Markup {
     let flags = &view.plan_flags;
     let limits = &view.question.limits;
@@ -254,11 +254,15 @@ fn next_steps(view: &TopicView) -> Markup {
             limits.iter().map(set).collect::<String>()
         )
     };
-    let command = format!("{} {subject}", format!("tidemark plan {flags}").trim_end());
-    let texts = [
+    let command = |verb: &str| format!("{} {subject}", format!("tidemark {verb} {flags}").trim_end());
+    let mut texts = vec![
         ("YAML", view.question.yaml(view.partition.partition)),
-        ("command", command),
+        ("command", command("plan")),
     ];
+    // A Topic would set back what a command changes.
+    if !needs_manifest && !view.has_manifest && view.topic.owner.is_none() {
+        texts.push(("apply", command("apply")));
+    }
     html! {
         div #copies .columns { @for (what, text) in texts {
             div.copy { pre { (figures::breakable(&text)) } button.scripted type="button" data-copy { "Copy " (what) } }

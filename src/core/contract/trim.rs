@@ -37,7 +37,7 @@ pub struct PartitionTrim {
     pub log_start: i64,
     /// The log start after a trim.
     pub start_after: i64,
-    /// Bytes that this trim frees.
+    /// Bytes that this trim deletes. A Kafka cluster frees them only with their whole segment.
     pub bytes: i64,
     /// The log start after a trim if every record were read: where the floor is.
     pub floor_offset: i64,
@@ -83,6 +83,10 @@ pub struct ObservedTrim {
     /// In the answer to a plan: the most the topic can hold, bytes; absent without a limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worst_case_bytes: Option<i64>,
+    /// In the answer to a plan on a Kafka cluster: an estimate of the bytes of one replica that leave the disk, which
+    /// are those of whole segments.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub freed_bytes: Option<i64>,
 }
 
 impl ObservedTrim {

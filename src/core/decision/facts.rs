@@ -78,6 +78,9 @@ pub struct LogFacts {
     pub cleanup: Option<CleanupPolicy>,
     /// The limit by age beside a trim, ms.
     pub retention_ms: Option<i64>,
+    /// The bytes of one replica that it deletes or lets expire, and the part of them that lies in whole segments. It is
+    /// known where a plan has estimated the segments of a Kafka cluster.
+    pub deleted_and_freed: Option<(i64, i64)>,
 }
 
 /// How a topic that keeps the latest value of every key gets its first limit.

@@ -31,7 +31,8 @@ pub struct Decision {
 }
 
 /// Applies every rule to the facts, in the order of [`Rule::ALL`].
-pub fn decide(facts: Facts) -> Decision {
+pub fn decide(mut facts: Facts) -> Decision {
+    checks::state::stop_waiting_for_readers(&mut facts);
     let mut findings = Findings::default();
     for rule in Rule::ALL {
         if let Some(finding) = rule.check(&facts, &findings) {

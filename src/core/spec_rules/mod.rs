@@ -15,6 +15,7 @@ pub use warnings::{DeclaredCeiling, UNBOUNDED_TRIM, broken_max_age, has_gaps, tr
 
 use crate::contract::{DesiredTopic, NotApplied, Outcome, Owner, SettingChange, Verdict};
 use crate::reason::Reason;
+use crate::state_topics::StateOwner;
 
 /// What stores a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -172,6 +173,8 @@ impl SpecFacts<'_> {
             .current
             .and_then(|current| current.policies?.readers.min_age_ms);
         let brief_min_age = warnings::brief_min_age(min_age_ms, desired.readers.min_age_ms);
+        let owner = StateOwner::of_topic(self.name).filter(|_| self.current.is_none());
+        let state = owner.and_then(|owner| owner.complaint(&owner.unmet_by_new(&desired.config)));
         let ceiling = desired.trim.map(|trim| {
             let is_known = desired.partitions.or(now).is_some() || self.storage == StorageKind::Engine;
             let before = self.current.and_then(|current| current.policies?.trim);
@@ -185,7 +188,7 @@ impl SpecFacts<'_> {
             has_owner: desired.owner.is_some(),
             changes: changes::of(self.current.as_ref(), desired),
             not_applied: not_applied.collect(),
-            warnings: warnings.into_iter().chain(brief_min_age).collect(),
+            warnings: warnings.into_iter().chain(brief_min_age).chain(state).collect(),
         })
     }
 

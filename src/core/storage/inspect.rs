@@ -15,7 +15,7 @@ use crate::contract::{
 };
 use crate::reason::Reason;
 use crate::settings::Overrides;
-use crate::survey::{Survey, SurveyPage, SurveyQuery};
+use crate::survey::{DirectorySurvey, Survey, SurveyPage, SurveyQuery};
 
 /// The answer to a call of [`InspectStorage`].
 pub type Inspected<'a, T> = BoxFuture<'a, Result<T, StorageError>>;
@@ -31,6 +31,9 @@ pub struct ClusterSurvey {
     pub survey: Survey,
     /// By topic.
     pub declared: BTreeMap<String, TopicDeclaration>,
+    /// The log directories of its brokers, the fullest first, each with its leading topics.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub directories: Vec<DirectorySurvey>,
 }
 
 /// The resource that declares a topic.

@@ -7,6 +7,7 @@ use crate::contract::Verdict;
 use crate::reason::Reason;
 use crate::retention::{is_for_ever, is_lasting_reader, matches};
 use crate::spec_rules::has_gaps;
+use crate::state_topics::SCHEMA_HISTORIES;
 use crate::units::{DAY_MS, HOUR_MS, rounded_up, show_duration_ms};
 
 /// How long readers must be able to stop under an advised value, unless the user names a time: a long weekend, ms.
@@ -42,16 +43,7 @@ const STATE_TOPICS: [(&[&str], &str); 5] = [
         ],
         "it is named like a topic of Kafka Connect",
     ),
-    (
-        &[
-            "*schema-history*",
-            "*schema_history*",
-            "*schemahistory*",
-            "*schema-changes*",
-            "*dbhistory*",
-        ],
-        "it is named like a schema history of Debezium",
-    ),
+    (&SCHEMA_HISTORIES, "it is named like a schema history of Debezium"),
 ];
 
 /// The ends of the client ids by which Kafka Streams reads a table from its start.

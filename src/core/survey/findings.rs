@@ -40,6 +40,26 @@ pub enum FindingKind {
     OpenTransaction,
     /// The limits in force delete records that are younger than `minAge`.
     BelowMinAge,
+    /// A record with a timestamp in the future keeps `retention.ms` from deleting.
+    FutureTimestamp,
+    /// A partition holds twice its `retention.bytes`, because its segments are larger than that.
+    OverSizeLimit,
+    /// Segments stay on disk because they are not uploaded to remote storage.
+    UploadsPending,
+    /// Its records are dated to 1970, so they expire at once.
+    TimestampsInSeconds,
+    /// It is named like the topic of a program that requires other settings.
+    StateAtRisk,
+}
+
+impl FindingKind {
+    /// Whether bytes stay beyond a limit.
+    pub fn is_stall(self) -> bool {
+        matches!(
+            self,
+            Self::PastRetention | Self::FutureTimestamp | Self::OverSizeLimit | Self::UploadsPending
+        )
+    }
 }
 
 /// Something about a topic that is worth acting on.
@@ -68,6 +88,11 @@ impl Survey {
         }
         let mut findings = Vec::new();
         for topic in self.topics.iter().filter(|topic| !topic.internal) {
+            // Whatever else stands out in such a topic follows from its timestamps.
+            if let Some(finding) = topic.timestamps_in_seconds(self.at_ms) {
+                findings.push(finding);
+                continue;
+            }
             let groups = topic.counted().flat_map(|reader| {
                 let behind = topic
                     .stopped_group(reader)
@@ -75,9 +100,11 @@ impl Survey {
                 behind.into_iter().chain(topic.open_transaction(reader))
             });
             findings.extend(topic.read_by_all(flags).into_iter().chain(groups));
-            findings.extend(topic.no_readers(self.at_ms));
+            let state = topic.state_at_risk(self.at_ms, flags);
+            findings.extend(state.or_else(|| topic.no_readers(self.at_ms)));
             findings.extend(topic.no_writes(self.at_ms));
-            findings.extend(topic.past_retention(self.at_ms));
+            let overdue = topic.past_retention(self.at_ms, flags);
+            findings.extend(overdue.or_else(|| topic.kept_too_long(self.at_ms, flags)));
             findings.extend(topic.below_min_age(self.at_ms));
         }
         findings.sort_by_cached_key(|finding| {
@@ -91,7 +118,13 @@ impl Survey {
 }
 
 impl TopicSurvey {
-    fn finding(&self, kind: FindingKind, bytes: i64, message: String, next_step: String) -> TopicFinding {
+    pub(super) fn finding(
+        &self,
+        kind: FindingKind,
+        bytes: i64,
+        message: String,
+        next_step: String,
+    ) -> TopicFinding {
         TopicFinding {
             kind,
             topic: self.name.clone(),
@@ -146,14 +179,21 @@ impl TopicSurvey {
             .find(|reader| Some(&reader.name) == finding.group.as_ref());
         match reader.map(|reader| (reader.lost(), reader.headroom_ms())) {
             _ if finding.kind == FindingKind::OpenTransaction => (2, 0),
-            _ if finding.kind == FindingKind::BelowMinAge => (0, 0),
+            _ if matches!(
+                finding.kind,
+                FindingKind::BelowMinAge | FindingKind::TimestampsInSeconds
+            ) =>
+            {
+                (0, 0)
+            }
+            _ if finding.kind == FindingKind::StateAtRisk => (1, 0),
             // Other topics without readers lose their oldest records all the time, and are meant to.
             _ if finding.kind == FindingKind::NoReaders && self.looks_like_state().is_some() => self
                 .unread_expires_in_ms(now_ms)
                 .map_or((4, 0), |left_ms| (1, left_ms)),
             Some((1.., _)) => (0, 0),
             Some((_, Some(left_ms))) if left_ms < DAY_MS => (1, left_ms),
-            _ if finding.kind == FindingKind::PastRetention => (3, 0),
+            _ if finding.kind.is_stall() => (3, 0),
             _ => (4, 0),
         }
     }
@@ -322,7 +362,7 @@ impl TopicSurvey {
         (age_ms >= IDLE_AFTER_MS).then(|| self.finding(FindingKind::NoWrites, bytes, message, next_step))
     }
 
-    fn past_retention(&self, now_ms: i64) -> Option<TopicFinding> {
+    fn past_retention(&self, now_ms: i64, flags: &str) -> Option<TopicFinding> {
         let limit_ms = self.limits?.age_ms?;
         let overdue_ms = now_ms.saturating_sub(limit_ms.saturating_add(limit_ms.max(OVERDUE_AFTER_MS)));
         let overdue = || {
@@ -350,17 +390,11 @@ impl TopicSurvey {
             about_duration_ms(now_ms.saturating_sub(oldest_ms)),
             show_duration_ms(limit_ms)
         );
-        let next_step = if first
-            .newest_ms
-            .is_some_and(|newest_ms| newest_ms > now_ms.saturating_add(HOUR_MS))
-        {
-            "a timestamp in the future keeps its segment and all later ones: correct the producer's clock, and set \
-             message.timestamp.after.max.ms (before Kafka 3.6: message.timestamp.difference.max.ms)"
-        } else {
-            "a segment is deleted only when its newest record has expired: lower segment.ms or segment.bytes"
-        };
+        let next_step = self.step_against_stall(flags).unwrap_or_else(|| {
+            "lower segment.ms or segment.bytes, and look for timestamps in the future".to_owned()
+        });
         let bytes = expired.fold(0, i64::saturating_add);
-        Some(self.finding(FindingKind::PastRetention, bytes, message, next_step.to_owned()))
+        Some(self.finding(FindingKind::PastRetention, bytes, message, next_step))
     }
 }
 

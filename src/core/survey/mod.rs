@@ -3,21 +3,31 @@
 //!
 //! A figure that could not be read is absent, and has its cause beside it. No zero stands in for it.
 mod advice;
+mod diagnosis;
+mod disk_findings;
+mod disks;
 mod findings;
 mod losses;
 mod of_engine;
 mod query;
 mod readers;
 mod safe_value;
+mod segments;
 mod trim_advice;
 
 pub use advice::{DEFAULT_OUTAGE_MS, RetentionAdvice, restores_table};
 pub(crate) use advice::{TABLE_WARNING, looks_like_state};
+pub use diagnosis::{
+    Diagnosis, DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, FreeingStep, GoesEarly, KeptBy,
+    MIN_DIAGNOSED_BYTES, RemoteStorage,
+};
+pub use disks::{DirectorySurvey, SharedStep, TopicOnDisk};
 pub use findings::{FindingKind, TopicFinding};
 pub use losses::{Deletions, LossTracker, ReaderLoss, after_a_loss};
 pub use query::{SurveyPage, SurveyQuery};
 pub use readers::{Backlog, PositionSurvey, ReaderSurvey, UnknownCause, Urgency};
 pub use safe_value::NoSafeValue;
+pub use segments::{LogDetails, SegmentEnd, Segments};
 use serde::{Deserialize, Serialize};
 pub use trim_advice::TrimAdvice;
 
@@ -102,6 +112,24 @@ impl Survey {
         !self.incomplete.is_empty() || self.topic(topic).is_some_and(|topic| topic.partitions.is_empty())
     }
 
+    /// Whether every reader of one of its topics is known to be listed, mirrors too.
+    pub fn has_all_readers_of(&self, topic: &TopicSurvey) -> bool {
+        !self.may_hide_readers_of(&topic.name) && topic.lowest_safe_ms != Err(NoSafeValue::IncompleteReaders)
+    }
+
+    /// Gives each topic its diagnosis. `trim_floor_ms` is the `olderThan` that the user has chosen.
+    pub fn diagnose(&mut self, trim_floor_ms: Option<i64>) {
+        for index in 0..self.topics.len() {
+            let topic = &self.topics[index];
+            let terms = DiagnosisTerms {
+                now_ms: self.at_ms,
+                trim_floor_ms,
+                has_all_readers: self.has_all_readers_of(topic),
+            };
+            self.topics[index].diagnosis = topic.diagnose(terms);
+        }
+    }
+
     /// [`incomplete`](Self::incomplete) and [`problems`](Self::problems) as sentences.
     pub fn all_problems(&self) -> Vec<String> {
         let missing = self
@@ -155,6 +183,12 @@ pub struct TopicSurvey {
     /// When the `deletionDelay` of its deleted Topic ends, ms, where the source knows of one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_due_ms: Option<i64>,
+    /// Its other settings that decide what is on disk, in a survey with advice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<DiskSettings>,
+    /// Why its oldest bytes are still there, in a survey with advice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diagnosis: Option<Diagnosis>,
 }
 
 impl TopicSurvey {
@@ -177,6 +211,8 @@ impl TopicSurvey {
             offsets_retention_ms: None,
             is_table_source: false,
             deletion_due_ms: None,
+            disk: None,
+            diagnosis: None,
         }
     }
 
@@ -314,6 +350,9 @@ pub struct PartitionSurvey {
     pub oldest_ms: Option<i64>,
     /// Its largest timestamp, ms.
     pub newest_ms: Option<i64>,
+    /// What else was read of it for a diagnosis.
+    #[serde(skip)]
+    pub details: Option<Box<LogDetails>>,
 }
 
 impl PartitionSurvey {
@@ -328,6 +367,7 @@ impl PartitionSurvey {
             deleted_bytes: None,
             oldest_ms: None,
             newest_ms: None,
+            details: None,
         }
     }
 

@@ -1,9 +1,12 @@
 //! The survey of a topic on an engine, whose segments are known.
 use super::{
-    NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionAdvice, RetentionLimits,
-    SurveyQuery, TopicSurvey, TrimAdvice, UnknownCause,
+    DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, LogDetails, NoSafeValue, OffsetSpan, PartitionSurvey,
+    PositionSurvey, ReaderSurvey, RetentionAdvice, RetentionLimits, SegmentEnd, Segments, SurveyQuery,
+    TopicSurvey, TrimAdvice, UnknownCause,
 };
-use crate::contract::{ObservedPartition, ObservedSegment, ObservedTopic, SegmentList, TrimPolicy};
+use crate::contract::{
+    ObservedPartition, ObservedSegment, ObservedTopic, SegmentList, TrimPolicy, ValueSource,
+};
 use crate::retention::Role;
 use crate::spec_rules::trim_conflict;
 
@@ -33,17 +36,17 @@ impl TopicSurvey {
         }
     }
 
-    /// The partitions whose segments [`advise`](Self::advise) needs: those with records, and the first that is
+    /// The partitions whose segments [`advise`](Self::advise) needs: those with bytes, and the first that is
     /// online, for the headroom.
     pub fn partitions_to_list(&self) -> Vec<i32> {
         let online = self.partitions.iter().filter(|one| one.offsets.is_ok());
         let needed = online
             .enumerate()
-            .filter(|(index, one)| *index == 0 || !one.is_empty());
+            .filter(|(index, one)| *index == 0 || one.size_bytes > Some(0));
         needed.map(|(_, one)| one.partition).collect()
     }
 
-    /// Adds the ages of the logs, the lowest safe value, and what it and trim would free at `now_ms`.
+    /// Adds the ages of the logs, the diagnosis, the lowest safe value, and what it and trim would free at `now_ms`.
     pub fn advise(
         &mut self,
         observed: &ObservedTopic,
@@ -51,14 +54,30 @@ impl TopicSurvey {
         query: &SurveyQuery,
         now_ms: i64,
     ) {
+        self.disk = Some(disk_settings(observed));
+        let ages = self.ages_to_diagnose(query.trim_older_than_ms);
+        let limit_ms = self.limits.and_then(|limits| limits.age_ms);
         for (number, log) in logs {
             if let Ok(index) = self.partitions.binary_search_by_key(number, |one| one.partition) {
                 let stamps = log.segments.iter().map(|segment| segment.largest_timestamp);
                 let first = log.segments.first().map(|first| first.first_timestamp);
                 self.partitions[index].newest_ms = stamps.max().filter(|ms| *ms >= 0);
                 self.partitions[index].oldest_ms = first.filter(|ms| *ms >= 0);
+                let found = observed
+                    .partitions
+                    .binary_search_by_key(number, |one| one.partition);
+                let found = found.ok().and_then(|index| observed.partitions.get(index));
+                self.partitions[index].details = Some(Box::new(LogDetails {
+                    open_transaction: found.and_then(|one| one.last_stable_offset),
+                    ..details(&log.segments, &ages, limit_ms, now_ms)
+                }));
             }
         }
+        self.diagnosis = self.diagnose(DiagnosisTerms {
+            now_ms,
+            trim_floor_ms: query.trim_older_than_ms,
+            has_all_readers: true,
+        });
         if setting(observed, "cleanup.policy").is_some_and(|policy| !policy.contains("delete")) {
             self.lowest_safe_ms = Err(NoSafeValue::OnlyCompacted);
             return;
@@ -70,22 +89,25 @@ impl TopicSurvey {
             let mut overrides = observed.in_force.partition_config.iter();
             overrides.any(|own| own.partition == number && own.config.contains_key("retention.ms"))
         };
-        let freed = |lowest_ms: i64| {
+        let freed = |topic: &Self, lowest_ms: i64| -> i64 {
             let logs = logs.iter().filter(|(number, _)| !has_own_limit(*number));
-            logs.map(|(_, log)| expired_bytes(&log.segments, now_ms.saturating_sub(lowest_ms), i64::MAX))
-                .sum()
+            let freed = logs.filter_map(|(number, log)| {
+                let first_kept = first_younger(&log.segments, now_ms.saturating_sub(lowest_ms));
+                topic.partition(*number)?.expiring_before(first_kept)
+            });
+            freed.sum()
         };
         self.saving_bytes = self
             .lowest_safe_ms
             .is_ok()
-            .then(|| self.lowering_ms().map_or(0, freed));
+            .then(|| self.lowering_ms().map_or(0, |ms| freed(self, ms)));
         let outage_ms = query.outage_ms();
         self.advice = self
             .advised_retention_ms(outage_ms)
             .map(|retention_ms| RetentionAdvice {
                 retention_ms,
                 outage_ms,
-                saving_bytes: Some(freed(retention_ms)),
+                saving_bytes: Some(freed(self, retention_ms)),
             });
         let declared = observed.as_desired();
         let floor_ms = self.proposed_floor_ms(query.trim_older_than_ms).filter(|ms| {
@@ -94,12 +116,9 @@ impl TopicSurvey {
         });
         self.trim_advice = floor_ms.map(|older_than_ms| {
             let freed = logs.iter().filter_map(|(number, log)| {
-                let read_to = self.read_to(self.partition(*number)?)?;
-                Some(expired_bytes(
-                    &log.segments,
-                    now_ms.saturating_sub(older_than_ms),
-                    read_to,
-                ))
+                let partition = self.partition(*number)?;
+                let first_kept = first_younger(&log.segments, now_ms.saturating_sub(older_than_ms));
+                partition.expiring_before(first_kept.min(self.read_to(partition)?))
             });
             TrimAdvice {
                 older_than_ms,
@@ -150,10 +169,60 @@ fn add_offline(reader: &mut ReaderSurvey, partitions: &[PartitionSurvey]) {
     }
 }
 
-/// Bytes of the segments at the front whose records are all older than `cut_off_ms` and below `read_to`.
-fn expired_bytes(segments: &[ObservedSegment], cut_off_ms: i64, read_to: i64) -> i64 {
-    let expired = segments.iter().take_while(|segment| {
-        (0..cut_off_ms).contains(&segment.largest_timestamp) && segment.next_offset <= read_to
+/// The base offset of the first segment with a record from `cut_off_ms` on, or without a timestamp.
+fn first_younger(segments: &[ObservedSegment], cut_off_ms: i64) -> i64 {
+    let mut segments = segments.iter();
+    let kept = segments.find(|segment| !(0..cut_off_ms).contains(&segment.largest_timestamp));
+    kept.map_or(i64::MAX, |segment| segment.base_offset)
+}
+
+fn disk_settings(observed: &ObservedTopic) -> DiskSettings {
+    let number = |key: &str| setting(observed, key).and_then(|value| value.parse().ok());
+    let is_inherited = |key: &&str| {
+        let value = observed.in_force.config.get(*key);
+        value.is_none_or(|value| value.source != ValueSource::Topic)
+    };
+    DiskSettings {
+        deletes: setting(observed, "cleanup.policy").is_none_or(|policy| policy.contains("delete")),
+        segment_bytes: number("segment.bytes").unwrap_or(1 << 30),
+        segment_ms: number("segment.ms").unwrap_or(i64::MAX),
+        inherited: DiskSettings::KEYS
+            .into_iter()
+            .filter(is_inherited)
+            .map(str::to_owned)
+            .collect(),
+        is_declared: observed.owner.is_some(),
+        is_exact: true,
+        ..DiskSettings::default()
+    }
+}
+
+/// The details of a log with these segments, for the `ages` of a diagnosis and under a limit by age.
+fn details(segments: &[ObservedSegment], ages: &[i64], limit_ms: Option<i64>, now_ms: i64) -> LogDetails {
+    let closed = segments.iter().filter(|segment| !segment.active);
+    let ends = closed.scan(0_i64, |bytes_before, segment| {
+        *bytes_before = bytes_before.saturating_add(segment.size_bytes);
+        Some(SegmentEnd {
+            offset: segment.next_offset,
+            bytes_before: *bytes_before,
+        })
     });
-    expired.map(|segment| segment.size_bytes).sum()
+    // The time of expiry knows which timestamps the topic ignores.
+    let future_ms = now_ms.saturating_add(FUTURE_FROM_MS);
+    let late_ms = limit_ms.map(|ms| future_ms.saturating_add(ms));
+    let is_future =
+        |segment: &&ObservedSegment| segment.largest_timestamp > future_ms && segment.expires_ms > late_ms;
+    let due = segments.iter().filter(|segment| segment.deletable.is_some());
+    let younger = |age_ms: &i64| (*age_ms, first_younger(segments, now_ms.saturating_sub(*age_ms)));
+    LogDetails {
+        segments: Segments {
+            ends: ends.collect(),
+            typical_bytes: None,
+        },
+        first_younger: ages.iter().map(younger).collect(),
+        first_future: segments.iter().find(is_future).map(|segment| segment.base_offset),
+        due_bytes: Some(due.map(|segment| segment.size_bytes).sum()),
+        expires_ms: segments.first().and_then(|first| first.expires_ms),
+        ..LogDetails::default()
+    }
 }

@@ -1,7 +1,7 @@
-//! The lowest `retention.ms` that is worth proposing, and what it would free.
+//! The lowest `retention.ms` that is worth proposing.
 use serde::{Deserialize, Serialize};
 
-use super::{PartitionSurvey, TopicSurvey, UnknownCause, scaled};
+use super::{TopicSurvey, UnknownCause};
 use crate::contract::ReadersPolicy;
 use crate::telemetry::text;
 use crate::units::{HOUR_MS, MINUTE_MS, rounded_up};
@@ -93,25 +93,5 @@ impl TopicSurvey {
             .age_ms
             .is_none_or(|limit_ms| lowest_ms < limit_ms)
             .then_some(lowest_ms)
-    }
-}
-
-impl PartitionSurvey {
-    /// An estimate of the bytes on all replicas that a pass frees if the records below `first_kept` are too
-    /// old: records have their average size, and only whole segments go, each closed by one of its limits.
-    pub fn estimated_saving(&self, first_kept: i64, segment_bytes: i64, segment_ms: i64) -> Option<i64> {
-        let (offsets, size, total) = (self.offsets.as_ref().ok()?, self.size_bytes?, self.total_bytes?);
-        if first_kept >= offsets.high_watermark {
-            return Some(if self.is_empty() { 0 } else { total });
-        }
-        let records = self.above_start(size);
-        let old = self.share_of(size, first_kept.saturating_sub(offsets.log_start))? + (size - records);
-        let span_ms = self
-            .newest_ms
-            .zip(self.oldest_ms)
-            .map(|(newest, oldest)| newest.saturating_sub(oldest));
-        let by_time = span_ms.map_or(i64::MAX, |span_ms| scaled(records, segment_ms, span_ms));
-        let segment = segment_bytes.min(by_time).max(1);
-        Some(scaled(total, old / segment * segment, size))
     }
 }

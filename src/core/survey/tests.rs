@@ -95,10 +95,19 @@ fn no_value_is_recommended_on_an_unknown_figure() {
 #[test]
 fn only_whole_segments_count_as_saving() {
     let partition = topic(Vec::new()).partitions.remove(0);
-    assert_eq!(partition.estimated_saving(90, 1 << 30, 7 * DAY), Some(210_000));
-    assert_eq!(partition.estimated_saving(90, 20_000, 7 * DAY), Some(240_000));
-    assert_eq!(partition.estimated_saving(90, 1 << 30, i64::MAX), Some(0));
-    assert_eq!(partition.estimated_saving(100, 1 << 30, i64::MAX), Some(300_000));
+    let saving = |first_kept, segment_bytes, segment_ms| {
+        let mut details = LogDetails::default();
+        details.segments.typical_bytes = Some(partition.typical_segment_bytes(segment_bytes, segment_ms));
+        let partition = PartitionSurvey {
+            details: Some(Box::new(details)),
+            ..partition.clone()
+        };
+        partition.on_all_replicas(partition.expiring_before(first_kept)?)
+    };
+    assert_eq!(saving(90, 1 << 30, 7 * DAY), Some(210_000));
+    assert_eq!(saving(90, 20_000, 7 * DAY), Some(240_000));
+    assert_eq!(saving(90, 1 << 30, i64::MAX), Some(0));
+    assert_eq!(saving(100, 1 << 30, i64::MAX), Some(300_000));
 }
 
 #[test]

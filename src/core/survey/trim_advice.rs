@@ -83,10 +83,7 @@ impl TopicSurvey {
     /// position of one is unknown.
     pub fn read_to(&self, partition: &PartitionSurvey) -> Option<i64> {
         let positions = self.counted().filter_map(|reader| {
-            let found = reader
-                .positions
-                .binary_search_by_key(&partition.partition, |one| one.partition);
-            let position = reader.positions.get(found.ok()?)?;
+            let position = reader.position_on(partition)?;
             Some(
                 position
                     .position

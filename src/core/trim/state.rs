@@ -73,6 +73,7 @@ pub fn trim_state(
         waiting_until_ms: None,
         last_success_ms: None,
         retention_ms: None,
+        freed_bytes: None,
         worst_case_bytes: None,
     }
 }

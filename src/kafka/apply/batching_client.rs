@@ -16,8 +16,8 @@ use crate::LogMemory;
 use crate::batcher::Batcher;
 use crate::client::{
     Answers, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators,
-    FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, OffsetAt, Positions,
-    ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition,
+    FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, LogDirectory, OffsetAt,
+    Positions, ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition,
 };
 
 type TopicsOrError = Result<Answers<Arc<str>, TopicMetadata>, ClusterError>;
@@ -266,6 +266,10 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
         self.offsets
             .call(partitions.clone(), |queries| self.send_offsets(queries))
             .await
+    }
+
+    async fn log_volumes(&self, broker: i32) -> Result<Answers<String, LogDirectory>, ClusterError> {
+        self.inner.log_volumes(broker).await
     }
 
     async fn log_directories(&self, broker: i32, topics: Option<&PartitionsByTopic>) -> DirectoriesOrError {

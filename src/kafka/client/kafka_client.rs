@@ -53,14 +53,6 @@ impl KafkaClient {
         Self::with_connector(options.into())
     }
 
-    /// As [`log_directories`](ClusterClient::log_directories) of all topics, with the volume of each directory.
-    ///
-    /// # Errors
-    /// When the broker does not answer, or denies it.
-    pub async fn log_volumes(&self, broker: i32) -> Result<Answers<String, LogDirectory>, ClusterError> {
-        self.sizes.read(&self.routing, broker, None).await
-    }
-
     /// The same with any login.
     pub fn with_connector(connector: Connector) -> Self {
         Self {
@@ -272,6 +264,10 @@ impl ClusterClient for KafkaClient {
         let refused = refused.into_iter().map(|(partition, _)| partition.clone());
         answers.extend(refused.map(|partition| (partition, Err(ErrorCode::InvalidTimestamp.into()))));
         answers
+    }
+
+    async fn log_volumes(&self, broker: i32) -> Result<Answers<String, LogDirectory>, ClusterError> {
+        self.sizes.read(&self.routing, broker, None).await
     }
 
     async fn log_directories(

@@ -119,6 +119,23 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         topics: Option<&BTreeMap<Arc<str>, Vec<i32>>>,
     ) -> impl Future<Output = Result<Answers<String, Vec<ReplicaOnDisk>>, ClusterError>> + Send;
 
+    /// The same for all topics, with the volume of each directory where the client knows it.
+    fn log_volumes(
+        &self,
+        broker: i32,
+    ) -> impl Future<Output = Result<Answers<String, LogDirectory>, ClusterError>> + Send {
+        async move {
+            let directories = self.log_directories(broker, None).await?.into_iter();
+            let directory = |replicas| LogDirectory {
+                volume: None,
+                replicas,
+            };
+            Ok(directories
+                .map(|(path, found)| (path, found.map(directory)))
+                .collect())
+        }
+    }
+
     /// Settings as `broker` has them, in the order asked; defaults differ between brokers. No `keys`: all.
     fn settings(
         &self,

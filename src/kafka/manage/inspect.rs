@@ -22,12 +22,15 @@ use crate::memory::managed::ManagedTopic;
 use crate::observe::observed::observed;
 use crate::observe::snapshot::Snapshot;
 use crate::planned::TopicPlanner;
+use crate::survey::disks::directories;
 use crate::survey::positions::add_vanished;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 use crate::{ClusterState, least_retention_ms};
 
 /// Topics that are observed at a time.
 const MAX_CONCURRENT_TOPICS: usize = 10;
+/// The largest topics of a log directory that are shown, and as many of those that free most.
+const MAX_TOPICS_ON_DISK: usize = 10;
 
 /// The survey that the console was last shown.
 #[derive(Debug, Default)]
@@ -159,7 +162,14 @@ impl<C: ClusterClient> ClusterStorage<C> {
             add_vanished(&mut survey, &topic, &self.lifetimes().vanished(&topic, &managed));
         }
         self.lifetimes().complete(&mut survey, &now.state, &managed);
+        // Trim and the groups that have vanished are known only now.
+        survey.diagnose(query.trim_older_than_ms);
         for topic in &mut survey.topics {
+            if let Some(disk) = &mut topic.disk {
+                disk.is_declared = managed
+                    .get(&topic.name)
+                    .is_some_and(|managed| managed.owner.is_some());
+            }
             topic.deletion_due_ms = managed
                 .get(&topic.name)
                 .and_then(|managed| managed.deletion_due_ms);
@@ -212,6 +222,18 @@ impl<C: ClusterClient> ClusterStorage<C> {
             ..SurveyQuery::default()
         };
         let topics = self.shown_names(&now.state).cloned().collect();
+        let survey = self.survey_topics(&now, topics, &query).await;
+        // An operator shows no topic that its viewer has not been shown otherwise.
+        let lists_all = self.cluster.declared().shows_all();
+        let mut directories =
+            Box::pin(directories(self.cluster.client(), &now.state, &survey, lists_all)).await;
+        for directory in &mut directories {
+            directory.topics = directory
+                .leading_topics(MAX_TOPICS_ON_DISK)
+                .into_iter()
+                .cloned()
+                .collect();
+        }
         let cluster = Arc::new(ClusterSurvey {
             cluster_id: now.state.cluster.id.clone(),
             brokers: now.state.cluster.brokers.len(),
@@ -222,7 +244,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
                 .first()
                 .map(|broker| format!("{}:{}", broker.host, broker.port))
                 .unwrap_or_default(),
-            survey: self.survey_topics(&now, topics, &query).await,
+            survey,
+            directories,
             declared: self.declared_topics(),
         });
         Ok(Arc::clone(last.insert(Arc::new(SurveyedPoll {

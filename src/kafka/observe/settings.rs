@@ -28,6 +28,12 @@ pub(super) const MAX_TOPICS: usize = 1_000;
 const CLOCKS_MS: i64 = 60_000;
 const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
 
+/// The keys that switch on the tiered storage of other vendors, each with the key of the time that records stay on disk.
+pub(crate) const FOREIGN_TIERING: [(&str, &str); 2] = [
+    ("confluent.tier.enable", "confluent.tier.local.hotset.ms"),
+    ("redpanda.remote.write", "retention.local.target.ms"),
+];
+
 /// The settings of one resource, or why the broker does not return them.
 type Described = Result<Vec<Setting>, ClusterError>;
 

@@ -12,6 +12,11 @@ use crate::client::{
 /// From this many partitions on, a broker is asked for all that it has: the request stays small.
 const MAX_NAMED: usize = 10_000;
 
+/// Whether a log directory is no disk. Redpanda lists its bucket as one.
+pub(crate) fn is_remote(path: &str) -> bool {
+    path.starts_with("remote://")
+}
+
 /// The replicas of one partition that were reported.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ReplicaSizes {
@@ -68,7 +73,10 @@ impl PartitionSizes {
         let mut sizes = Self::default();
         for response in join_all(requests).await {
             let directories = match response {
-                Ok(directories) => directories.into_values().collect(),
+                Ok(mut directories) => {
+                    directories.retain(|path, _| !is_remote(path));
+                    directories.into_values().collect()
+                }
                 Err(error) => vec![Err(error)],
             };
             for directory in directories {

@@ -23,7 +23,7 @@ pub fn lowest_safe_ms(
     if !state.groups.incomplete.is_empty() || state.mirrors.unread(policy).next().is_some() {
         return Err(NoSafeValue::IncompleteReaders);
     }
-    if !settings.deletes {
+    if !settings.disk.deletes {
         return Err(NoSafeValue::OnlyCompacted);
     }
     let lowest_ms = topic.safe_retention_ms(policy, policy.headroom_ms.unwrap_or(settings.headroom_ms))?;
@@ -94,8 +94,8 @@ pub async fn blocked(
     checked.into_iter().flatten().collect()
 }
 
-/// Adds the timestamps at both ends of each log, and the saving of each topic: three requests a broker.
-pub async fn add_savings(client: &impl ClusterClient, survey: &mut Survey, limits: &TopicLimits) {
+/// Adds the timestamps at both ends of each log: two requests a broker.
+pub async fn add_timestamps(client: &impl ClusterClient, survey: &mut Survey) {
     let stamp = |listed: Option<Result<Option<ListedOffset>, _>>| listed?.ok()??.timestamp_ms;
     let mut oldest = listed(client, survey, |_| Some(OffsetAt::Time(0))).await;
     each_partition(survey, |key, partition| {
@@ -105,6 +105,10 @@ pub async fn add_savings(client: &impl ClusterClient, survey: &mut Survey, limit
     each_partition(survey, |key, partition| {
         partition.newest_ms = stamp(newest.remove(&key))
     });
+}
+
+/// Adds the saving of each topic: one request a broker, after its timestamps and segments.
+pub async fn add_savings(client: &impl ClusterClient, survey: &mut Survey, limits: &TopicLimits) {
     let now_ms = survey.at_ms;
     let cut_off_ms = |topic: &TopicSurvey| Some(now_ms.saturating_sub(topic.lowering_ms()?).max(0));
     let first_kept = listed(client, survey, |topic| cut_off_ms(topic).map(OffsetAt::Time)).await;
@@ -166,7 +170,9 @@ pub async fn add_trim_savings(
     }
     let now_ms = survey.at_ms;
     let floor_ms = |topic: &TopicSurvey| {
-        let deletes = limits.get(&topic.name).is_ok_and(|settings| settings.deletes);
+        let deletes = limits
+            .get(&topic.name)
+            .is_ok_and(|settings| settings.disk.deletes);
         topic.proposed_floor_ms(chosen_ms).filter(|_| deletes)
     };
     let cut_off_ms = |floor_ms: i64| now_ms.saturating_sub(floor_ms).max(0);
@@ -198,7 +204,7 @@ fn saving(
     first_kept: &Answers<TopicPartition, Option<ListedOffset>>,
     bound: impl Fn(&PartitionSurvey) -> Option<i64>,
 ) -> Option<i64> {
-    if settings.tiered {
+    if settings.disk.remote.is_some() {
         // The old records are in remote storage, whose size no broker reports.
         return None;
     }
@@ -213,8 +219,7 @@ fn saving(
         let Some((first_kept, bound)) = first_kept.zip(bound(partition)) else {
             return Some(sum);
         };
-        let saving =
-            partition.estimated_saving(first_kept.min(bound), settings.segment_bytes, settings.segment_ms)?;
+        let saving = partition.on_all_replicas(partition.expiring_before(first_kept.min(bound))?)?;
         Some(sum.saturating_add(saving))
     })
 }
@@ -279,7 +284,10 @@ pub(super) async fn listed(
     client.list_offsets(&asked).await
 }
 
-fn each_partition(survey: &mut Survey, mut visit: impl FnMut(TopicPartition, &mut PartitionSurvey)) {
+pub(super) fn each_partition(
+    survey: &mut Survey,
+    mut visit: impl FnMut(TopicPartition, &mut PartitionSurvey),
+) {
     for topic in &mut survey.topics {
         let name: Arc<str> = Arc::from(topic.name.as_str());
         for partition in &mut topic.partitions {

@@ -35,6 +35,15 @@ impl SurveyPace {
             Self::Poll => 8,
         }
     }
+
+    /// The bytes that are fetched to find the ends of segments.
+    pub(super) fn segment_search_bytes(self) -> i64 {
+        match self {
+            Self::Command => 256 << 20,
+            Self::Request => 16 << 20,
+            Self::Poll => 0,
+        }
+    }
 }
 
 impl Surveyor {

@@ -30,7 +30,7 @@ pub async fn add_deleted_bytes(
             continue;
         };
         let is_needed = depth == SurveyDepth::Full || is_filling(topic);
-        for partition in topic.partitions.iter().filter(|_| !settings.tiered) {
+        for partition in topic.partitions.iter().filter(|_| settings.disk.remote.is_none()) {
             if let (Ok(offsets), Some(bytes)) = (&partition.offsets, partition.size_bytes)
                 && (is_needed || settings.limits.size_bytes.is_some_and(|limit| bytes >= limit / 2))
             {
@@ -39,7 +39,7 @@ pub async fn add_deleted_bytes(
                     topic_id: metadata.id,
                     offsets: offsets.log_start..offsets.high_watermark,
                     bytes,
-                    segment_bytes: Some(settings.segment_bytes),
+                    segment_bytes: Some(settings.disk.segment_bytes),
                 });
             }
         }

@@ -1,11 +1,11 @@
 //! The limits by which brokers delete records of each topic.
 use std::sync::Arc;
 
-use tidemark_core::survey::RetentionLimits;
+use tidemark_core::survey::{DiskSettings, RemoteStorage, RetentionLimits};
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::client::{Answers, ClusterError};
-use crate::observe::settings::{ClusterSettings, SettingsByBroker};
+use crate::observe::settings::{ClusterSettings, FOREIGN_TIERING, SettingsByBroker, SettingsOnBroker};
 
 const POLICY: &str = "cleanup.policy";
 const AGE: &str = "retention.ms";
@@ -15,13 +15,13 @@ const SIZE: &str = "retention.bytes";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EffectiveRetention {
     pub limits: RetentionLimits,
-    pub deletes: bool,
     pub compacted: bool,
     pub tiered: bool,
     /// `local.retention.ms` of a tiered topic: a broker rejects a `retention.ms` below it.
     pub local_age_ms: i64,
-    pub segment_ms: i64,
-    pub segment_bytes: i64,
+    pub disk: DiskSettings,
+    /// The largest `segment.bytes` that the topic or its brokers have.
+    pub default_segment_bytes: i64,
     /// The guard's default headroom, ms.
     pub headroom_ms: i64,
 }
@@ -31,12 +31,11 @@ impl EffectiveRetention {
     fn of(settings: &SettingsByBroker) -> Result<Self, ClusterError> {
         let mut found = Self {
             limits: RetentionLimits::default(),
-            deletes: false,
             compacted: false,
             tiered: false,
             local_age_ms: 0,
-            segment_ms: i64::MAX,
-            segment_bytes: i64::MAX,
+            disk: disk_settings(settings),
+            default_segment_bytes: 1,
             headroom_ms: settings.headroom_ms(),
         };
         for broker in &settings.brokers {
@@ -50,26 +49,74 @@ impl EffectiveRetention {
             found.limits = found
                 .limits
                 .or_tighter(RetentionLimits::of(policy, limit(AGE)?, limit(SIZE)?));
-            found.deletes |= policy.contains("delete");
+            found.disk.deletes |= policy.contains("delete");
             found.compacted |= policy.contains("compact");
-            if broker
-                .value("remote.storage.enable")
-                .is_some_and(|value| value.eq_ignore_ascii_case("true"))
-            {
+            if is_on(broker, "remote.storage.enable") {
                 found.tiered = true;
                 found.local_age_ms = found
                     .local_age_ms
                     .max(broker.number("local.retention.ms").unwrap_or(0));
             }
-            found.segment_ms = found
-                .segment_ms
-                .min(broker.number("segment.ms").unwrap_or(i64::MAX));
-            found.segment_bytes = found
-                .segment_bytes
-                .min(broker.number("segment.bytes").unwrap_or(i64::MAX));
+            let default = broker.broker.defaults.get("segment.bytes");
+            let default = default.and_then(|bytes| bytes.parse().ok()).unwrap_or(1 << 30);
+            found.default_segment_bytes = found
+                .default_segment_bytes
+                .max(default)
+                .max(found.disk.segment_bytes);
         }
         Ok(found)
     }
+}
+
+fn is_on(broker: &SettingsOnBroker, key: &str) -> bool {
+    broker
+        .value(key)
+        .is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+/// All but whether the topic deletes.
+fn disk_settings(settings: &SettingsByBroker) -> DiskSettings {
+    let brokers = || settings.brokers.iter();
+    let least = |key: &str| {
+        brokers()
+            .filter_map(|one| one.number(key))
+            .min()
+            .unwrap_or(i64::MAX)
+    };
+    let passes = brokers().map(|one| {
+        let delay_ms = one.number("file.delete.delay.ms")?;
+        Some(one.broker.check_interval_ms?.saturating_add(delay_ms))
+    });
+    let overrides = settings.overrides();
+    let inherited = DiskSettings::KEYS
+        .into_iter()
+        .filter(|key| !overrides.contains_key(*key));
+    DiskSettings {
+        segment_bytes: least("segment.bytes"),
+        segment_ms: least("segment.ms"),
+        pass_within_ms: passes
+            .collect::<Option<Vec<i64>>>()
+            .and_then(|all| all.into_iter().max()),
+        remote: brokers().find_map(remote_storage),
+        inherited: inherited.map(str::to_owned).collect(),
+        ..DiskSettings::default()
+    }
+}
+
+fn remote_storage(broker: &SettingsOnBroker) -> Option<RemoteStorage> {
+    /// The `local.retention.ms` that stands for `retention.ms`.
+    const AS_RETENTION: i64 = -2;
+    if let Some((_, local_key)) = FOREIGN_TIERING.into_iter().find(|(key, _)| is_on(broker, key)) {
+        let local_key = local_key.to_owned();
+        return Some(RemoteStorage::Foreign { local_key });
+    }
+    let local_ms = broker
+        .number("local.retention.ms")
+        .filter(|ms| *ms != AS_RETENTION);
+    is_on(broker, "remote.storage.enable").then(|| RemoteStorage::Tiered {
+        local_age_ms: local_ms.or(broker.number(AGE)).filter(|ms| *ms >= 0),
+        is_copy_disabled: is_on(broker, "remote.log.copy.disable"),
+    })
 }
 
 /// The limits of the topics of one survey.
@@ -93,6 +140,14 @@ impl TopicLimits {
         Self {
             failure: settings.failure().or(of_topic).cloned(),
             topics,
+        }
+    }
+
+    /// The limits of one topic that has these settings.
+    pub fn of_one(topic: &Arc<str>, settings: &SettingsByBroker) -> Self {
+        Self {
+            topics: [(Arc::clone(topic), EffectiveRetention::of(settings))].into(),
+            failure: None,
         }
     }
 

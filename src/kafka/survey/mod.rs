@@ -6,12 +6,15 @@
 mod advice;
 mod ages;
 mod deleted;
+mod details;
 pub mod disks;
 mod expiring;
+mod freed;
 pub(crate) mod in_the_way;
 mod limits;
 pub(crate) mod next_records;
 pub(crate) mod positions;
+mod segments;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -50,7 +53,7 @@ pub enum SurveyDepth {
     Readers,
     /// Also all sizes, and each lowest safe value that needs no check by the guard.
     Topics,
-    /// Also the other values, the timestamps at both ends of each log, and savings.
+    /// Also the other values, the timestamps at both ends of each log, savings, and the diagnosis.
     Full,
 }
 
@@ -227,6 +230,7 @@ impl Surveyor {
             topic.min_age_ms = policy.min_age_ms;
             topic.is_table_source = state.groups.is_table_source(name);
             if request.depth == SurveyDepth::Full {
+                topic.disk = limits.get(name).ok().map(|settings| settings.disk.clone());
                 let settings = LifetimeSettings::polled(&now.settings, name);
                 topic.offsets_retention_ms = settings.ok().and_then(|settings| settings.offsets_retention_ms);
             }
@@ -267,6 +271,14 @@ impl Surveyor {
         }
         if request.depth == SurveyDepth::Full {
             self.progress.set("reading the ages of logs");
+            advice::add_timestamps(client, &mut survey).await;
+            let (limit, budget_bytes) = (
+                self.fetch_limit(client, request.pace),
+                request.pace.segment_search_bytes(),
+            );
+            Box::pin(segments::add_segments(&limit, &limits, &mut survey, budget_bytes)).await;
+            Box::pin(details::add_details(client, &mut survey, request.trim_floor_ms)).await;
+            survey.diagnose(request.trim_floor_ms);
             advice::add_savings(client, &mut survey, &limits).await;
             advice::add_advice(client, &mut survey, &limits, request.outage_ms).await;
             advice::add_trim_savings(client, &mut survey, &limits, request.trim_floor_ms).await;

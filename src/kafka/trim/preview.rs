@@ -101,10 +101,13 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             Some(refusal) => trim_state(policy, Some(&refusal), &[]),
             None => Box::pin(self.first_trim(topic, &declared, settings.ok())).await,
         };
+        let mut freed_bytes = None;
         if exists && managed.trim != desired.trim {
             let below = trim.partitions.iter().map(|one| (one.partition, one.start_after));
             let mut facts = declared.facts(self.state, topic, &below.collect());
             facts.logs.retention_ms = retention_ms;
+            facts.logs.deleted_and_freed = self.freed_by_trim(topic, &trim).await;
+            freed_bytes = facts.logs.deleted_and_freed.map(|(_, freed)| freed);
             // The plan's own trim says what is in doubt.
             facts.doubts.clear();
             decide(facts).add_warnings_to(verdict);
@@ -112,7 +115,11 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 verdict.add_not_checked(unchecked);
             }
         }
-        verdict.trim = Some(Box::new(ObservedTrim { retention_ms, ..trim }));
+        verdict.trim = Some(Box::new(ObservedTrim {
+            retention_ms,
+            freed_bytes,
+            ..trim
+        }));
         Ok(())
     }
 

@@ -183,7 +183,11 @@ impl Deleted {
                 is_estimate: !trim.exact,
                 ..Self::default()
             });
-            each.fold(Self::default(), Self::and)
+            let all = each.fold(Self::default(), Self::and);
+            Self {
+                bytes: trim.freed_bytes.unwrap_or(all.bytes),
+                ..all
+            }
         });
         lowered
             .chain(trimmed)

@@ -71,6 +71,6 @@ rules! {
     MinAgeWeakened => min_age_weakened;
     /// A size limit would delete records before `minAge` if more were written.
     SizeUnderMinAge => size_under_min_age;
-    /// A setting does nothing under the topic's `cleanup.policy`.
+    /// A setting does nothing under the topic's `cleanup.policy`, or segments keep what is deleted.
     NoEffect => no_effect;
 }

@@ -1,6 +1,8 @@
-//! A setting of the cleaner does nothing without `compact`, and a limit nothing without `delete`.
-use crate::decision::Facts;
+//! A setting of the cleaner does nothing without `compact`, and a limit nothing without `delete`. Neither a limit
+//! nor a trim frees a part of a segment.
 use crate::decision::finding::{Finding, Findings};
+use crate::decision::{Action, Facts};
+use crate::units::about_bytes;
 
 const OF_DELETE: [&str; 2] = ["retention.ms", "retention.bytes"];
 const OF_COMPACT: [&str; 4] = [
@@ -11,6 +13,34 @@ const OF_COMPACT: [&str; 4] = [
 ];
 
 pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
+    let warnings = idle_settings(facts)
+        .into_iter()
+        .flatten()
+        .chain(kept_in_segments(facts));
+    Finding::of_warnings(warnings.filter(|_| earlier.is_allowed()))
+}
+
+/// The warning where less than half of the bytes leave the disk.
+fn kept_in_segments(facts: &Facts) -> Option<String> {
+    let (deleted, freed) = facts.logs.deleted_and_freed?;
+    let frees = match freed {
+        0 => "nothing".to_owned(),
+        _ => format!("only about {}", about_bytes(freed)),
+    };
+    let verb = match facts.action {
+        Action::Trim(..) => "frees",
+        _ => "deletes",
+    };
+    (freed < deleted / 2).then(|| {
+        format!(
+            "it probably {verb} {frees} of these {} now, because brokers remove only whole segments; a lower segment.ms or \
+             segment.bytes closes the active one at the next write",
+            about_bytes(deleted)
+        )
+    })
+}
+
+fn idle_settings(facts: &Facts) -> Option<Vec<String>> {
     let (alteration, cleanup) = facts.alteration().zip(facts.logs.cleanup)?;
     let is_set = |key: &&str| {
         let mut changes = alteration.changes.iter();
@@ -22,11 +52,9 @@ pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
         ("delete", cleanup.delete, &OF_DELETE[..]),
         ("compact", cleanup.compact, &OF_COMPACT[..]),
     ];
-    let missing = rules
-        .into_iter()
-        .filter(|(_, is_on, _)| !is_on && earlier.is_allowed());
-    Finding::of_warnings(missing.flat_map(|(policy, _, keys)| {
+    let missing = rules.into_iter().filter(|(_, is_on, _)| !is_on);
+    Some(Vec::from_iter(missing.flat_map(|(policy, _, keys)| {
         let set = keys.iter().copied().filter(is_set);
         set.map(move |key| format!("{key} has no effect, because cleanup.policy does not contain {policy}"))
-    }))
+    })))
 }

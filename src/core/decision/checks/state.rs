@@ -1,16 +1,20 @@
 //! Some topics are read again from the start, so the positions of their readers do not show what is needed.
 use crate::contract::LoweringEffect;
+use crate::decision::facts::deciding;
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::{Action, Facts};
 use crate::reason::Reason;
-use crate::retention::is_for_ever;
+use crate::retention::{Decision, is_for_ever};
+use crate::state_topics::StateOwner;
 use crate::survey::{TABLE_WARNING, looks_like_state};
 
 pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     let (topic, logs) = (&facts.topic, facts.logs);
-    let by_topic = match facts.action {
-        Action::Trim(..) => warning(topic, logs.is_compacted, Some(logs.retention_ms)),
-        _ => of_lowering(topic, logs.is_compacted, facts.readers.losses.effect.as_ref()?),
+    let unmet = unmet_requirement(facts).filter(|_| earlier.is_allowed());
+    let by_topic = match (&facts.action, &facts.readers.losses.effect) {
+        (Action::Trim(..), _) => warning(topic, logs.is_compacted, Some(logs.retention_ms)),
+        (_, Some(effect)) => of_lowering(topic, logs.is_compacted, effect),
+        (_, None) => return Finding::of_warnings(unmet),
     };
     // Also where readers block the lowering, because it then keeps a lower value from being advised.
     let by_reader =
@@ -19,8 +23,27 @@ pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     Finding::of_warnings(
         by_reader
             .into_iter()
-            .chain(by_topic.filter(|_| earlier.is_lossless())),
+            .chain(unmet.or(by_topic.filter(|_| earlier.is_lossless()))),
     )
+}
+
+/// The warning about a change away from what the program of the topic requires.
+fn unmet_requirement(facts: &Facts) -> Option<String> {
+    let (owner, alteration) = StateOwner::of_topic(&facts.topic).zip(facts.alteration())?;
+    let values = alteration.changes.iter();
+    owner.complaint(&owner.unmet(values.map(|change| (change.key.as_str(), change.to.as_str()))))
+}
+
+/// A schema registry, Connect and Debezium read without commits, so a change to the settings that they require would
+/// wait for a known reader for ever. Readers that count still block it.
+pub(in crate::decision) fn stop_waiting_for_readers(facts: &mut Facts) {
+    let both = StateOwner::of_topic(&facts.topic).zip(facts.alteration());
+    let is_repair = both.is_some_and(|(owner, alteration)| owner.asks_for(deciding(&alteration.changes)));
+    let losses = &mut facts.readers.losses;
+    if is_repair && losses.reason == Reason::NoReadersKnown && losses.losses.is_empty() {
+        losses.decision = Decision::Apply;
+        losses.blocked.clear();
+    }
 }
 
 pub(in crate::decision) fn of_lowering(

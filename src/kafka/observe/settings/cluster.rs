@@ -9,13 +9,17 @@ use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::{
-    BrokerSettings, Described, MAX_TOPICS, SettingsByBroker, SettingsOnBroker, broker_keys, last, overrides,
+    BrokerSettings, Described, FOREIGN_TIERING, MAX_TOPICS, SettingsByBroker, SettingsOnBroker, broker_keys,
+    last, overrides,
 };
 use crate::client::{Answers, ClusterClient, ClusterError, Setting};
 use crate::observe::state::ClusterState;
 
-/// What is read beside the deciding keys: `maxAge` and the lowest safe value depend on them.
-const OTHER_KEYS: [&str; 4] = [
+/// What is read beside the deciding keys: `maxAge`, the lowest safe value and the diagnosis depend on them.
+const OTHER_KEYS: [&str; 7] = [
+    FOREIGN_TIERING[0].0,
+    FOREIGN_TIERING[1].0,
+    "remote.log.copy.disable",
     "file.delete.delay.ms",
     "local.retention.ms",
     "message.timestamp.after.max.ms",

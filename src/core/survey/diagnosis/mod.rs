@@ -1,0 +1,258 @@
+//! Why the oldest bytes of a topic are still on disk, when they will go, and the one step that makes it sooner.
+//!
+//! `cause` answers for one log, `step` finds what frees most, and `words` has the sentences. On the engine the segments
+//! are known and the answer is exact. On a Kafka cluster it rests on estimates, and times are bounds.
+mod cause;
+mod step;
+mod words;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+pub use step::{FreeingStep, MIN_DIAGNOSED_BYTES};
+pub(super) use words::{COMPACTION_CURE, FUTURE_CURE, SECONDS_CURE};
+
+use self::cause::LogCause;
+use super::{PartitionSurvey, TopicSurvey};
+use crate::units::{DAY_MS, HOUR_MS};
+
+/// A timestamp is in the future if it is so far ahead that no skew of clocks explains it, ms.
+pub const FUTURE_FROM_MS: i64 = HOUR_MS;
+/// A topic that keeps its records for this long is taken to do so on purpose, ms.
+const MONTHS_MS: i64 = 60 * DAY_MS;
+
+/// The settings of a topic that decide when its bytes leave the disk, beside its limits.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", default)]
+pub struct DiskSettings {
+    /// Whether `cleanup.policy` contains `delete`.
+    pub deletes: bool,
+    pub segment_bytes: i64,
+    pub segment_ms: i64,
+    /// The check interval and `file.delete.delay.ms` together, where both are known, ms.
+    pub pass_within_ms: Option<i64>,
+    pub remote: Option<RemoteStorage>,
+    /// The keys among the policy, the limits and the segment's limits that the topic does not set itself.
+    pub inherited: Vec<String>,
+    /// Whether a Topic declares these settings, so that a command cannot change them.
+    pub is_declared: bool,
+    /// Whether the engine stores the topic, so that its segments are known.
+    pub is_exact: bool,
+}
+
+impl DiskSettings {
+    /// The keys that [`inherited`](Self::inherited) can have.
+    pub const KEYS: [&str; 5] = [
+        "cleanup.policy",
+        "retention.bytes",
+        "retention.ms",
+        "segment.bytes",
+        "segment.ms",
+    ];
+
+    pub fn inherits(&self, key: &str) -> bool {
+        self.inherited.iter().any(|inherited| inherited == key)
+    }
+}
+
+/// How a topic moves its records to remote storage.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub enum RemoteStorage {
+    /// By Apache Kafka's tiered storage.
+    Tiered {
+        /// `local.retention.ms`, or the `retention.ms` that stands in for it; absent without a limit.
+        local_age_ms: Option<i64>,
+        /// `remote.log.copy.disable`.
+        is_copy_disabled: bool,
+    },
+    /// By that of another vendor.
+    Foreign {
+        /// The key of that vendor for the time that records stay on disk.
+        local_key: String,
+    },
+}
+
+/// What keeps the oldest bytes of a log on disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub enum KeptBy {
+    /// They are younger than `retention.ms`.
+    RetentionMs,
+    /// They fit under `retention.bytes`.
+    RetentionBytes,
+    /// The topic has no limit.
+    NoLimit,
+    /// Trim is on, and they are younger than `olderThan`.
+    OlderThan,
+    /// Trim is on, and a reader has not read them.
+    Reader,
+    /// They lie in a segment that is still written to, or was until lately.
+    ActiveSegment,
+    /// Their segment has a record with a timestamp in the future.
+    FutureTimestamp,
+    /// Only the cleaner removes records of this topic.
+    Compaction,
+    /// They are deleted or expired, and the next retention pass removes them.
+    NextPass,
+    /// They lie behind a transaction that is open, which readers and trim do not pass.
+    OpenTransaction,
+    /// The topic has tiered storage, and they are younger than `local.retention.ms`.
+    LocalRetention,
+    /// They are past `local.retention.ms`, and stay until they are uploaded.
+    Uploads,
+    /// The topic has the tiered storage of another vendor.
+    ForeignTiering,
+}
+
+/// Why records go before `retention.ms` has passed since they were written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub enum GoesEarly {
+    /// A producer sends seconds where Kafka takes milliseconds, which dates its records to 1970.
+    TimestampsInSeconds,
+    /// A partition has reached `retention.bytes`.
+    RetentionBytes,
+}
+
+/// The diagnosis of a topic: that of the logs which hold most of its bytes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Diagnosis {
+    pub kept_by: KeptBy,
+    /// The partition with most bytes of those that have this cause.
+    pub partition: i32,
+    /// When the oldest bytes of that partition go, ms; absent where no time decides it. On a Kafka cluster it is the
+    /// earliest time, and for `NextPass` the latest.
+    pub until_ms: Option<i64>,
+    /// The cause in a few words.
+    pub summary: String,
+    /// Bytes on all replicas that are deleted or expired, and that the next pass removes.
+    pub due_bytes: i64,
+    pub step: Option<FreeingStep>,
+    /// Why there is no step, or what to do instead of one.
+    pub no_step: Option<String>,
+    /// By partition, its part of `due_bytes` and of what the step frees, on its largest replica.
+    #[serde(skip)]
+    pub by_partition: BTreeMap<i32, (i64, i64)>,
+}
+
+/// What a diagnosis is asked for.
+#[derive(Debug, Clone, Copy)]
+pub struct DiagnosisTerms {
+    pub now_ms: i64,
+    /// The `olderThan` of a trim, if the user has chosen one, ms.
+    pub trim_floor_ms: Option<i64>,
+    /// Whether every reader of the topic is known to be listed.
+    pub has_all_readers: bool,
+}
+
+/// A topic whose settings are known, with the cause of each log that holds bytes.
+struct Examined<'a> {
+    topic: &'a TopicSurvey,
+    settings: &'a DiskSettings,
+    terms: DiagnosisTerms,
+    logs: Vec<(&'a PartitionSurvey, LogCause)>,
+}
+
+impl TopicSurvey {
+    /// The diagnosis of this topic. There is none where it is empty, or where its sizes or settings are unknown.
+    pub fn diagnose(&self, terms: DiagnosisTerms) -> Option<Diagnosis> {
+        let settings = self.disk.as_ref()?;
+        let logs = self.partitions.iter().filter_map(|partition| {
+            let cause = cause::of_log(self, settings, partition, terms.now_ms)?;
+            Some((partition, cause))
+        });
+        let examined = Examined {
+            topic: self,
+            settings,
+            terms,
+            logs: logs.collect(),
+        };
+        let &(partition, cause) = examined.deciding()?;
+        let (step, no_step, freed) = match examined.step(partition, cause.kept_by) {
+            Ok((step, freed)) => (Some(step), None, freed),
+            Err(why) => (None, Some(why.sentence(&examined, partition)), BTreeMap::new()),
+        };
+        let shares = examined.logs.iter().map(|(log, cause)| {
+            let freed = freed.get(&log.partition).copied().unwrap_or(0);
+            (log.partition, (cause.due_bytes, freed))
+        });
+        let due = examined.logs.iter();
+        let due = due.filter_map(|(log, cause)| log.on_all_replicas(cause.due_bytes));
+        Some(Diagnosis {
+            kept_by: cause.kept_by,
+            partition: partition.partition,
+            until_ms: cause.until_ms,
+            summary: examined.summary(partition, cause.kept_by),
+            due_bytes: due.fold(0, i64::saturating_add),
+            step,
+            no_step,
+            by_partition: shares.collect(),
+        })
+    }
+
+    /// Why its records go sooner than `retention.ms` says, if they do.
+    pub fn goes_early(&self, now_ms: i64) -> Option<GoesEarly> {
+        /// The year 2001, in seconds.
+        const FIRST_SECOND: i64 = 1_000_000_000;
+        let limits = self.limits?;
+        let limit_ms = limits.age_ms?;
+        let seconds = FIRST_SECOND..now_ms.saturating_add(365 * DAY_MS) / 1_000;
+        let has_seconds = |one: &PartitionSurvey| {
+            let stamp = one.newest_ms.or(one.oldest_ms);
+            stamp.is_some_and(|ms| seconds.contains(&ms) && now_ms.saturating_sub(ms) > limit_ms)
+        };
+        let is_cut_by_size = |one: &PartitionSurvey| {
+            let is_full = limits.size_bytes.is_some() && one.size_bytes >= limits.size_bytes;
+            let has_lost = one.offsets.as_ref().is_ok_and(|offsets| offsets.log_start > 0);
+            is_full && has_lost && one.oldest_ms > Some(now_ms.saturating_sub(limit_ms))
+        };
+        if self.partitions.iter().any(has_seconds) {
+            return Some(GoesEarly::TimestampsInSeconds);
+        }
+        let is_cut = self.partitions.iter().any(is_cut_by_size);
+        is_cut.then_some(GoesEarly::RetentionBytes)
+    }
+
+    /// Whether it keeps records for months or for ever, so that no command is offered for it.
+    pub fn is_kept_long(&self) -> bool {
+        let is_long = |age_ms: Option<i64>| age_ms.is_none_or(|ms| ms >= MONTHS_MS);
+        !self.compacted && self.limits.is_some_and(|limits| is_long(limits.age_ms))
+    }
+
+    /// The most bytes that its size limit lets it take: a segment more than the limit, on each replica of each partition.
+    pub fn size_ceiling_bytes(&self) -> Option<i64> {
+        let settings = self.disk.as_ref().filter(|settings| settings.remote.is_none())?;
+        let each = self.limits?.size_bytes?.saturating_add(settings.segment_bytes);
+        let logs = i64::try_from(self.partitions.len() * self.replicas).ok()?;
+        Some(each.saturating_mul(logs))
+    }
+}
+
+impl<'a> Examined<'a> {
+    /// The largest log among those whose cause keeps most bytes. A pass that removes a tenth of the topic comes
+    /// first, because nothing more should be deleted before it.
+    fn deciding(&self) -> Option<&(&'a PartitionSurvey, LogCause)> {
+        let mut bytes: BTreeMap<KeptBy, i64> = BTreeMap::new();
+        for (log, cause) in &self.logs {
+            *bytes.entry(cause.kept_by).or_default() += log.size_bytes.unwrap_or(0);
+        }
+        let due: i64 = self.logs.iter().map(|(_, cause)| cause.due_bytes).sum();
+        let is_due = bytes.contains_key(&KeptBy::NextPass) && due >= bytes.values().sum::<i64>() / 10;
+        let (most, _) = bytes.into_iter().max_by_key(|(_, bytes)| *bytes)?;
+        let kept_by = if is_due { KeptBy::NextPass } else { most };
+        self.with_cause(kept_by).max_by_key(|(log, _)| log.size_bytes)
+    }
+
+    fn with_cause(&self, kept_by: KeptBy) -> impl Iterator<Item = &(&'a PartitionSurvey, LogCause)> {
+        self.logs
+            .iter()
+            .filter(move |(_, cause)| cause.kept_by == kept_by)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,235 @@
+//! A diagnosis in words, and its step as commands.
+use super::step::NoStep;
+use super::{Diagnosis, Examined, FreeingStep, KeptBy, RemoteStorage};
+use crate::survey::{PartitionSurvey, ReaderSurvey, TopicSurvey};
+use crate::telemetry::text;
+use crate::trim::list_readers;
+use crate::units::{about_bytes, about_duration_ms, rounded_up, show_bytes, show_duration_ms};
+
+/// How long the trim of a step watches the readers. It is short, because a disk is filling up.
+const WATCHED_FOR: &str = "10s";
+
+/// What prevents and what causes timestamps in the future.
+pub(in crate::survey) const FUTURE_CURE: &str = "correct the producer's clock, and set message.timestamp.after.max.ms \
+     (before Kafka 3.6: message.timestamp.difference.max.ms)";
+pub(in crate::survey) const SECONDS_CURE: &str =
+    "have the producer send milliseconds, or set message.timestamp.type=LogAppendTime";
+
+impl Examined<'_> {
+    pub(super) fn summary(&self, largest: &PartitionSurvey, kept_by: KeptBy) -> String {
+        let topic = self.topic;
+        match kept_by {
+            KeptBy::RetentionMs => "retention.ms".to_owned(),
+            KeptBy::RetentionBytes => "retention.bytes".to_owned(),
+            KeptBy::NoLimit => "no limit".to_owned(),
+            KeptBy::OlderThan => "trim.olderThan".to_owned(),
+            KeptBy::Reader => {
+                let reader = topic.reader_behind(largest, topic.trim_older_than_ms.unwrap_or(0));
+                reader.map_or_else(|| "a reader".to_owned(), named)
+            }
+            KeptBy::ActiveSegment => match self.with_cause(kept_by).count() {
+                1 => "the active segment".to_owned(),
+                count => format!("{count} active segments"),
+            },
+            KeptBy::FutureTimestamp => "a future timestamp".to_owned(),
+            KeptBy::Compaction => "compaction".to_owned(),
+            KeptBy::NextPass => "the next pass".to_owned(),
+            KeptBy::OpenTransaction => "an open transaction".to_owned(),
+            KeptBy::LocalRetention => "local.retention.ms".to_owned(),
+            KeptBy::Uploads => "pending uploads".to_owned(),
+            KeptBy::ForeignTiering => "remote storage".to_owned(),
+        }
+    }
+
+    /// What to do or to wait for under a cause that no command removes.
+    fn cure(&self, largest: &PartitionSurvey, kept_by: KeptBy) -> String {
+        let (topic, number) = (self.topic, largest.partition);
+        match (kept_by, &self.settings.remote) {
+            (KeptBy::NextPass, _) => "wait for the next retention pass before you delete more".to_owned(),
+            (KeptBy::Compaction, _) => COMPACTION_CURE.to_owned(),
+            (KeptBy::Reader, _) => "let that reader catch up, or ignore it if it is abandoned".to_owned(),
+            (KeptBy::OlderThan, _) => "a lower trim.olderThan frees it sooner".to_owned(),
+            (KeptBy::OpenTransaction, _) => {
+                let mut positions = topic.counted().filter_map(|reader| reader.position_on(largest));
+                let cure = match positions.find_map(|position| position.open_transaction) {
+                    Some(open) => open.next_step(&topic.name, number),
+                    None => "it ends with the producer's transaction.timeout.ms".to_owned(),
+                };
+                format!("trim does not pass the transaction on partition {number}; {cure}")
+            }
+            (KeptBy::Uploads, Some(RemoteStorage::Tiered { is_copy_disabled: true, .. })) => {
+                "remote.log.copy.disable is true, so new segments stay on disk; set it to false".to_owned()
+            }
+            (KeptBy::Uploads, _) => "segments are past local.retention.ms, and a broker removes only those that it \
+                 has uploaded; if this lasts, uploads have stalled, so look at the metric RemoteCopyLagBytes and the \
+                 broker's log"
+                .to_owned(),
+            (_, Some(RemoteStorage::Foreign { local_key })) => format!(
+                "lower {} with the vendor's tools; a trim or a lower retention.ms deletes from remote storage first",
+                text::name(local_key)
+            ),
+            (KeptBy::LocalRetention, _) => "a lower local.retention.bytes frees what is uploaded".to_owned(),
+            _ => "a segment goes only as a whole, so lower segment.ms or segment.bytes".to_owned(),
+        }
+    }
+}
+
+/// What to look at where a compacted topic is too large.
+pub(in crate::survey) const COMPACTION_CURE: &str = "it keeps the latest record of every key; if it grows beyond that, \
+     look for errors of the cleaner in the broker's log";
+
+fn named(reader: &ReaderSurvey) -> String {
+    list_readers([(reader.kind, reader.name.as_str())].into_iter())
+}
+
+impl NoStep {
+    pub(super) fn sentence(self, examined: &Examined<'_>, largest: &PartitionSurvey) -> String {
+        match self {
+            Self::Cause(kept_by) => examined.cure(largest, kept_by),
+            Self::Small => "it is too small to be worth a step".to_owned(),
+            Self::ReadersMissing => "nothing is advised: readers may be missing".to_owned(),
+            Self::State(why) => format!("nothing is advised: {why}"),
+            Self::KeptLong => {
+                "nothing is advised: it keeps records for months, probably on purpose".to_owned()
+            }
+            Self::Seconds => format!("its timestamps are in seconds; {SECONDS_CURE}"),
+            Self::MinAge(ms) => format!("its records must stay for the {} of minAge", show_duration_ms(ms)),
+            Self::Unread => match examined.topic.counted().max_by_key(|reader| reader.unread()) {
+                Some(reader) => format!(
+                    "what would free space is unread; {} has most to read",
+                    named(reader)
+                ),
+                None => "no reader is known".to_owned(),
+            },
+            Self::NoWholeSegment => "no whole segment is read and old enough".to_owned(),
+            Self::AwaitsWrites => {
+                "its settings close the segment with the next writes; look again then".to_owned()
+            }
+        }
+    }
+}
+
+impl FreeingStep {
+    /// Its commands for topics that share it. `flags` is what a command needs to reach their storage.
+    pub fn commands(&self, flags: &str, topics: &[&str]) -> Vec<String> {
+        let mut lead = format!("tidemark apply {flags}").trim_end().to_owned();
+        for topic in topics {
+            // As a word of its own, such a name would be a flag.
+            let separator = if topic.starts_with('-') { '=' } else { ' ' };
+            lead.push_str(&format!(" --topic{separator}{}", text::shell_word(topic)));
+        }
+        let command = |setting: &String| match (setting.starts_with("trim."), self.is_unread) {
+            (true, _) => format!("{lead} --set {setting} --headroom {WATCHED_FOR}"),
+            (false, true) => format!("{lead} --set {setting} --when-none allow"),
+            (false, false) => format!("{lead} --set {setting}"),
+        };
+        self.settings.iter().map(command).collect()
+    }
+
+    /// What has to be known before it is taken, as clauses.
+    pub fn cautions(&self) -> Vec<String> {
+        let unread = self.is_unread.then(|| {
+            "no reader is known, so first make sure that none reads without commits, as Spark and Flink can".to_owned()
+        });
+        let past = self
+            .deletes_ms
+            .map(|ms| format!("up to {} of its past goes", about_duration_ms(ms)));
+        [past, unread, self.condition.clone()]
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    /// What the short safety margin of these commands gives up.
+    pub fn short_margin() -> String {
+        format!(
+            "A trim with --headroom {WATCHED_FOR} watches the readers for that long instead of six minutes, so a \
+             group that is reset or first commits after that is not waited for."
+        )
+    }
+}
+
+impl TopicSurvey {
+    /// Its limits: `7d or 2Gi`, `compact`. Each value that it inherits from the brokers is followed by `mark`.
+    pub fn shown_limits(&self, mark: &str) -> Option<String> {
+        let limits = self.limits?;
+        let marked =
+            |value: String, key: &str| match self.disk.as_ref().is_some_and(|disk| disk.inherits(key)) {
+                true => value + mark,
+                false => value,
+            };
+        let age = limits
+            .age_ms
+            .map(|ms| marked(show_duration_ms(ms), "retention.ms"));
+        let size = limits
+            .size_bytes
+            .map(|bytes| marked(show_bytes(bytes), "retention.bytes"));
+        let limits = Vec::from_iter(age.into_iter().chain(size)).join(" or ");
+        Some(match (limits.is_empty(), self.compacted) {
+            (true, true) => marked("compact".to_owned(), "cleanup.policy"),
+            (true, false) => marked("unlimited".to_owned(), "retention.ms"),
+            (false, true) => format!("{limits}, compact"),
+            (false, false) => limits,
+        })
+    }
+
+    /// What its size limit comes to, as a clause.
+    pub fn shown_ceiling(&self) -> Option<String> {
+        Some(format!(
+            "retention.bytes allows up to {}: {} and a segment of {} for each replica of each partition",
+            about_bytes(self.size_ceiling_bytes()?),
+            show_bytes(self.limits?.size_bytes?),
+            show_bytes(self.disk.as_ref()?.segment_bytes)
+        ))
+    }
+
+    /// What keeps its oldest bytes, and until when, as a clause.
+    pub fn shown_diagnosis(&self, now_ms: i64) -> Option<String> {
+        let diagnosis = self.diagnosis.as_ref()?;
+        let is_exact = self.disk.as_ref().is_some_and(|disk| disk.is_exact);
+        let left = diagnosis
+            .until_ms
+            .map(|ms| about_duration_ms(rounded_up(ms.saturating_sub(now_ms).max(1), 1_000)));
+        if diagnosis.kept_by == KeptBy::NextPass {
+            let (about, due) = (
+                if is_exact { "" } else { "about " },
+                about_bytes(diagnosis.due_bytes),
+            );
+            let within = left.map_or_else(String::new, |left| format!(", within {left}"));
+            return Some(format!(
+                "{about}{due} is deleted or expired, and the next retention pass removes it{within}"
+            ));
+        }
+        let until = match left {
+            Some(left) if is_exact => format!(" for another {left}"),
+            Some(left) if diagnosis.until_ms > Some(now_ms) => format!(" for at least another {left}"),
+            _ => String::new(),
+        };
+        Some(format!(
+            "its oldest bytes are kept by {}{until}",
+            diagnosis.summary
+        ))
+    }
+
+    /// The step of its diagnosis as a next step, or why there is none.
+    pub fn shown_step(&self, flags: &str) -> Option<String> {
+        let Diagnosis { step, no_step, .. } = self.diagnosis.as_ref()?;
+        let Some(step) = step else { return no_step.clone() };
+        let disk = self.disk.as_ref()?;
+        let about = if disk.is_exact { "" } else { "about " };
+        let frees = format!("to free {about}{}", about_bytes(step.frees_bytes));
+        let cautions = match step.cautions() {
+            none if none.is_empty() => String::new(),
+            cautions => format!(" ({})", cautions.join("; ")),
+        };
+        let commands = step.commands(flags, &[&self.name]);
+        Some(match (disk.is_declared, commands.as_slice()) {
+            (true, _) => format!(
+                "{frees}{cautions}, set {} in its Topic",
+                step.settings.join(" and then ")
+            ),
+            (false, [only]) => format!("{frees}{cautions}: {only}"),
+            (false, several) => format!("{frees}{cautions}, run `{}`", several.join("`, then `")),
+        })
+    }
+}

@@ -1,0 +1,69 @@
+//! The topics of a schema registry, Kafka Connect and Debezium under the brokers' defaults.
+use super::DAY;
+use super::site::{Site, commands};
+use crate::support::shell::ends_with;
+
+pub fn is_repaired_without_a_known_reader(site: &Site) {
+    let run = |command: &str, code: i32, text: &str| {
+        let printed = ends_with(&site.shell.start(command), code, text);
+        printed.unwrap_or_else(|why| panic!("{command}: {why}"));
+    };
+    let plan = |topic: &str, set: &str| {
+        format!(
+            "tidemark plan {} --topic {topic} --set {set} --when-none refuse",
+            site.flags
+        )
+    };
+    for topic in [
+        "_schemas",
+        "connect-offsets",
+        "schemahistory.shop",
+        "connected-car-status",
+    ] {
+        site.create(topic, 1, "");
+        site.produce(topic, 0, 100, [3 * DAY, DAY]);
+    }
+    run(
+        &plan("connected-car-status", "cleanup.policy=compact"),
+        2,
+        "NoReadersKnown",
+    );
+    run(&plan("_schemas", "cleanup.policy=compact"), 0, "");
+    run(
+        &plan("_schemas", "cleanup.policy=compact,delete"),
+        2,
+        "NoReadersKnown",
+    );
+    site.commit("connect-offsets", 0, 0);
+    run(
+        &plan("connect-offsets", "cleanup.policy=compact"),
+        2,
+        "SlowReader",
+    );
+    site.commit("connect-offsets", 0, 2);
+
+    for topic in ["_schemas", "connect-offsets", "schemahistory.shop"] {
+        let report = site.json(&format!("topics {topic}"));
+        let finding = &report["findings"][0];
+        assert_eq!(finding["kind"], "StateAtRisk", "{report:#}");
+        assert!(
+            finding["message"]
+                .to_string()
+                .contains("may be deleted in 3d 23h"),
+            "{finding}"
+        );
+        run(
+            &format!("{} --yes", commands(finding["nextStep"].as_str().unwrap())[0]),
+            0,
+            "is in force",
+        );
+        let findings = site.json(&format!("topics {topic}"))["findings"].to_string();
+        assert!(!findings.contains("StateAtRisk"), "{findings}");
+    }
+    site.commit("schemahistory.shop", 0, 2);
+    run(
+        &plan("schemahistory.shop", "retention.ms=30d"),
+        0,
+        "retention.ms=-1",
+    );
+}
