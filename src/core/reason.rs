@@ -127,6 +127,8 @@ reasons! {
     LossAccepted => Settled, Info;
     /// The name differs from another topic's in dots and underscores only.
     NameCollision => Stalled, Error;
+    /// A newer release has written state that this one cannot read.
+    NewerRelease => Stalled, Error;
     /// No reader is known that could lose a record.
     NoReadersKnown => Stalled, Blocked;
     /// The Kafka cluster refuses the credentials, or a permission is missing.
@@ -135,6 +137,8 @@ reasons! {
     NotGuarded => Stalled, Error;
     /// The KafkaCluster has the mode Observe: nothing is changed on it.
     ObserveOnly => Settled, Info;
+    /// The installed CRDs lack fields of this release.
+    OutdatedCrds => Stalled, Error;
     /// A record outlives `maxAge`.
     Overdue => Settled, Error;
     /// Fewer partitions are asked for than there are.

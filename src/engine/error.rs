@@ -21,6 +21,12 @@ pub enum EngineError {
         /// Table, key and reason.
         what: String,
     },
+    /// A record of the state store is intact, and of a newer release.
+    #[error("the state store cannot be read: {what}")]
+    NewerState {
+        /// Table, key and what is unknown.
+        what: String,
+    },
     #[error(transparent)]
     Log(#[from] LogError),
     #[error("--default {0}")]
@@ -59,6 +65,7 @@ impl EngineError {
             Self::DataDirectory(error) => Some(error.reason()),
             Self::Store(error) => Some(error.reason()),
             Self::State { .. } => Some(Reason::Corrupt),
+            Self::NewerState { .. } => Some(Reason::NewerRelease),
             Self::Log(error) => Some(error.reason()),
             Self::Defaults(_)
             | Self::Listen { .. }
@@ -72,6 +79,9 @@ impl EngineError {
     /// The error, and what to do about a state store that cannot be read; `data` is the data directory.
     pub fn advice(&self, data: &Path) -> String {
         match self {
+            Self::Store(StoreError::Newer { .. }) | Self::NewerState { .. } => {
+                format!("{self}. Until then nothing is served and nothing is deleted")
+            }
             Self::Store(_) | Self::State { .. } => format!(
                 "{self}. Settings, owners and the positions of readers are in {}: restore that file from a copy, or make sure that it can be \
                  read; until then nothing is served and nothing is deleted",

@@ -177,7 +177,11 @@ pub(crate) fn min_age_weakened(warning: &str) -> TopicEvent {
 }
 
 pub fn deletion_blocked(verdict: &Verdict) -> TopicEvent {
-    TopicEvent::warning("DeletionHeld", "Delete", &verdict.message)
+    deletion_held(&verdict.message)
+}
+
+pub(crate) fn deletion_held(message: &str) -> TopicEvent {
+    TopicEvent::warning("DeletionHeld", "Delete", message)
 }
 
 /// A message and a further sentence. Where both do not fit into an event, the message is cut.

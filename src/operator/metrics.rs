@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kube::ResourceExt as _;
+use kube::api::ObjectMeta;
 use parking_lot::Mutex;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -164,26 +164,37 @@ impl OperatorMetrics {
 
     /// Counts the Topics that there are, by status and reason of `Ready`, and names those that are not ready.
     pub fn topics<'a>(&self, topics: impl Iterator<Item = &'a Topic>) {
-        let mut counts: BTreeMap<(&str, Reason), i64> = BTreeMap::new();
         let mut over_capacity = 0;
-        let mut not_ready = Vec::new();
-        for topic in topics {
+        self.count_topics(topics.map(|topic| {
+            let capacity = topic.condition(CAPACITY_OK);
+            over_capacity += i64::from(capacity.is_some_and(|capacity| capacity.status == "False"));
             let ready = topic.condition(READY);
             let state = ready.map_or(("Unknown", Reason::Progressing), |ready| {
                 (ready.status.as_str(), ready.known_reason())
             });
+            (&topic.metadata, state)
+        }));
+        self.over_capacity.set(over_capacity);
+    }
+
+    /// Counts Topics as not ready for a reason that their statuses cannot have.
+    pub(crate) fn stopped_topics(&self, topics: &[ObjectMeta], reason: Reason) {
+        self.count_topics(topics.iter().map(|metadata| (metadata, ("False", reason))));
+    }
+
+    fn count_topics<'a>(&self, topics: impl Iterator<Item = (&'a ObjectMeta, (&'a str, Reason))>) {
+        let mut counts: BTreeMap<(&str, Reason), i64> = BTreeMap::new();
+        let mut not_ready = Vec::new();
+        for (metadata, state) in topics {
             *counts.entry(state).or_default() += 1;
             if state.0 != "True" && not_ready.len() < MAX_NAMED_TOPICS {
                 not_ready.push(NotReadyLabel {
-                    topic_namespace: topic.namespace().unwrap_or_default(),
-                    name: topic.name_any(),
+                    topic_namespace: metadata.namespace.clone().unwrap_or_default(),
+                    name: metadata.name.clone().unwrap_or_default(),
                     reason: Fixed(state.1.as_str()),
                 });
             }
-            let capacity = topic.condition(CAPACITY_OK);
-            over_capacity += i64::from(capacity.is_some_and(|capacity| capacity.status == "False"));
         }
-        self.over_capacity.set(over_capacity);
         self.not_ready.clear();
         for label in &not_ready {
             self.not_ready.get_or_create(label).set(1);

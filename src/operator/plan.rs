@@ -24,6 +24,9 @@ use crate::resource::topic::{FINALIZER, Topic};
 pub const PAUSED_MESSAGE: &str =
     "annotation tidemark.dev/paused is \"true\": the operator changes nothing for this Topic";
 
+/// On a Topic that is being deleted, from before storage is asked to begin its `deletionDelay`.
+pub(crate) const DELAY_LABEL: &str = "tidemark.dev/deletion-delay";
+
 /// The state of a topic in storage.
 #[derive(Debug, Clone)]
 pub enum Observation {
@@ -217,6 +220,12 @@ impl ReconcilePlan {
         shorter_min_age(self.former_min_age_ms, self.desired.as_ref()?.readers.min_age_ms)
     }
 
+    /// Whether it asks storage to begin a `deletionDelay`.
+    pub(crate) fn begins_delay(&self) -> bool {
+        let mut actions = self.actions.iter();
+        actions.any(|action| matches!(action, PlannedAction::Delete(request) if request.delay_ms.is_some()))
+    }
+
     /// Blocks a deletion of data that cannot be confirmed.
     pub fn delete_nothing(&mut self, why: &str) {
         let deletes = |action: &PlannedAction| matches!(action, PlannedAction::Delete(request) if request.policy != Some(DeletionPolicy::Retain) || request.delay_ms.is_some());
@@ -347,15 +356,23 @@ fn decide_deletion(
         })
     };
     match (policy, observation) {
-        // Retain always works: it does not depend on the engine.
+        // Retain depends on storage only where that may have begun a delay.
         (DeletionPolicy::Retain, _) => {
             // The policy may have been changed between the start of a delay and the removal of the finalizer.
             let is_delayed = observation
                 .topic()
                 .is_some_and(|found| found.deletion_due_ms.is_some())
                 && matches!(ownership, Ownership::Orphaned(former) if former.uid == us.uid);
-            plan.actions.extend((owned || is_delayed).then(delete));
+            plan.actions
+                .extend((owned || is_delayed || may_be_delayed(topic)).then(delete));
             plan.actions.push(PlannedAction::RemoveFinalizer);
+            if let (Observation::Unreachable(blocked), true) = (observation, may_be_delayed(topic)) {
+                let message = format!(
+                    "{}; the deletionDelay may have begun, so this resource stays until that can be taken back",
+                    blocked.message
+                );
+                plan.blocked = Some(NotApplied::new(blocked.reason, message));
+            }
         }
         (DeletionPolicy::Delete, _) if topic.is_paused() => {
             plan.freeze(us, observation, ownership, request);
@@ -379,6 +396,15 @@ fn decide_deletion(
         }
     }
     plan
+}
+
+/// Whether storage may have been asked to begin the `deletionDelay` of a Topic.
+pub(crate) fn may_be_delayed(topic: &Topic) -> bool {
+    topic
+        .metadata
+        .labels
+        .as_ref()
+        .is_some_and(|labels| labels.contains_key(DELAY_LABEL))
 }
 
 pub fn has_finalizer(topic: &Topic) -> bool {

@@ -14,6 +14,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_kafka::apply::managed::NotDurable;
 use tracing::{debug, info, warn};
 
 use super::events::{self, TopicEvent};
@@ -65,6 +66,12 @@ pub trait Owners: Send + Sync {
     /// Why the resource that is reconciled is only the last valid state of its declaration, if so.
     fn doubt(&self, _owner: &Owner) -> Option<NotApplied> {
         None
+    }
+
+    /// Stores on the resource that its delay is about to be requested, where `Retain` can still be set after that. If the
+    /// answer is lost, the resource then waits until the delay is taken back.
+    fn record_delay(&self, _topic: &Topic) -> impl Future<Output = Result<(), NotDurable>> + Send {
+        std::future::ready(Ok(()))
     }
 
     /// What to add to the report of a blocked deletion, where restoring the declaration does not end it.
@@ -183,6 +190,16 @@ impl<S: Storage> Reconciler<S> {
                 ..Reconciliation::quiet("blocked")
             };
         }
+        if plan.begins_delay()
+            && !plan::may_be_delayed(topic)
+            && let Err(error) = owners.record_delay(topic).await
+        {
+            warn!(topic = name, %error, "cannot note that the deletionDelay of a Topic begins; retrying");
+            return Reconciliation {
+                next: Next::Retry,
+                ..Reconciliation::quiet("retry")
+            };
+        }
         let (mut done, answer) = self.act(topic, &plan.actions).await;
         if deleting && done.finalizer == Some(Finalizer::Remove) {
             return done;
@@ -253,8 +270,7 @@ impl<S: Storage> Reconciler<S> {
                     let blocked = || Some(events::deletion_blocked(result.as_ref().ok()?));
                     done.events.extend(gone.clone().or_else(blocked));
                     answer = Some(result);
-                    // The resource stays until its topic is deleted; with Retain it does not depend on that.
-                    if gone.is_none() && topic.deletion_policy() == DeletionPolicy::Delete {
+                    if gone.is_none() && depends_on_storage(topic) {
                         break;
                     }
                 }
@@ -363,8 +379,13 @@ fn report(facts: &Facts<'_>, done: Reconciliation, figures_after: Duration) -> R
     }
 }
 
+/// Whether a resource that is being deleted stays until storage has deleted its topic, or has taken a delay back.
+fn depends_on_storage(topic: &Topic) -> bool {
+    topic.deletion_policy() == DeletionPolicy::Delete || plan::may_be_delayed(topic)
+}
+
 async fn removal(topic: &Topic, us: &Owner, owners: &impl Owners) -> Removal {
-    if topic.metadata.deletion_timestamp.is_none() || topic.deletion_policy() != DeletionPolicy::Delete {
+    if topic.metadata.deletion_timestamp.is_none() || !depends_on_storage(topic) {
         return Removal::Requested;
     }
     let removal = owners.removal(us).await;
@@ -393,6 +414,9 @@ async fn removal(topic: &Topic, us: &Owner, owners: &impl Owners) -> Removal {
 fn retained(topic: &Topic) -> Topic {
     let mut topic = topic.clone();
     topic.spec.deletion_policy = Some(DeletionPolicy::Retain);
+    if let Some(labels) = &mut topic.metadata.labels {
+        labels.remove(plan::DELAY_LABEL);
+    }
     topic
 }
 

@@ -531,6 +531,7 @@ fn storage(facts: &Facts<'_>) -> Finding {
                 | Reason::DiskFull
                 | Reason::ReadOnly
                 | Reason::PermissionDenied
+                | Reason::NewerRelease
                 | Reason::Corrupt),
             message,
         }) => return found(ConditionStatus::False, reason, message),

@@ -13,7 +13,7 @@ use tidemark_core::telemetry::manual_clock::ManualClock;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_simulation::cluster::{BROKERS, Health, ORDERS, TOPICS, coordinator_of};
 use tidemark_simulation::log::DAY_MS;
-use tidemark_simulation::{Fault, Simulation, Spec};
+use tidemark_simulation::{Fault, Moment, Simulation, Spec};
 
 fn has_all_readers(simulation: &Simulation) -> bool {
     let page = simulation.metrics();
@@ -323,4 +323,30 @@ fn a_clock_that_jumps_before_the_first_round_is_doubted() {
         simulation.wait(40).await;
         assert_eq!(simulation.condition("TrimActive").unwrap().0, "ClockInDoubt");
     });
+}
+
+#[test]
+fn a_clock_that_comes_back_during_a_round_makes_no_record_old() {
+    for requests in 1..30 {
+        play(TRIMMED, async |simulation| {
+            simulation.world().set_clock_ahead(10 * DAY_MS);
+            simulation.world().produce(0, 5, 0);
+            commit(simulation, "billing", 10);
+            simulation.world().commit(&["billing".into()], 0, 15, true);
+            simulation.wait(51 + requests * 2).await;
+            for _ in 0..12 {
+                // An election makes the round wait for a broker after it has read the time.
+                simulation.world().set_clock_ahead(10 * DAY_MS);
+                simulation.wait(10).await;
+                simulation.world().cluster.elect_leader(0.into());
+                simulation
+                    .until(Moment::Requests(requests), Duration::from_secs(60))
+                    .await;
+                simulation.world().set_clock_ahead(0);
+                simulation.manager().unwrap().storage.confirm_clock();
+                simulation.wait(1).await;
+            }
+            assert!(simulation.log_start(0) <= 10, "after {requests} requests");
+        });
+    }
 }

@@ -8,6 +8,8 @@ use kube::config::Kubeconfig;
 use kube::{Client, Config};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::bounded::Bounded;
+use tidemark_operator::resource::kafka_cluster::KafkaCluster;
+use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::strimzi;
 
@@ -118,6 +120,20 @@ impl ClusterFlags {
             .into_iter()
             .map(|item| item.0)
             .collect())
+    }
+
+    /// Those in the statuses of the KafkaClusters; none for who may not list these.
+    pub(super) async fn overdue_deletions(&self) -> Vec<OverdueDeletion> {
+        let Ok(Ok(client)) = self.config().await.map(Client::try_from) else {
+            return Vec::new();
+        };
+        let api: Api<Bounded<KafkaCluster>> = match self.all_namespaces {
+            true => Api::all(client),
+            false => Api::default_namespaced(client),
+        };
+        let clusters = api.list(&ListParams::default()).await.into_iter().flatten();
+        let statuses = clusters.filter_map(|cluster| cluster.0.status);
+        statuses.flat_map(|status| status.overdue_deletions).collect()
     }
 
     /// The read-only API of an installation, for as long as this process runs: of the pod that leads, else of the

@@ -117,6 +117,9 @@ impl Plugin {
                         "asking the API server at {}",
                         server.host().unwrap_or_default()
                     ));
+                    if view.is_for_people() && view.show_overdue(cluster.overdue_deletions().await)? {
+                        return Ok(());
+                    }
                     kafka_topics::show_status(&view, &cluster).await
                 })?;
                 Ok(ExitStatus::Done)

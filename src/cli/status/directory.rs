@@ -57,7 +57,11 @@ impl<'a> StatusDirectory<'a> {
                 directory.display()
             );
         }
-        StatusFiles::new(directory.clone()).check_format()?;
+        let files = StatusFiles::new(directory.clone());
+        files.check_format()?;
+        if view.show_overdue(files.overdue_deletions())? {
+            return Ok(());
+        }
         let shown = self.read()?;
         if let Some(name) = view.unmatched(&shown, &[]) {
             let errors = self.errors()?;

@@ -19,6 +19,7 @@ use crate::flags::shared::{ControlCredentials, DataFlag, EngineAddress, runtime}
 
 mod directory;
 pub(crate) mod engine;
+mod overdue;
 mod screen;
 
 use directory::StatusDirectory;
@@ -97,9 +98,13 @@ impl Status {
                 self.given.note_ignored::<DataFlag>(&[], "with --control");
                 Backend::Engine(&engine).announce();
                 let client = engine.client()?;
-                runtime()?
-                    .block_on(self.view.show(async || engine::from_engine(&client).await))
-                    .map_err(|error| engine.helped(error))?;
+                let show = async {
+                    if self.view.show_overdue(engine::overdue_deletions(&client).await)? {
+                        return Ok(());
+                    }
+                    self.view.show(async || engine::from_engine(&client).await).await
+                };
+                runtime()?.block_on(show).map_err(|error| engine.helped(error))?;
             }
         }
         Ok(ExitStatus::Done)

@@ -78,7 +78,13 @@ pub fn blocked_by_storage(problem: &Problem) -> NotApplied {
         (ProblemCode::Policy, Some(reason)) => reason,
         (
             ProblemCode::Storage,
-            Some(reason @ (Reason::DiskFull | Reason::ReadOnly | Reason::Corrupt | Reason::PermissionDenied)),
+            Some(
+                reason @ (Reason::DiskFull
+                | Reason::ReadOnly
+                | Reason::Corrupt
+                | Reason::NewerRelease
+                | Reason::PermissionDenied),
+            ),
         ) => reason,
         _ => Reason::EngineUnreachable,
     };

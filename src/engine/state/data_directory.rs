@@ -68,6 +68,12 @@ pub enum DataDirectoryError {
     /// Something of ours is there and cannot be understood; it is left as it is.
     #[error("{path} cannot be read: {reason}; it was left as it is")]
     Unreadable { path: PathBuf, reason: String },
+    /// A newer release has written it; it is left as it is.
+    #[error("{path} cannot be read: {newer}; it was left as it is")]
+    Newer {
+        path: PathBuf,
+        newer: format::NewerFormat,
+    },
     /// One of our names is a symbolic link.
     #[error("{path} is a symbolic link; links inside a data directory are not followed")]
     Link { path: PathBuf },
@@ -87,6 +93,7 @@ impl DataDirectoryError {
             Self::LockUnsupported { .. } => Reason::LockUnsupported,
             Self::IdentityMismatch { .. } => Reason::IdentityMismatch,
             Self::Unreadable { .. } | Self::Link { .. } => Reason::Corrupt,
+            Self::Newer { .. } => Reason::NewerRelease,
             Self::ReadOnly { .. } => Reason::ReadOnly,
             Self::Io { cause, .. } if is_full(cause) => Reason::DiskFull,
             Self::Io { cause, .. } if cause.kind() == io::ErrorKind::PermissionDenied => {
@@ -166,10 +173,8 @@ impl DataDirectory {
         };
         let identity = settle(root, found.clone(), claim)?;
         let events = root.join(event_file::NAME);
-        event_file::check_format(&events).map_err(|newer| DataDirectoryError::Unreadable {
-            path: events,
-            reason: newer.to_string(),
-        })?;
+        event_file::check_format(&events)
+            .map_err(|newer| DataDirectoryError::Newer { path: events, newer })?;
         make_directory(&logs)?;
         let kafka_lock = lock_out_kafka(&logs)?;
         if found.as_ref() != Some(&identity) || !root.join("identity.json").exists() {
@@ -396,8 +401,10 @@ fn read_identity(path: &Path) -> Result<Option<Identity>, DataDirectoryError> {
         path: path.to_path_buf(),
         reason,
     };
-    format::check_json(text.as_bytes(), NEWER_FORMAT_VERSION)
-        .map_err(|newer| unreadable(newer.to_string()))?;
+    format::check_json(text.as_bytes(), NEWER_FORMAT_VERSION).map_err(|newer| DataDirectoryError::Newer {
+        path: path.to_path_buf(),
+        newer,
+    })?;
     serde_json::from_str(&text)
         .map(Some)
         .map_err(|error| unreadable(error.to_string()))

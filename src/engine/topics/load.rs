@@ -12,7 +12,7 @@ use tidemark_log::fs::checkpoints::Offsets;
 use tidemark_log::fs::files::{DirectoryEntry, FileKind, Files};
 use tidemark_log::fs::{checkpoints, names};
 use tidemark_log::partition::PartitionLog;
-use tidemark_log::store::{Batch, Store, Table};
+use tidemark_log::store::{Batch, Store, Table, format};
 
 use crate::topics::catalog::TopicState;
 use crate::topics::inventory;
@@ -86,8 +86,16 @@ impl TopicScan {
 }
 
 fn stored(store: &Store) -> Result<(Vec<TopicRecord>, Vec<DeletionRecord>), EngineError> {
-    let unreadable = |table: Table, key: &[u8], error: serde_json::Error| EngineError::State {
-        what: format!("{} {}: {error}", table.name(), String::from_utf8_lossy(key)),
+    let unreadable = |table: Table, key: &[u8], error: serde_json::Error| {
+        let record = format!("{} {}", table.name(), String::from_utf8_lossy(key));
+        match format::unknown_content(&error) {
+            Some(unknown) => EngineError::NewerState {
+                what: format!("{record}: {unknown}"),
+            },
+            None => EngineError::State {
+                what: format!("{record}: {error}"),
+            },
+        }
     };
     let mut records = Vec::new();
     for (key, value) in store.scan(Table::Topics)? {

@@ -10,6 +10,7 @@ use crate::check::prover::RETENTION_MS;
 use crate::client::ClusterClient;
 use crate::edits::edits;
 use crate::memory::managed::ManagedTopic;
+use crate::trim::TrustedPeriod;
 use crate::write::Authority;
 use crate::write::permit::Standing;
 
@@ -21,6 +22,7 @@ pub(super) struct LoweringBasis<'a, C> {
     readers: ReadersPolicy,
     /// Whether a clock that is ahead could let it pass. For `retention.ms` alone, such a clock only blocks more.
     needs_clock: bool,
+    began_in: Option<TrustedPeriod>,
 }
 
 impl<'a, C: ClusterClient> LoweringBasis<'a, C> {
@@ -36,6 +38,7 @@ impl<'a, C: ClusterClient> LoweringBasis<'a, C> {
             lifetimes,
             owner: managed.owner.clone(),
             readers: managed.readers.clone(),
+            began_in: lifetimes.trimmer.trusted_period(cluster.clock()),
             needs_clock: managed.readers.goes_by_age() && edits.iter().any(|edit| edit.name != RETENTION_MS),
         }
     }
@@ -51,10 +54,8 @@ impl<'a, C: ClusterClient> LoweringBasis<'a, C> {
             return Some(NotApplied::new(Reason::Progressing, why));
         }
         let is_in_doubt = || {
-            self.lifetimes
-                .trimmer
-                .clock_doubted_until_ms(self.cluster.clock())
-                .is_some()
+            let now = self.lifetimes.trimmer.trusted_period(self.cluster.clock());
+            now.is_none() || now != self.began_in
         };
         (self.needs_clock && is_in_doubt()).then(|| NotApplied::new(Reason::ClockInDoubt, Doubt::OF_CLOCK))
     }

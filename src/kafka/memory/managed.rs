@@ -15,7 +15,7 @@ use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
-use tidemark_log::store::{Batch, Store, StoreError, Table};
+use tidemark_log::store::{Batch, Store, StoreError, Table, format};
 
 /// A topic of a cluster as its Topic resource has it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -194,9 +194,15 @@ impl ManagedTopics {
         let known = store.get(Table::Engine, CLUSTER_ID)?;
         let mut topics = BTreeMap::new();
         for (name, text) in store.scan(Table::Topics)? {
-            let topic = serde_json::from_slice(&text).map_err(|error| StoreError::Unreadable {
-                path: path.to_owned(),
-                reason: error.to_string(),
+            let topic = serde_json::from_slice(&text).map_err(|error| {
+                let path = path.to_owned();
+                match format::unknown_content(&error) {
+                    Some(reason) => StoreError::Newer { path, reason },
+                    None => StoreError::Unreadable {
+                        path,
+                        reason: error.to_string(),
+                    },
+                }
             })?;
             topics.insert(String::from_utf8_lossy(&name).into_owned(), topic);
         }

@@ -14,7 +14,13 @@ pub struct ClockWatch {
     doubted_since_ms: Option<i64>,
     /// The wall time at which the doubt ends, ms. It is what an earlier process can pass on.
     doubted_until_ms: Option<i64>,
+    /// How often it has jumped ahead.
+    jumps: u64,
 }
+
+/// A time during which the clock was trusted without a break. What was decided in another one may have gone by a wrong time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TrustedPeriod(u64);
 
 impl ClockWatch {
     pub fn observe(&mut self, now: TrimTime) {
@@ -26,6 +32,7 @@ impl ClockWatch {
         if is_ahead && now.monotonic_ms.saturating_sub(since_ms) < HOLD_MS {
             if self.doubted_since_ms.replace(since_ms).is_none() {
                 self.doubted_until_ms = Some(now.wall_ms.saturating_add(HOLD_MS));
+                self.jumps += 1;
             }
             return;
         }
@@ -37,6 +44,22 @@ impl ClockWatch {
         self.doubted_until_ms = self
             .doubted_until_ms
             .filter(|until_ms| !has_ended && lasts(until_ms));
+    }
+
+    /// Trusts the clock as it is `now`.
+    pub fn confirm(&mut self, now: TrimTime) {
+        *self = Self {
+            jumps: self.jumps,
+            ..Self::default()
+        };
+        self.observe(now);
+    }
+
+    /// `None` while the clock is in doubt.
+    pub fn trusted_period(&self) -> Option<TrustedPeriod> {
+        self.doubted_until_ms
+            .is_none()
+            .then_some(TrustedPeriod(self.jumps))
     }
 
     /// Goes on with the doubt of an earlier process.

@@ -25,6 +25,7 @@ use tidemark_core::trim::{TrimObstacle, TrimRecord, trim_state};
 pub use topic::TrimmedTopic;
 
 use self::clock::ClockWatch;
+pub(crate) use self::clock::TrustedPeriod;
 use self::decide::TrimStep;
 use self::examine::{ExaminedPartition, TrimCandidate, examine};
 use self::memory::{TrimMemory, TrimTime, not_begun};
@@ -138,6 +139,8 @@ impl Trimmer {
         let state = &*snapshot.state;
         let now = TrimTime::of(clock);
         self.clock.lock().observe(now);
+        // The doubt may end during this round, whose time is still the wrong one.
+        let is_time_doubted = self.clock.lock().trusted_period().is_none();
         self.topics.lock().retain(|topic, _| declared.contains_key(topic));
         let mut polled = Vec::new();
         let mut settings = BTreeMap::new();
@@ -154,7 +157,7 @@ impl Trimmer {
         self.follow_elections(client, &polled, now).await;
         let (mut round, mut candidates) = (TrimRound::default(), BTreeMap::new());
         for readers in &polled {
-            let is_obstructed = self.obstacle(readers).is_some();
+            let is_obstructed = is_time_doubted || self.obstacle(readers).is_some();
             let mut topics = self.topics.lock();
             let Some(memory) = topics.get_mut(readers.topic) else {
                 continue;
@@ -349,6 +352,13 @@ impl Trimmer {
         watch.doubted_until_ms()
     }
 
+    /// `None` while the wall clock is in doubt as of now.
+    pub(crate) fn trusted_period(&self, clock: &dyn Clock) -> Option<TrustedPeriod> {
+        let mut watch = self.clock.lock();
+        watch.observe(TrimTime::of(clock));
+        watch.trusted_period()
+    }
+
     /// Goes on with the doubt of an earlier process about the wall clock.
     pub fn recall_clock_doubt(&self, until_ms: i64) {
         self.clock.lock().recall(until_ms);
@@ -356,10 +366,7 @@ impl Trimmer {
 
     /// Trusts the wall clock as it is now. Every topic has a round with the next poll.
     pub fn confirm_clock(&self, clock: &dyn Clock) {
-        let mut watch = ClockWatch::default();
-        watch.observe(TrimTime::of(clock));
-        *self.clock.lock() = watch;
-        self.topics.lock().values_mut().for_each(TrimMemory::make_due);
+        self.clock.lock().confirm(TrimTime::of(clock));
     }
 
     /// The offsets that it has deleted of the topics that it trims.

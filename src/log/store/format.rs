@@ -36,3 +36,12 @@ pub fn check_json(text: &[u8], supported: u32) -> Result<(), NewerFormat> {
     }
     serde_json::from_slice(text).map_or(Ok(()), |file: Versioned| check(file.format_version, supported))
 }
+
+/// What to say of an intact record that has a field or a value which this release does not know; `None` for any other error.
+pub fn unknown_content(error: &serde_json::Error) -> Option<String> {
+    let message = error.to_string();
+    let (unknown, _) = message.split_once(", ").filter(|_| error.is_data())?;
+    (unknown.starts_with("unknown field") || unknown.starts_with("unknown variant")).then(|| {
+        format!("it has the {unknown}, from a newer release; run that release, or restore a backup from before the upgrade")
+    })
+}

@@ -125,6 +125,9 @@ pub enum StoreError {
     /// The file is there and is not a store, or a damaged one. It is left as it is.
     #[error("the state store {path} cannot be read: {reason}; it was left as it is")]
     Unreadable { path: PathBuf, reason: String },
+    /// The file is intact, and a newer release has written what this one cannot read.
+    #[error("the state store {path} cannot be read: {reason}; it was left as it is")]
+    Newer { path: PathBuf, reason: String },
     /// The engine is stopping.
     #[error("the state store is closed")]
     Closed,
@@ -136,6 +139,7 @@ impl StoreError {
         match self {
             Self::Full { .. } => Reason::DiskFull,
             Self::ReadOnly { .. } => Reason::ReadOnly,
+            Self::Newer { .. } => Reason::NewerRelease,
             Self::Io { .. } | Self::Unreadable { .. } | Self::Closed => Reason::Corrupt,
         }
     }
@@ -146,7 +150,7 @@ impl StoreError {
         match self {
             Self::Full { .. } => rustix::io::Errno::NOSPC.into(),
             Self::ReadOnly { .. } => rustix::io::Errno::ROFS.into(),
-            Self::Io { .. } | Self::Unreadable { .. } | Self::Closed => {
+            Self::Io { .. } | Self::Unreadable { .. } | Self::Newer { .. } | Self::Closed => {
                 std::io::Error::other(self.to_string())
             }
         }

@@ -108,7 +108,7 @@ fn commit_or_recover(shared: &StoreState, batches: &[Batch]) -> Result<(), Store
     let again = match error {
         StoreError::Full { .. } => give_up_reserve(&shared.path),
         StoreError::Io { .. } | StoreError::Unreadable { .. } => true,
-        StoreError::ReadOnly { .. } | StoreError::Closed => false,
+        StoreError::ReadOnly { .. } | StoreError::Newer { .. } | StoreError::Closed => false,
     };
     if !again {
         return Err(error);
@@ -203,7 +203,7 @@ pub(super) fn open(path: &Path) -> Result<Database, StoreError> {
         Ok(metadata) if metadata.is_file() => {
             let database = builder.open(path).map_err(|error| classify_open(path, error))?;
             let version = format_version(&database).map_err(|error| classify(path, error))?;
-            format::check(version, FORMAT_VERSION).map_err(|newer| StoreError::Unreadable {
+            format::check(version, FORMAT_VERSION).map_err(|newer| StoreError::Newer {
                 path: path.to_path_buf(),
                 reason: newer.to_string(),
             })?;

@@ -137,7 +137,11 @@ impl<S: Storage> Webhook<S> {
             };
             ManifestChange::Declared(topic, &desired)
         };
-        let answer = match place {
+        let conflict = match (&place, is_deletion) {
+            (Place::Cluster(_), false) => self.clusters.conflict(topic).await,
+            _ => None,
+        };
+        let answer = match conflict.map_or(place, Place::Nowhere) {
             Place::Engine => ask(&*self.storage, change).await,
             Place::Cluster(cluster) => ask(&**cluster.reconciler.storage(), change).await,
             Place::Nowhere(blocked) => Answer::unchecked(&blocked.message),

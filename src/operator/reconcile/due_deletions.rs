@@ -1,11 +1,18 @@
 //! Deletes the topics whose `deletionDelay` is over. They have no Topic any more that could be reconciled.
+use std::collections::HashMap;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Outcome, OwnedTopic, ReadersPolicy};
-use tracing::{debug, info, warn};
+use tidemark_core::contract::{
+    DeleteTopic, DeletionPolicy, NotApplied, Outcome, OwnedTopic, Owner, ReadersPolicy,
+};
+use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text::without_topic;
+use tracing::info;
 
 use crate::backend::storage::Storage;
+use crate::events::{self, TopicEvent};
+use crate::resource::overdue_deletion::OverdueDeletion;
 
 /// How often a deletion that is due is requested.
 pub const DUE_DELETIONS_INTERVAL: Duration = Duration::from_secs(10);
@@ -22,59 +29,103 @@ pub enum DeletionObjection {
     Unknown(String),
 }
 
+/// What has become of a deletion that was due.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum DeletionFate {
+    /// The topic is deleted, or stays for good.
+    Ended(String),
+    Waits(NotApplied),
+}
+
 /// Requests each deletion that is due, once `check_undeclared` has found that no Topic declares its topic, and has
 /// returned what the rules give that topic now. The guard decides. Returns whether any was due.
 pub async fn delete_due<F>(storage: &impl Storage, check_undeclared: impl Fn(OwnedTopic) -> F) -> bool
 where
     F: Future<Output = Result<ReadersPolicy, DeletionObjection>>,
 {
+    !request_due(storage, check_undeclared).await.is_empty()
+}
+
+/// As [`delete_due`], with the fate of each.
+pub(crate) async fn request_due<F>(
+    storage: &impl Storage,
+    check_undeclared: impl Fn(OwnedTopic) -> F,
+) -> Vec<(OwnedTopic, DeletionFate)>
+where
+    F: Future<Output = Result<ReadersPolicy, DeletionObjection>>,
+{
     // Every Topic reports a storage that does not answer, and an earlier engine has no delays.
     let due = storage.due_deletions().await.unwrap_or_default();
     let mut deletions = Vec::new();
-    for due in due {
-        deletions.push(delete(storage, check_undeclared(due.clone()), due));
+    for due in &due {
+        deletions.push(delete(storage, check_undeclared(due.clone()), due.clone()));
     }
-    let is_any = !deletions.is_empty();
-    futures::stream::iter(deletions)
-        .buffer_unordered(MAX_CONCURRENT_DELETIONS)
-        .collect::<()>()
-        .await;
-    is_any
+    let fates = futures::stream::iter(deletions).buffered(MAX_CONCURRENT_DELETIONS);
+    due.into_iter().zip(fates.collect::<Vec<_>>().await).collect()
+}
+
+/// Replaces the deletions that are `overdue` after a round of requests. Returns an event for each that has ended, or waits
+/// for another reason.
+pub(crate) fn report_fates(
+    fates: Vec<(OwnedTopic, DeletionFate)>,
+    overdue: &mut Vec<OverdueDeletion>,
+) -> Vec<(Owner, TopicEvent)> {
+    let before: HashMap<_, _> = overdue.drain(..).map(|one| (one.topic, one.reason)).collect();
+    let mut events = Vec::new();
+    for (OwnedTopic { topic, owner }, fate) in fates {
+        match fate {
+            DeletionFate::Ended(message) => events.push((owner, events::deleted(&message))),
+            DeletionFate::Waits(why) => {
+                let waiting = OverdueDeletion::new(&topic, &owner, &why);
+                if why.reason != Reason::Progressing && before.get(&topic) != Some(&waiting.reason) {
+                    events.push((owner, events::deletion_held(&waiting.message)));
+                }
+                overdue.push(waiting);
+            }
+        }
+    }
+    events
 }
 
 async fn delete(
     storage: &impl Storage,
     is_undeclared: impl Future<Output = Result<ReadersPolicy, DeletionObjection>>,
     OwnedTopic { topic, owner }: OwnedTopic,
-) {
+) -> DeletionFate {
     let readers = match is_undeclared.await {
         Ok(rules) => under_rules(storage, &topic, &rules).await,
         Err(objection) => Err(objection),
     };
-    let (policy, readers) = match readers {
-        Ok(readers) => (DeletionPolicy::Delete, readers),
-        Err(objection) => {
-            info!(topic, why = %objection, "keeping a topic whose deletionDelay is over");
-            match objection {
-                DeletionObjection::Declared(_) => (DeletionPolicy::Retain, None),
-                DeletionObjection::Unknown(_) => return,
-            }
+    let policy = match &readers {
+        Ok(_) => DeletionPolicy::Delete,
+        Err(DeletionObjection::Unknown(why)) => {
+            return DeletionFate::Waits(NotApplied::new(Reason::DeletionUnconfirmed, why));
         }
+        Err(DeletionObjection::Declared(_)) => DeletionPolicy::Retain,
     };
     let request = DeleteTopic {
         owner: owner.uid,
         policy: Some(policy),
-        readers,
+        readers: readers.clone().ok().flatten(),
         request_id: uuid::Uuid::new_v4().to_string(),
         ..DeleteTopic::default()
     };
-    match storage.delete(&topic, &request).await {
-        Ok(verdict) if verdict.verdict == Outcome::Refused => {
-            debug!(topic, verdict = verdict.message, "pending deletion is blocked");
-        }
-        Ok(verdict) => info!(topic, verdict = verdict.message, "pending deletion ends"),
-        Err(error) => warn!(topic, %error, "cannot delete a topic whose deletionDelay is over"),
+    let verdict = match storage.delete(&topic, &request).await {
+        Ok(verdict) => verdict,
+        Err(error) => return DeletionFate::Waits(error.not_applied()),
+    };
+    if verdict.verdict == Outcome::Refused {
+        return DeletionFate::Waits(NotApplied::new(
+            verdict.reason,
+            without_topic(&topic, &verdict.brief()),
+        ));
     }
+    let message = match readers {
+        Err(declared) => format!("topic {topic} is not deleted, because {declared}"),
+        Ok(_) => verdict.message,
+    };
+    info!(topic, verdict = message, "pending deletion ends");
+    DeletionFate::Ended(format!("deletionDelay is over: {message}"))
 }
 
 /// What the Topic had declared, with the protection that `rules` add; `None` without any rule.

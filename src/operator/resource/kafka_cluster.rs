@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::overdue_deletion::OverdueDeletion;
 use super::reader_rules::{TopicDefaults, TopicRule};
 use super::schema;
 use super::status::Condition;
@@ -315,6 +316,10 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
     pub pending_deletions: BTreeMap<String, PendingDeletion>,
+    /// The first 20 of those whose delay is over, each with why it waits.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 20))]
+    pub overdue_deletions: Vec<OverdueDeletion>,
     /// Conditions: Ready, and, only while True, Reconciling and Stalled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::conditions")]

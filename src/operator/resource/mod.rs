@@ -16,6 +16,7 @@ pub mod kustomization;
 pub mod lifetime_annotations;
 pub mod manifest;
 mod object;
+pub mod overdue_deletion;
 pub mod reader_rules;
 pub mod schema;
 pub mod skipped;

@@ -60,6 +60,20 @@ impl TopicDefaults {
         }
     }
 
+    /// With the required and declared readers of `other`, and the longer `minAge`.
+    #[must_use]
+    pub(crate) fn with_protection_of(self, other: Self) -> Self {
+        let protection = Readers {
+            required: other.readers.required,
+            declared: other.readers.declared,
+            ..Readers::default()
+        };
+        Self {
+            readers: self.readers.with_defaults(&protection),
+            min_age: longer(self.min_age, other.min_age),
+        }
+    }
+
     /// The guard's settings that they amount to by themselves.
     ///
     /// # Errors

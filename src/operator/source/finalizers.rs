@@ -72,6 +72,14 @@ where
             0,
             json!({"op": "test", "path": "/metadata/uid", "value": current.uid}),
         );
+        if change == Finalizer::Remove {
+            // An edit to `Retain` must be reconciled before the resource goes.
+            let generation = resource.meta().generation;
+            if current.generation != generation {
+                break;
+            }
+            operations.push(json!({"op": "test", "path": "/metadata/generation", "value": generation}));
+        }
         let patch = serde_json::from_value(operations.into()).map_err(kube::Error::SerdeError)?;
         let patched = api
             .patch(&name, &PatchParams::default(), &Patch::Json::<()>(patch))
@@ -90,7 +98,7 @@ where
         }
     }
     Err(kube::Error::Api(Box::new(kube::core::Status::failure(
-        "finalizers keep changing",
+        "the resource has changed meanwhile",
         kube::core::response::reason::CONFLICT,
     ))))
 }

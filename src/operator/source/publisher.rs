@@ -15,6 +15,9 @@ use crate::resource::topic::Topic;
 /// components do.
 const SERIES: Duration = Duration::from_secs(360);
 
+/// The events that can be repeated as a series. Each takes several KiB, and an outage causes one for every Topic.
+const MAX_SERIES: usize = 256;
+
 /// Publishes events. One that is repeated word for word is a series; one with another text is another event,
 /// whose note has to be read: a [`Recorder`] counts it on the first and keeps that one's note, so each note
 /// has a recorder of its own.
@@ -87,6 +90,10 @@ impl EventPublisher {
             at: Instant::now(),
         };
         published.insert(key, now);
+        if published.len() > MAX_SERIES {
+            let oldest = published.values().map(|published| published.at).min();
+            published.retain(|_, published| Some(published.at) != oldest);
+        }
         recorder
     }
 

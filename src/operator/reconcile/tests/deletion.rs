@@ -1,5 +1,6 @@
 //! Deletion: when it is blocked, what releases it, and the overrides.
 use super::*;
+use crate::backend::fake_storage::Behaviour;
 
 async fn marked(policy: &str) -> Scene {
     let mut scene = Scene::new(&format!("{{deletionPolicy: {policy}}}"));
@@ -195,6 +196,23 @@ async fn retain_ends_a_delay_whose_answer_was_lost() {
     assert_eq!(scene.reconcile().await.finalizer, None);
     assert!(scene.storage().topics.lock()["orders"].deletion_due_ms.is_some());
     scene.topic.spec.deletion_policy = Some(DeletionPolicy::Retain);
+    assert_eq!(scene.reconcile().await.finalizer, Some(Finalizer::Remove));
+    assert_eq!(scene.storage().topics.lock()["orders"].deletion_due_ms, None);
+}
+
+#[tokio::test]
+async fn retain_waits_for_storage_where_a_delay_may_have_begun() {
+    let mut scene = marked("Delete, deletionDelay: 24h").await;
+    scene.storage().behaviour.lock().replies_lost = true;
+    scene.reconcile().await;
+    scene.topic.metadata.labels = Some([(plan::DELAY_LABEL.to_owned(), String::new())].into());
+    scene.topic.spec.deletion_policy = Some(DeletionPolicy::Retain);
+    *scene.storage().behaviour.lock() = Behaviour {
+        away: true,
+        ..Behaviour::default()
+    };
+    assert_eq!(scene.reconcile().await.finalizer, None);
+    scene.storage().behaviour.lock().away = false;
     assert_eq!(scene.reconcile().await.finalizer, Some(Finalizer::Remove));
     assert_eq!(scene.storage().topics.lock()["orders"].deletion_due_ms, None);
 }

@@ -7,8 +7,9 @@ use tokio::time::Instant;
 use super::reading::DirectoryReading;
 use super::{DirectorySource, presence, shown};
 use crate::backend::storage::Storage;
-use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, delete_due};
+use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, report_fates, request_due};
 use crate::resource::topic::{Topic, TopicSpec};
+use crate::source::SourceReport;
 
 impl<S: Storage> DirectorySource<S> {
     pub(super) async fn delete_due(&mut self, reading: &DirectoryReading) {
@@ -30,8 +31,19 @@ impl<S: Storage> DirectorySource<S> {
                 .map_err(DeletionObjection::Unknown);
             ready(check_undeclared(reading, due).and(rules))
         };
-        let is_any = delete_due(storage, check).await;
-        self.deletions_at = is_any.then(|| Instant::now() + DUE_DELETIONS_INTERVAL);
+        let fates = request_due(storage, check).await;
+        self.deletions_at = (!fates.is_empty()).then(|| Instant::now() + DUE_DELETIONS_INTERVAL);
+        let before = self.overdue.clone();
+        let overdue = self.overdue.get_or_insert_default();
+        for (owner, event) in report_fates(fates, overdue) {
+            let topic = shown(&(owner.namespace, owner.name));
+            (self.report)(SourceReport::TopicEvent { topic, event });
+        }
+        if before.as_ref() != Some(overdue)
+            && let Err(error) = self.records.write_overdue(overdue)
+        {
+            tracing::warn!(%error, "cannot write the list of overdue deletions");
+        }
     }
 }
 

@@ -54,6 +54,7 @@ use crate::backoff::{Backoff, spread};
 use crate::events;
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
 use crate::resource::conditions::STORAGE_HEALTHY;
+use crate::resource::overdue_deletion::OverdueDeletion;
 use crate::resource::target::Target;
 use crate::resource::topic::{FINALIZER, Topic};
 
@@ -98,6 +99,8 @@ pub struct DirectorySource<S> {
     reachable: Option<bool>,
     /// When the deletions that were due are requested again.
     deletions_at: Option<Instant>,
+    /// Those that had to wait; `None` before the first request, when the list in the data directory is of another run.
+    overdue: Option<Vec<OverdueDeletion>>,
     delayed: delayed::DelayedTopics,
 }
 
@@ -150,6 +153,7 @@ impl<S: Storage> DirectorySource<S> {
             backoff: Backoff::new(Duration::from_millis(200), Duration::from_secs(15)),
             reachable: None,
             deletions_at: None,
+            overdue: None,
             delayed: delayed::DelayedTopics::default(),
         }
     }

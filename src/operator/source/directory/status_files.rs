@@ -14,10 +14,14 @@ use tidemark_log::store::format;
 use super::scan::Key;
 use crate::backend::engine::ControlClient;
 use crate::resource::manifest::ValidationError;
+use crate::resource::overdue_deletion::OverdueDeletion;
 use crate::resource::topic::Topic;
 
 /// The validation errors of manifests, beside the records: an object of lists, by the name of the file.
 pub const VALIDATION_ERRORS: &str = "faults.json";
+
+/// The deletions that are due and wait, beside the records.
+const OVERDUE_DELETIONS: &str = "overdue.json";
 
 /// Annotation of a record: the file that declares the Topic. It keeps priority over copies.
 pub const MANIFEST_ANNOTATION: &str = "tidemark.dev/manifest";
@@ -140,6 +144,21 @@ impl StatusFiles {
             return remove_if_there(&path);
         }
         self.replace(&path, &serde_json::to_vec_pretty(errors)?)
+    }
+
+    /// Replaces the list of overdue deletions; without any there is no file.
+    pub(super) fn write_overdue(&self, deletions: &[OverdueDeletion]) -> io::Result<()> {
+        let path = self.root.join(OVERDUE_DELETIONS);
+        if deletions.is_empty() {
+            return remove_if_there(&path);
+        }
+        self.replace(&path, &serde_json::to_vec_pretty(deletions)?)
+    }
+
+    /// The deletions that were due and had to wait at the last try.
+    pub fn overdue_deletions(&self) -> Vec<OverdueDeletion> {
+        let text = fs::read(self.root.join(OVERDUE_DELETIONS)).unwrap_or_default();
+        serde_json::from_slice(&text).unwrap_or_default()
     }
 
     /// Writes the URL of the process that writes these records.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use kube::api::DynamicObject;
 use parking_lot::Mutex;
+use tidemark_core::contract::NotApplied;
 use tidemark_kafka::Leadership;
 use tidemark_kafka::exporter::metrics::ClustersCollector;
 use tokio::sync::watch;
@@ -36,6 +37,7 @@ impl ClusterLookup {
             clusters: Mutex::default(),
             guards: watch::Sender::default(),
             unguarded: Mutex::default(),
+            claims: Mutex::default(),
         });
         *slot.lock() = Arc::downgrade(&clusters);
         clusters
@@ -70,6 +72,12 @@ impl ClusterLookup {
             Some(_) => self.first_known(|clusters| clusters.place(topic)),
             None => Place::Engine,
         }
+    }
+
+    /// Why a Topic of another KafkaCluster keeps `topic` from its topic.
+    pub(crate) async fn conflict(&self, topic: &Topic) -> Option<NotApplied> {
+        let clusters = self.terms().find(|clusters| clusters.has_started())?;
+        clusters.conflict(topic).await
     }
 
     /// The cluster of this namespace and name; never [`Place::Engine`].

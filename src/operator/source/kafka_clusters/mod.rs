@@ -7,9 +7,11 @@ mod holds;
 mod kafka_topics;
 mod lending;
 mod lookup;
+mod one_owner;
 mod pending_deletions;
 mod records;
 mod removal;
+mod same_brokers;
 mod served_cluster;
 mod status;
 mod status_writer;
@@ -35,7 +37,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 use self::holds::HoldReleaser;
 pub use self::lookup::ClusterLookup;
-use self::served_cluster::ServedCluster;
+pub use self::one_owner::Claim;
+pub use self::same_brokers::{Declaration, WatchedResources};
+pub use self::served_cluster::ServedCluster;
 use self::worker::{Worker, every_topic};
 use super::directory::scan::Key;
 use crate::backend::inspect::Storages;
@@ -76,6 +80,8 @@ pub struct Shared {
     pub role: WorkerRole,
     /// Until when.
     pub leadership: Leadership,
+    /// The resources of all clusters.
+    pub watched: WatchedResources,
 }
 
 /// What a worker does with its cluster.
@@ -95,6 +101,8 @@ pub struct KafkaClusters {
     guards: watch::Sender<Option<Arc<Guards>>>,
     /// They report on KafkaTopics that have lost their guard.
     unguarded: Mutex<JoinSet<()>>,
+    /// Held from the check that no other KafkaCluster has a topic until it is claimed.
+    claims: Mutex<()>,
 }
 
 /// One KafkaCluster and its worker.
@@ -106,6 +114,15 @@ struct ClusterWorker {
     stop: CancellationToken,
     /// It ends with this value, so that no worker outlives the lease.
     task: AbortOnDropHandle<()>,
+}
+
+impl ClusterWorker {
+    fn served(&self) -> Option<Arc<ServedCluster>> {
+        match &*self.connection.lock() {
+            ConnectionState::Serving(served) => Some(Arc::clone(served)),
+            ConnectionState::Starting | ConnectionState::Blocked(_) => None,
+        }
+    }
 }
 
 /// How far a worker has come.
@@ -190,16 +207,10 @@ impl KafkaClusters {
 
     /// The clusters whose Topics are served.
     pub(crate) fn served(&self) -> Vec<(Key, Arc<ServedCluster>)> {
-        let clusters = self.clusters.lock();
-        let running = clusters
-            .iter()
-            .flatten()
-            .filter(|(_, run)| !run.stop.is_cancelled());
-        let served = running.filter_map(|(key, run)| match &*run.connection.lock() {
-            ConnectionState::Serving(served) => Some((key.clone(), Arc::clone(served))),
-            ConnectionState::Starting | ConnectionState::Blocked(_) => None,
-        });
-        served.collect()
+        let routes = self.routes().into_iter();
+        routes
+            .filter_map(|route| Some((route.key, route.served?)))
+            .collect()
     }
 
     /// The KafkaClusters; `None` until they have been listed.
@@ -254,6 +265,7 @@ impl KafkaClusters {
 
     /// Has a worker for each of these and for no other. `topics` has the Topics of all clusters.
     pub fn keep(&self, present: Vec<Arc<KafkaCluster>>, topics: &[Store<Topic>]) {
+        self.shared.watched.set(&present, topics);
         self.assign_guards(&present);
         let mut clusters = self.clusters.lock();
         let clusters = clusters.get_or_insert_default();

@@ -11,17 +11,18 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::DRIFT_REQUEST;
-use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::apply::managed::{ClampedLimits, ManagedTopic};
 use tidemark_kafka::client::KafkaClient;
 use tokio::sync::{Semaphore, watch};
 
-use super::{WorkerRole, pending_deletions};
+use super::{Shared, WatchedResources, WorkerRole, pending_deletions};
 use crate::backend::kafka::ClusterStorage;
+use crate::backend::storage::Storage as _;
 use crate::reconcile::Reconciler;
 use crate::resource::conditions::RETENTION_APPLIED;
 use crate::resource::desired;
 use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
+use crate::resource::overdue_deletion::OverdueDeletion;
 use crate::resource::reader_rules::TopicDefaults;
 use crate::resource::topic::Topic;
 
@@ -41,21 +42,27 @@ pub struct ServedCluster {
     first_owners: Mutex<BTreeMap<String, Option<Timestamp>>>,
     resource: watch::Receiver<Arc<KafkaCluster>>,
     role: WorkerRole,
+    watched: WatchedResources,
+    trusted_namespaces: Vec<String>,
+    /// The deletions that were due and had to wait at the last try.
+    pub overdue: Mutex<Vec<OverdueDeletion>>,
 }
 
 impl ServedCluster {
     pub(super) fn new(
         storage: ClusterStorage<KafkaClient>,
-        clock: Arc<dyn Clock>,
         resource: watch::Receiver<Arc<KafkaCluster>>,
-        role: WorkerRole,
+        shared: &Shared,
     ) -> Self {
         Self {
-            reconciler: Reconciler::new(Arc::new(storage), clock),
+            reconciler: Reconciler::new(Arc::new(storage), Arc::clone(&shared.clock)),
             permits: Semaphore::new(AT_ONCE),
             first_owners: Mutex::default(),
             resource,
-            role,
+            role: shared.role,
+            watched: shared.watched.clone(),
+            trusted_namespaces: shared.trusted_namespaces.clone(),
+            overdue: Mutex::default(),
         }
     }
 
@@ -64,9 +71,29 @@ impl ServedCluster {
         Arc::clone(&self.resource.borrow())
     }
 
-    /// The Topic with `spec.rules` and `spec.readers` of the KafkaCluster under its own.
+    /// The other KafkaClusters of the same brokers whose rules hold here too.
+    pub(super) fn ruling_clusters(&self) -> Vec<Arc<KafkaCluster>> {
+        let id = self.reconciler.storage().topics().cluster_id();
+        id.map(|id| {
+            self.watched
+                .ruling(&self.resource(), &id, &self.trusted_namespaces)
+        })
+        .unwrap_or_default()
+    }
+
+    /// What `spec.rules` and `spec.readers` give a topic, with the protection that other KafkaClusters add.
+    pub fn defaults_for(&self, topic: &str) -> TopicDefaults {
+        let others = self.ruling_clusters();
+        let others = others.iter().map(|other| other.defaults_for(topic));
+        others.fold(
+            self.resource().defaults_for(topic),
+            TopicDefaults::with_protection_of,
+        )
+    }
+
+    /// The Topic with those defaults under its own values.
     pub fn with_defaults<'a>(&self, topic: &'a Topic) -> Cow<'a, Topic> {
-        match self.resource().defaults_for(topic.topic_name()) {
+        match self.defaults_for(topic.topic_name()) {
             defaults if defaults == TopicDefaults::default() => Cow::Borrowed(topic),
             defaults => Cow::Owned(defaults.under(topic.clone())),
         }
@@ -187,6 +214,25 @@ impl ServedCluster {
         topics.recall(name, managed);
     }
 
+    /// Forgets that `former` has had a topic which belongs to a Topic of another KafkaCluster. A change that is in force
+    /// in part, or not verified, is still ended.
+    pub(super) fn give_up(&self, topic: &str, former: &Owner) {
+        let storage = self.reconciler.storage();
+        let known = storage.topics().get(topic);
+        if known
+            .owner
+            .or(known.retained_for)
+            .is_none_or(|owner| owner.uid != former.uid)
+        {
+            return;
+        }
+        storage.confirm_trim(topic, former, None);
+        storage.topics().release(topic);
+        if known.note.is_none() && known.clamped.is_none() {
+            storage.topics().forget_unowned(topic);
+        }
+    }
+
     pub(super) fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
         let topics = self.reconciler.storage().topics();
         let mut first_owners = self.first_owners.lock();
@@ -200,23 +246,30 @@ impl ServedCluster {
 }
 
 /// The topics of `status.topicOwners`, each as kept for its recorded owner, and those whose deletion is pending.
-fn retained(recorded: &KafkaClusterStatus) -> BTreeMap<String, ManagedTopic> {
-    let kept_for = |owner: &str| ManagedTopic {
-        retained_for: owner.split_once('/').map(|(namespace, name)| Owner {
-            uid: String::new(),
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-        }),
-        ..ManagedTopic::default()
-    };
-    let deletions = recorded.pending_deletions.iter();
-    let deletions =
-        deletions.filter_map(|(topic, record)| Some((topic.clone(), pending_deletions::recalled(record)?)));
-    let topics = recorded.topic_owners.iter();
+fn retained(status: &KafkaClusterStatus) -> BTreeMap<String, ManagedTopic> {
+    let topics = status.topic_owners.keys().chain(status.pending_deletions.keys());
     topics
-        .map(|(topic, owner)| (topic.clone(), kept_for(owner)))
-        .chain(deletions)
+        .map(|topic| (topic.clone(), recorded(status, topic)))
         .collect()
+}
+
+/// One of those.
+pub(super) fn recorded(status: &KafkaClusterStatus, topic: &str) -> ManagedTopic {
+    let deletion = status.pending_deletions.get(topic);
+    deletion.and_then(pending_deletions::recalled).unwrap_or_else(|| {
+        let owner = status
+            .topic_owners
+            .get(topic)
+            .and_then(|owner| owner.split_once('/'));
+        ManagedTopic {
+            retained_for: owner.map(|(namespace, name)| Owner {
+                uid: String::new(),
+                namespace: namespace.to_owned(),
+                name: name.to_owned(),
+            }),
+            ..ManagedTopic::default()
+        }
+    })
 }
 
 /// The recorded owners first, then the oldest.

@@ -33,7 +33,7 @@ use super::{ConnectionState, Place, Shared, WorkerRole, guarding};
 use crate::backend::kafka::{ClusterStorage, Declarations, KafkaStorage};
 use crate::backend::storage::Storage as _;
 use crate::plan::blocked_by_error;
-use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster};
+use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterSpec};
 use crate::resource::schema::{self, POLL_MS};
 use crate::resource::strimzi_spec::StrimziEffect;
 use crate::resource::topic::Topic;
@@ -44,6 +44,9 @@ use crate::strimzi::watch::KafkaTopicWatches;
 
 /// On a KafkaCluster, each new value does what `tidemark confirm clock` does.
 const CLOCK_ANNOTATION: &str = "tidemark.dev/confirm-clock";
+
+/// The length of `status.overdueDeletions`.
+const MAX_OVERDUE: usize = 20;
 
 /// The worker of one KafkaCluster.
 pub struct Worker {
@@ -57,8 +60,8 @@ pub struct Worker {
     secrets: SecretData,
     /// The connection settings that are in use, without what Secrets hold.
     connected_as: Option<KafkaCluster>,
-    /// The spec that Topics were last reconciled under.
-    configured_as: Option<Arc<KafkaCluster>>,
+    /// The specs that Topics were last reconciled under: its own, then those of other KafkaClusters of its brokers.
+    configured_as: Vec<KafkaClusterSpec>,
     served: Option<Arc<ServedCluster>>,
     /// Takes lowerings to their end. It is aborted with the worker, so that none goes on without the lease.
     lowering: Option<AbortOnDropHandle<()>>,
@@ -108,7 +111,7 @@ impl Worker {
             topics,
             secrets: SecretData::default(),
             connected_as: None,
-            configured_as: None,
+            configured_as: Vec::new(),
             served: None,
             lowering: None,
             declarations: Declarations::default(),
@@ -277,9 +280,12 @@ impl Worker {
         }
         self.clock_confirmation = confirmation.cloned();
         // The poll that follows retries pending changes, sooner than their Topics are reconciled.
-        let has_new_defaults = self.configured_as.as_ref().is_some_and(|before| {
-            (&before.spec.readers, &before.spec.rules) != (&cluster.spec.readers, &cluster.spec.rules)
-        });
+        let others = self.served.iter().flat_map(|served| served.ruling_clusters());
+        let specs = std::iter::once(Arc::clone(cluster)).chain(others);
+        let specs: Vec<_> = specs.map(|cluster| cluster.spec.clone()).collect();
+        let defaults = |spec: &KafkaClusterSpec| (spec.readers.clone(), spec.rules.clone());
+        let before = self.configured_as.iter().map(defaults);
+        let has_new_defaults = !self.configured_as.is_empty() && before.ne(specs.iter().map(defaults));
         if let Some(served) = self.served.as_ref().filter(|_| has_new_defaults) {
             served.renew_defaults(|| self.own_topics(cluster)).await;
         }
@@ -293,8 +299,7 @@ impl Worker {
         // A later edit back to Observe has been passed on already, and stays.
         self.declarations.observes_only = !manages(cluster) || !manages(&self.resource.borrow());
         storage.declare(self.declarations.clone());
-        let before = self.configured_as.replace(Arc::clone(cluster));
-        if before.is_none_or(|before| before.spec != cluster.spec) {
+        if std::mem::replace(&mut self.configured_as, specs) != self.configured_as {
             self.wake_topics();
         }
     }
@@ -430,14 +435,10 @@ impl Worker {
         client: KafkaClient,
         stop: &CancellationToken,
     ) -> Arc<ServedCluster> {
-        let (clock, resource, role) = (
-            Arc::clone(&self.shared.clock),
-            self.resource.clone(),
-            self.shared.role,
-        );
-        if role == WorkerRole::Standby {
-            let storage = ClusterStorage::read_only(client, known, Arc::clone(&clock));
-            return Arc::new(ServedCluster::new(storage, clock, resource, role));
+        let (clock, resource) = (Arc::clone(&self.shared.clock), self.resource.clone());
+        if self.shared.role == WorkerRole::Standby {
+            let storage = ClusterStorage::read_only(client, known, clock);
+            return Arc::new(ServedCluster::new(storage, resource, &self.shared));
         }
         let records = StatusRecords {
             client: self.shared.client.clone(),
@@ -450,10 +451,10 @@ impl Worker {
         let metrics = ClusterMetrics::new(&self.name(), client.traffic());
         self.shared.collector.add(&metrics);
         self.metrics = Some(Arc::clone(&metrics));
-        let storage = ClusterStorage::new(client, topics, Arc::clone(&clock))
+        let storage = ClusterStorage::new(client, topics, clock)
             .with_metrics(metrics)
             .with_leadership(self.shared.leadership.clone());
-        let served = Arc::new(ServedCluster::new(storage, clock, resource, role));
+        let served = Arc::new(ServedCluster::new(storage, resource, &self.shared));
         served.restore(&self.status.get().await, self.own_topics(cluster));
         self.shared
             .storages
@@ -527,6 +528,7 @@ impl Worker {
         }
         if let Some(served) = &self.served {
             status.topic_owners = served.owners();
+            status.overdue_deletions = served.overdue.lock().iter().take(MAX_OVERDUE).cloned().collect();
         }
         let updated = self.status.update(|written| {
             status.pending_deletions = std::mem::take(&mut written.pending_deletions);

@@ -1,39 +1,78 @@
 //! Deletes the topics of the engine and of each Kafka cluster whose `deletionDelay` is over.
 use futures::{FutureExt as _, future};
-use kube::{Api, ResourceExt as _};
+use k8s_openapi::api::core::v1::ObjectReference;
+use kube::{Api, Resource as _};
+use parking_lot::Mutex;
 use tidemark_core::contract::{OwnedTopic, ReadersPolicy};
 
 use super::Context;
+use super::owners::Successor;
 use crate::backend::storage::Storage;
-use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, delete_due};
+use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, report_fates, request_due};
 use crate::resource::bounded::Bounded;
-use crate::resource::topic::Topic;
+use crate::resource::overdue_deletion::OverdueDeletion;
+use crate::resource::topic::{Topic, TopicSpec};
 use crate::source::directory::scan::Key;
+use crate::source::kafka_clusters::ServedCluster;
+
+/// A KafkaCluster that is served; `None` is the engine.
+type Cluster<'a> = Option<(&'a Key, &'a ServedCluster)>;
 
 /// Runs for ever, from when the Topics have been listed.
 pub(super) async fn keep_deleting<S: Storage>(context: &Context<S>) {
+    let overdue_on_engine = Mutex::default();
     loop {
         tokio::time::sleep(DUE_DELETIONS_INTERVAL).await;
         let clusters = context.clusters.served();
         let mut of_clusters = Vec::new();
         for (key, cluster) in &clusters {
-            of_clusters.push(delete_on(context, &**cluster.reconciler.storage(), Some(key)));
+            let storage = &**cluster.reconciler.storage();
+            of_clusters.push(delete_on(
+                context,
+                storage,
+                Some((key, cluster)),
+                &cluster.overdue,
+            ));
         }
-        let of_engine = delete_on(context, &**context.reconciler.storage(), None);
+        let of_engine = delete_on(context, &**context.reconciler.storage(), None, &overdue_on_engine);
         future::join(of_engine, future::join_all(of_clusters)).await;
     }
 }
 
-async fn delete_on<S: Storage, T: Storage>(context: &Context<S>, storage: &T, cluster: Option<&Key>) {
+/// The events are about the deleted Topic, and about the KafkaCluster, whose namespace may outlast that one's.
+async fn delete_on<S: Storage, T: Storage>(
+    context: &Context<S>,
+    storage: &T,
+    cluster: Cluster<'_>,
+    overdue: &Mutex<Vec<OverdueDeletion>>,
+) {
     // With its type erased, or a program that spawns the operator needs a higher `recursion_limit`.
-    let deleting = delete_due(storage, |due| check_undeclared(context, cluster, due)).boxed();
-    deleting.await;
+    let fates = request_due(storage, |due| check_undeclared(context, cluster, due)).boxed();
+    let fates = fates.await;
+    let events = report_fates(fates, &mut overdue.lock());
+    for (owner, event) in events {
+        if event.warning {
+            tracing::warn!("{}", event.note);
+        }
+        let former = ObjectReference {
+            namespace: Some(owner.namespace),
+            uid: Some(owner.uid),
+            ..Topic::new(&owner.name, TopicSpec::default()).object_ref(&())
+        };
+        let cluster = cluster.map(|(_, cluster)| cluster.resource().object_ref(&()));
+        for resource in [former].into_iter().chain(cluster) {
+            context
+                .events
+                .publish_about(&resource, &event, &event.note, &context.metrics)
+                .await;
+        }
+    }
 }
 
 /// The Topic that a revert brings back is read from the API server, because the watch may be cut off from it.
 async fn check_undeclared<S: Storage>(
     context: &Context<S>,
-    cluster: Option<&Key>,
+    cluster: Cluster<'_>,
     OwnedTopic { topic, owner }: OwnedTopic,
 ) -> Result<ReadersPolicy, DeletionObjection> {
     use DeletionObjection::{Declared, Unknown};
@@ -51,43 +90,28 @@ async fn check_undeclared<S: Storage>(
         namesake.map_err(|error| Unknown(format!("cannot check whether its Topic is back: {error}")))?;
     let stores = context.topics.get();
     let stores = stores.ok_or_else(|| Unknown("the Topics have not been listed".to_owned()))?;
-    let cached = context.index.declaring(&topic, stores);
-    let all = namesake
-        .as_deref()
-        .into_iter()
-        .chain(cached.iter().map(AsRef::as_ref));
-    let served = context.clusters.served();
-    // Two KafkaClusters can lead to the same brokers.
-    let id = |key: &Key| {
-        let (_, found) = served.iter().find(|(served, _)| served == key)?;
-        found.reconciler.storage().topics().cluster_id()
-    };
-    for other in all.filter(|other| other.topic_name() == topic) {
-        let theirs = other.cluster();
-        let is_here = match (cluster, &theirs) {
-            (Some(ours), Some(theirs)) if ours != theirs => {
-                id(ours).zip(id(theirs)).map(|(ours, theirs)| ours == theirs)
-            }
-            _ => Some(cluster == theirs.as_ref()),
-        };
-        let name = format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any());
-        match is_here {
-            Some(false) => {}
-            Some(true) if other.metadata.deletion_timestamp.is_none() => return Err(Declared(name)),
-            _ => return Err(Unknown(format!("Topic {name} may declare it"))),
+    let mut others = context.index.declaring(&topic, stores);
+    others.extend(namesake.map(|namesake| namesake.0.into()));
+    others.retain(|other| other.topic_name() == topic);
+    match context
+        .successor(&others, cluster.map(|(key, _)| key), &owner)
+        .await
+    {
+        Successor::None => {}
+        Successor::Declares(name) => return Err(Declared(name)),
+        Successor::IsDeleted(name) => {
+            return Err(Unknown(format!("Topic {name} is being deleted, and declares it")));
         }
+        Successor::MayDeclare(why) => return Err(Unknown(why)),
     }
-    let Some(cluster) = cluster else {
+    let Some((key, cluster)) = cluster else {
         return Ok(ReadersPolicy::default());
     };
-    let found = served.iter().find(|(served, _)| served == cluster);
-    let resource = found
-        .ok_or_else(|| Unknown("its KafkaCluster is no longer served".to_owned()))?
-        .1
-        .resource();
-    resource
-        .check_readable()
-        .map_err(|invalid| Unknown(invalid.message))?;
-    let rules = resource.defaults_for(&topic).policy();
+    if let Some(later) = context.clusters.kept_elsewhere(key, &topic) {
+        return Err(Declared(later));
+    }
+    let readable = cluster.resource().check_readable();
+    readable.map_err(|invalid| Unknown(invalid.message))?;
+    let rules = cluster.defaults_for(&topic).policy();
     rules.map_err(|_| Unknown("spec.rules or spec.readers of its KafkaCluster is invalid".to_owned()))
 }

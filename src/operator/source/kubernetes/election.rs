@@ -8,6 +8,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::definitions::while_current;
 use super::{ClusterSettings, lead, standby};
 use crate::backend::no_engine::NoEngine;
 use crate::backend::storage::Storage;
@@ -89,13 +90,11 @@ async fn elect<S: Storage>(
         };
         settings.leading.send_replace(true);
         let lost = stop.child_token();
-        let work = lead(
-            client.clone(),
-            Arc::clone(&storage),
-            Arc::clone(&clock),
-            settings.clone(),
-            lost.clone(),
-        );
+        let term = |check, ended| {
+            let shared = (Arc::clone(&storage), Arc::clone(&clock));
+            lead((client.clone(), check), shared, settings.clone(), ended)
+        };
+        let work = while_current(&client, &settings, (WorkerRole::Leader, &lost), term);
         // Without the lease the work ends where it stands, as by a kill: the next leader goes on with it.
         tokio::select! {
             biased;

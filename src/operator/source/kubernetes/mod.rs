@@ -4,8 +4,10 @@
 //! deletion policy needs one, and events; never the spec. A reconciliation that fails is repeated with
 //! backoff for each Topic. Topics of the engine and of each Kafka cluster are reconciled side by side:
 //! whatever waits for one of them waits alone.
+mod definitions;
 mod due_deletions;
 mod election;
+mod last_writes;
 mod listen;
 mod orphans;
 mod owners;
@@ -14,7 +16,8 @@ mod standby;
 mod topic_index;
 mod watches;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -28,18 +31,23 @@ use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::runtime::{Controller, WatchStreamExt as _, predicates, watcher};
 use kube::{Client, ResourceExt as _};
 use parking_lot::Mutex;
-use tidemark_core::contract::Owner;
+use tidemark_core::contract::{NotApplied, Owner};
+use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::failpoints::fail_point;
 use tokio::sync::{Notify, Semaphore};
 use tokio_util::sync::CancellationToken;
 
+use self::definitions::DefinitionCheck;
 pub use self::election::{run, run_without_engine};
+use self::last_writes::{LastWrites, LatestTopic};
 use self::listen::{listen, listen_to_clusters, wake_blocked};
 pub use self::settings::ClusterSettings;
 use self::topic_index::TopicIndex;
 use super::finalizers::{self, FinalizerState};
-use super::kafka_clusters::{KafkaClusters, Place, Shared, WorkerRole};
+use super::kafka_clusters::{
+    Claim, KafkaClusters, Place, ServedCluster, Shared, WatchedResources, WorkerRole,
+};
 use super::publisher::EventPublisher;
 use super::writes;
 use crate::backend::storage::{NoStorage, Storage};
@@ -67,7 +75,7 @@ struct Context<S> {
     backoff: Backoff<ObjectRef<Topic>>,
     events: EventPublisher,
     metrics: OperatorMetrics,
-    last_writes: Mutex<HashMap<String, LastWrite>>,
+    last_writes: LastWrites,
     /// The uids of the Topics that had their finalizer, and from which nobody has removed it on purpose.
     with_finalizer: Mutex<HashSet<String>>,
     wake: UnboundedSender<ObjectRef<Topic>>,
@@ -100,7 +108,7 @@ impl<S: Storage> Context<S> {
             stop,
             backoff: Backoff::new(Duration::from_millis(300), Duration::from_secs(30)),
             metrics: settings.metrics.clone(),
-            last_writes: Mutex::new(HashMap::new()),
+            last_writes: LastWrites::default(),
             with_finalizer: Mutex::default(),
             client,
             settings: settings.clone(),
@@ -153,26 +161,10 @@ impl<S> Context<S> {
     }
 }
 
-/// The last write of a Topic, by its uid: the watch may still return the version before it.
-#[derive(Debug, Clone)]
-struct LastWrite {
-    /// The version that the watch returned before the write.
-    replaced: Option<String>,
-    /// The version after it.
-    version: Option<String>,
-    finalizers: Option<Vec<String>>,
-    labels: Option<BTreeMap<String, String>>,
-    /// As JSON, which takes a fraction of the memory: there is one for each Topic, and few are read again.
-    status: Box<str>,
-    /// When a status was last written.
-    at: Option<Instant>,
-}
-
 /// Reconciles Topics until `stop`.
 async fn lead<S: Storage>(
-    client: Client,
-    storage: Arc<S>,
-    clock: Arc<dyn Clock>,
+    (client, check): (Client, DefinitionCheck),
+    (storage, clock): (Arc<S>, Arc<dyn Clock>),
     settings: ClusterSettings,
     stop: CancellationToken,
 ) {
@@ -189,6 +181,7 @@ async fn lead<S: Storage>(
         storages: settings.storages.clone(),
         role: WorkerRole::Leader,
         leadership: settings.clusters.leadership.clone(),
+        watched: WatchedResources::default(),
     };
     let context = Arc::new(Context::new(storage, shared, &settings, wake, stop.clone()));
     let mut stores = Vec::new();
@@ -200,7 +193,7 @@ async fn lead<S: Storage>(
         .zip(settings.apis(&client))
     {
         let (route, routed) = unbounded();
-        let (store, running) = controller(api, Arc::clone(&context), routed, stop.clone());
+        let (store, running) = controller((api, &check), Arc::clone(&context), routed, stop.clone());
         stores.push(store);
         controllers.push(running);
         routes.insert(namespace, route);
@@ -213,7 +206,7 @@ async fn lead<S: Storage>(
             orphans::release_after_deletions(&context),
             due_deletions::keep_deleting(&context),
             count(&stores, &context, stop.clone()),
-            watches::keep_clusters(&client, &settings, &context.clusters, &stores),
+            watches::keep_clusters(&client, &settings, (&context.clusters, &check), &stores),
         )
         .await;
     };
@@ -245,21 +238,25 @@ async fn dispatch(
 
 /// A controller for one namespace, or all.
 fn controller<S: Storage>(
-    api: Api<Bounded<Topic>>,
+    (api, check): (Api<Bounded<Topic>>, &DefinitionCheck),
     context: Arc<Context<S>>,
     woken: UnboundedReceiver<ObjectRef<Topic>>,
     stop: CancellationToken,
-) -> (Store<Topic>, impl Future<Output = ()>) {
+) -> (Store<Topic>, impl Future<Output = ()> + use<S>) {
     let (store, writer) = reflector::store();
     let shared = Arc::clone(&context);
     let known = store.clone();
-    let changes = watches::topics(api, &context.settings, writer)
+    let changes = watches::topics(api, &context.settings, check, writer)
         .inspect_ok(move |event| match event {
             watcher::Event::Init => {
                 shared.metrics.relists.inc();
                 shared.metrics.request("list", true);
             }
             watcher::Event::Delete(_) => wake_blocked(&shared, &known),
+            watcher::Event::Apply(topic) => {
+                shared.last_writes.watched(topic);
+                shared.index.update(event, &known);
+            }
             _ => shared.index.update(event, &known),
         })
         .inspect_ok(orphans::on_deletions(Arc::clone(&context)))
@@ -305,46 +302,93 @@ fn vanished_groups(topic: &Topic) -> Option<u64> {
     Some(BuildHasherDefault::<DefaultHasher>::default().hash_one(groups))
 }
 
-/// Reconciles a Topic with the storage that has its topic, and returns when to do it again.
+/// Reconciles a Topic with the storage that has its topic when it has a permit, and returns when to do it again. What waits
+/// for a permit is small, however many there are.
 async fn reconcile<S: Storage>(topic: Arc<Topic>, context: Arc<Context<S>>) -> Result<Action, kube::Error> {
-    match context.clusters.place(&topic) {
-        Place::Engine => in_turn(&topic, &context, &context.reconciler, &context.permits).await,
-        Place::Cluster(cluster) => {
-            let topic = cluster.with_defaults(&topic);
-            cluster.claim(&topic, &owner(&topic), |other| context.is_cached(other));
-            in_turn(&topic, &context, &cluster.reconciler, &cluster.permits).await
-        }
-        Place::Nowhere(blocked) => {
-            let nowhere = Reconciler::new(Arc::new(NoStorage(blocked)), Arc::clone(&context.clock));
-            in_turn(&topic, &context, &nowhere, &context.permits).await
-        }
+    let (place, us, generation) = (
+        context.clusters.place(&topic),
+        owner(&topic),
+        topic.metadata.generation,
+    );
+    drop(topic);
+    let permits = match &place {
+        Place::Cluster(cluster) => &cluster.permits,
+        Place::Engine | Place::Nowhere(_) => &context.permits,
         // It is woken when that is known.
-        Place::Unknown => Ok(Action::requeue(Duration::from_secs(5))),
-    }
+        Place::Unknown => return Ok(Action::requeue(Duration::from_secs(5))),
+    };
+    let Some(_permit) = context.stop.run_until_cancelled(permits.acquire()).await else {
+        return Ok(Action::await_change());
+    };
+    // An edit meanwhile has a reconciliation of its own.
+    let watched = || {
+        context
+            .cached(&us)
+            .filter(|topic| topic.metadata.generation == generation)
+    };
+    let Some(latest) = context
+        .last_writes
+        .latest(|| watched().map(Arc::unwrap_or_clone))
+        .map(Box::new)
+    else {
+        return Ok(Action::await_change());
+    };
+    Ok(match &place {
+        Place::Cluster(cluster) => Box::pin(reconcile_on(cluster, latest, &context)).await,
+        Place::Nowhere(blocked) => Box::pin(reconcile_nowhere(blocked.clone(), latest, &context)).await,
+        Place::Engine | Place::Unknown => {
+            Box::pin(reconcile_now(latest, &context, &context.reconciler)).await
+        }
+    })
 }
 
-/// Reconciles a Topic when it has a permit. What waits for one is small, however many there are.
-async fn in_turn<S: Storage, T: Storage>(
-    topic: &Topic,
+async fn reconcile_on<S: Storage>(
+    cluster: &ServedCluster,
+    mut latest: Box<LatestTopic>,
     context: &Context<S>,
-    reconciler: &Reconciler<T>,
-    permits: &Semaphore,
-) -> Result<Action, kube::Error> {
-    match context.stop.run_until_cancelled(permits.acquire()).await {
-        Some(_permit) => Box::pin(reconcile_now(topic, context, reconciler)).await,
-        None => Ok(Action::await_change()),
+) -> Action {
+    if let Cow::Owned(with_defaults) = cluster.with_defaults(&latest.topic) {
+        latest.topic = with_defaults;
     }
+    let claim = context
+        .clusters
+        .claim(cluster, &latest.topic, |other| context.is_cached(other));
+    match claim.await {
+        Claim::Free => {}
+        Claim::Taken(former_owners) => {
+            for Owner { namespace, name, .. } in former_owners {
+                let _ended = context
+                    .wake
+                    .unbounded_send(ObjectRef::new(&name).within(&namespace));
+            }
+        }
+        // It owns nothing, so it goes and deletes nothing.
+        Claim::Refused(refused)
+            if refused.reason == Reason::Conflict && latest.topic.metadata.deletion_timestamp.is_some() => {}
+        Claim::Refused(refused) => return Box::pin(reconcile_nowhere(refused, latest, context)).await,
+        Claim::Undecided => return Action::requeue(Duration::from_secs(1)),
+    }
+    reconcile_now(latest, context, &cluster.reconciler).await
+}
+
+async fn reconcile_nowhere<S: Storage>(
+    blocked: NotApplied,
+    latest: Box<LatestTopic>,
+    context: &Context<S>,
+) -> Action {
+    let nowhere = Reconciler::new(Arc::new(NoStorage(blocked)), Arc::clone(&context.clock));
+    reconcile_now(latest, context, &nowhere).await
 }
 
 async fn reconcile_now<S: Storage, T: Storage>(
-    topic: &Topic,
+    mut latest: Box<LatestTopic>,
     context: &Context<S>,
     reconciler: &Reconciler<T>,
-) -> Result<Action, kube::Error> {
+) -> Action {
     let began = Instant::now();
     let running = RunningReconciliation::begin(&context.metrics);
-    let reference = ObjectRef::from_obj(topic);
-    let (result, action) = match reconcile_topic(topic, context, reconciler).await {
+    let reference = ObjectRef::from_obj(&latest.topic);
+    let (result, action) = match reconcile_topic(&mut latest, context, reconciler).await {
         Ok((result, next)) => {
             let wait = match next {
                 Next::Settled => spread(context.settings.resync),
@@ -363,7 +407,7 @@ async fn reconcile_now<S: Storage, T: Storage>(
         }
     };
     running.end(result, began.elapsed());
-    Ok(action)
+    action
 }
 
 /// A Topic as the owner of a topic.
@@ -376,74 +420,61 @@ fn owner(topic: &Topic) -> Owner {
 }
 
 async fn reconcile_topic<S: Storage, T: Storage>(
-    topic: &Topic,
+    latest: &mut LatestTopic,
     context: &Context<S>,
     reconciler: &Reconciler<T>,
 ) -> Result<(&'static str, Next), kube::Error> {
-    let us = owner(topic);
-    let uid = us.uid.clone();
-    let replaced = topic.metadata.resource_version.clone();
-    let last = context.last_writes.lock().get(&uid).cloned();
-    let mut topic = topic.clone();
-    let mut written = last.as_ref().and_then(|last| last.at);
-    if let Some(last) = last.filter(|last| last.replaced == replaced) {
-        // The watch has not returned the last write yet.
-        topic.status = serde_json::from_str(&last.status).map_err(kube::Error::SerdeError)?;
-        topic.metadata.finalizers = last.finalizers;
-        topic.metadata.labels = last.labels;
-        topic.metadata.resource_version = last.version;
-    }
-    let figures_after = written.map_or(Duration::ZERO, |at| FIGURES_EVERY.saturating_sub(at.elapsed()));
+    let us = owner(&latest.topic);
+    let figures_after = latest
+        .written_at
+        .map_or(Duration::ZERO, |at| FIGURES_EVERY.saturating_sub(at.elapsed()));
     fail_point("reconcile::began");
-    let mut reconciliation = reconciler.reconcile(&topic, &us, context, figures_after).await;
+    let mut reconciliation = reconciler
+        .reconcile(&latest.topic, &us, context, figures_after)
+        .await;
     let api = Api::namespaced(context.client.clone(), &us.namespace);
-    let remember = |topic: &Topic, at| {
-        let last = LastWrite {
-            replaced: replaced.clone(),
-            version: topic.metadata.resource_version.clone(),
-            finalizers: topic.metadata.finalizers.clone(),
-            labels: topic.metadata.labels.clone(),
-            status: serde_json::json!(topic.status).to_string().as_str().into(),
-            at,
-        };
-        context.last_writes.lock().insert(uid.clone(), last);
-    };
     let again = context
-        .needs_finalizer_again(&topic, &uid)
+        .needs_finalizer_again(&latest.topic, &us.uid)
         .then_some(Finalizer::Add);
     if let Some(finalizer) = reconciliation.finalizer.or(again) {
-        let changed = finalizers::write(&api, &topic, (FINALIZER, finalizer), &context.metrics).await?;
+        let topic = &mut latest.topic;
+        let changed = finalizers::write(&api, topic, (FINALIZER, finalizer), &context.metrics).await?;
         fail_point("reconcile::finalizer-changed");
         let leaves = finalizer == Finalizer::Remove && topic.metadata.deletion_timestamp.is_some();
         let Some(changed) = changed.filter(|_| !leaves) else {
-            context.last_writes.lock().remove(&uid);
-            publish(context, &topic, &reconciliation.events).await;
+            publish(context, topic, &reconciliation.events).await;
             return Ok((reconciliation.result, Next::Settled));
         };
         topic.metadata.finalizers = changed.finalizers;
         topic.metadata.labels = changed.labels;
         topic.metadata.resource_version = changed.resource_version;
-        remember(&topic, written);
+        context.last_writes.remember(latest);
         if finalizer == Finalizer::Add {
-            context.with_finalizer.lock().insert(uid.clone());
+            context.with_finalizer.lock().insert(us.uid.clone());
         }
         if reconciliation.finalizer == Some(Finalizer::Add) {
             // The watch may be late: continue with the answer of the API server.
-            reconciliation = reconciler.reconcile(&topic, &us, context, figures_after).await;
+            reconciliation = reconciler
+                .reconcile(&latest.topic, &us, context, figures_after)
+                .await;
         }
     }
-    context.limit_figures(&topic, &mut reconciliation);
+    context.limit_figures(&latest.topic, &mut reconciliation);
     if let Some(status) = reconciliation.status.take() {
         let reported = status.reported();
-        if let Some(version) = writes::topic_status(&api, &topic, &reported, &context.metrics).await? {
-            written = Some(Instant::now());
-            topic.metadata.resource_version = Some(version);
-            topic.status = Some(status);
-            remember(&topic, written);
+        if let Some(version) = writes::topic_status(&api, &latest.topic, &reported, &context.metrics).await? {
+            latest.written_at = Some(Instant::now());
+            latest.topic.metadata.resource_version = Some(version);
+            latest.topic.status = Some(status);
+            context.last_writes.remember(latest);
         }
         fail_point("reconcile::status-written");
     }
-    publish(context, &topic, &reconciliation.events).await;
+    // The watch may have been faster than the answer.
+    if let Some(watched) = context.cached(&us) {
+        context.last_writes.watched(&watched);
+    }
+    publish(context, &latest.topic, &reconciliation.events).await;
     Ok((reconciliation.result, reconciliation.next))
 }
 
@@ -459,29 +490,30 @@ async fn publish<S: Storage>(context: &Context<S>, topic: &Topic, events: &[Topi
 /// missed their deletion.
 async fn count<S: Storage>(stores: &[Store<Topic>], context: &Context<S>, stop: CancellationToken) {
     loop {
-        let topics: Vec<Arc<Topic>> = stores.iter().flat_map(Store::state).collect();
-        context.metrics.topics(topics.iter().map(AsRef::as_ref));
-        let uids: HashSet<&str> = topics
-            .iter()
-            .filter_map(|topic| topic.metadata.uid.as_deref())
-            .collect();
-        context
-            .last_writes
-            .lock()
-            .retain(|uid, _| uids.contains(uid.as_str()));
-        context
-            .with_finalizer
-            .lock()
-            .retain(|uid| uids.contains(uid.as_str()));
-        let references: HashSet<ObjectRef<Topic>> =
-            topics.iter().map(|topic| ObjectRef::from_obj(&**topic)).collect();
-        context.backoff.keep(|reference| references.contains(reference));
-        context.index.prune(stores);
-        context.events.forget_old();
-        context.clusters.forget_missing(|owner| context.is_cached(owner));
+        count_once(stores, context);
         tokio::select! {
             () = stop.cancelled() => return,
             () = tokio::time::sleep(Duration::from_secs(15)) => {}
         }
     }
+}
+
+fn count_once<S>(stores: &[Store<Topic>], context: &Context<S>) {
+    let topics: Vec<Arc<Topic>> = stores.iter().flat_map(Store::state).collect();
+    context.metrics.topics(topics.iter().map(AsRef::as_ref));
+    let uids: HashSet<&str> = topics
+        .iter()
+        .filter_map(|topic| topic.metadata.uid.as_deref())
+        .collect();
+    context.last_writes.retain(|uid| uids.contains(uid));
+    context
+        .with_finalizer
+        .lock()
+        .retain(|uid| uids.contains(uid.as_str()));
+    context
+        .backoff
+        .keep(|reference| topic_index::find(reference, stores).is_some());
+    context.index.prune(stores);
+    context.events.forget_old();
+    context.clusters.forget_missing(|owner| context.is_cached(owner));
 }

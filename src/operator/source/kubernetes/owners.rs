@@ -2,16 +2,24 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::api::{Api, ListParams};
+use kube::api::{Api, Patch, PatchParams, PostParams};
 use kube::{CustomResourceExt as _, ResourceExt as _};
+use serde_json::json;
 use tidemark_core::contract::Owner;
+use tidemark_kafka::apply::managed::NotDurable;
 
 use super::Context;
 use crate::backend::storage::Storage;
+use crate::plan::{DELAY_LABEL, may_be_delayed};
 use crate::reconcile::{Existence, Owners, Removal};
 use crate::resource::bounded::Bounded;
+use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::{API_VERSION, Topic};
+use crate::source::directory::scan::Key;
+use crate::source::kafka_clusters::Declaration;
+use crate::source::writes::MANAGER;
 
 impl<S: Storage> Owners for Context<S> {
     async fn exists(&self, owner: &Owner) -> Existence {
@@ -35,13 +43,31 @@ impl<S: Storage> Owners for Context<S> {
             }
             removal => return removal,
         }
+        if self.has_lost_cluster(owner).await {
+            return Removal::Uninstall("its KafkaCluster is deleted");
+        }
         match self.other_declaration(owner).await {
-            Ok(Some(other)) => Removal::Moved(other),
-            Ok(None) => Removal::Requested,
+            Ok(Successor::Declares(other)) => Removal::Moved(other),
+            Ok(Successor::None | Successor::IsDeleted(_)) => Removal::Requested,
+            Ok(Successor::MayDeclare(why)) => Removal::Unconfirmed(why),
             Err(error) => Removal::Unconfirmed(format!(
                 "cannot check whether another Topic declares the topic: {error}"
             )),
         }
+    }
+
+    async fn record_delay(&self, topic: &Topic) -> Result<(), NotDurable> {
+        let api: Api<Bounded<Topic>> =
+            Api::namespaced(self.client.clone(), &topic.namespace().unwrap_or_default());
+        // With the version, every later edit of the spec has the label too.
+        let metadata =
+            json!({"resourceVersion": topic.resource_version(), "labels": {DELAY_LABEL: "requested"}});
+        let patch = Patch::Merge(json!({ "metadata": metadata }));
+        let patched = api
+            .patch(&topic.name_any(), &PatchParams::default(), &patch)
+            .await;
+        self.metrics.request("finalizer", patched.is_ok());
+        patched.map(drop).map_err(|error| NotDurable(error.to_string()))
     }
 
     fn how_to_keep(&self, Owner { namespace, name, .. }: &Owner) -> Option<String> {
@@ -54,20 +80,101 @@ impl<S: Storage> Owners for Context<S> {
 
 const DEFINITION_REMOVED: &str = "the Topic CRD is being removed";
 
+/// Another Topic of a topic that is about to be deleted, as `namespace/name`.
+pub(super) enum Successor {
+    None,
+    Declares(String),
+    /// It is being deleted itself.
+    IsDeleted(String),
+    /// A sentence with its name, and why that is not certain.
+    MayDeclare(String),
+}
+
 impl<S: Storage> Context<S> {
-    /// Another Topic that declares the same topic and is not being deleted, as `namespace/name`.
+    /// Which of `others`, whose topics have the same name, takes the place of `deleted` on a cluster or on the engine.
+    pub(super) async fn successor(
+        &self,
+        others: &[Arc<Topic>],
+        cluster: Option<&Key>,
+        deleted: &Owner,
+    ) -> Successor {
+        let mut found = Successor::None;
+        for other in others {
+            let name = format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any());
+            let is_deleted = other.metadata.deletion_timestamp.is_some();
+            match (
+                self.clusters
+                    .declaration(other, cluster, &deleted.namespace)
+                    .await,
+                is_deleted,
+            ) {
+                (Declaration::Same, false) => return Successor::Declares(name),
+                (Declaration::Possible(why), false) => {
+                    found = Successor::MayDeclare(format!("Topic {name} may declare the topic, but {why}"));
+                }
+                (Declaration::Same, true) if matches!(found, Successor::None) => {
+                    found = Successor::IsDeleted(name)
+                }
+                _ => {}
+            }
+        }
+        found
+    }
+
+    /// Whether a Topic would wait for ever: a delay is stored in its KafkaCluster, and in a namespace that is being removed
+    /// nobody can create one again.
+    async fn has_lost_cluster(&self, owner: &Owner) -> bool {
+        let Some((topic, (namespace, name))) = self
+            .cached(owner)
+            .and_then(|topic| Some((topic.clone(), topic.cluster()?)))
+        else {
+            return false;
+        };
+        let api: Api<KafkaCluster> = Api::namespaced(self.client.clone(), &namespace);
+        let found = api.get_metadata_opt(&name).await;
+        self.metrics.request("removal", found.is_ok());
+        let is_delayed = topic.spec.deletion_delay.is_some() || may_be_delayed(&topic);
+        match found {
+            Ok(Some(cluster)) => is_delayed && cluster.metadata.deletion_timestamp.is_some(),
+            Ok(None) => is_delayed || self.is_terminating(&owner.namespace).await,
+            Err(_) => false,
+        }
+    }
+
+    /// The operator may not read namespaces. One that is being removed refuses a new event, also in a dry run.
+    async fn is_terminating(&self, namespace: &str) -> bool {
+        let event = json!({
+            "metadata": {"generateName": "tidemark-"},
+            "regarding": {"namespace": namespace},
+            "eventTime": "2000-01-01T00:00:00.000000Z",
+            "type": "Normal", "reason": "Deleted", "action": "Delete",
+            "reportingController": MANAGER, "reportingInstance": MANAGER,
+        });
+        let Ok(event) = serde_json::from_value(event) else {
+            return false;
+        };
+        let dry_run = PostParams {
+            dry_run: true,
+            ..PostParams::default()
+        };
+        let api: Api<Event> = Api::namespaced(self.client.clone(), namespace);
+        let Err(kube::Error::Api(refused)) = api.create(&dry_run, &event).await else {
+            return false;
+        };
+        let mut causes = refused.details.iter().flat_map(|details| &details.causes);
+        causes.any(|cause| cause.reason == "NamespaceTerminating")
+    }
+
+    /// Another Topic that declares the same topic.
     ///
     /// The watch that has returned the deletion has returned all that came before it. The watches of other
     /// namespaces may be behind, so those are listed.
-    async fn other_declaration(&self, owner: &Owner) -> Result<Option<String>, String> {
+    async fn other_declaration(&self, owner: &Owner) -> Result<Successor, String> {
         let (Some(topic), Some(stores)) = (self.cached(owner), self.topics.get()) else {
             return Err("the Topics have not been listed".to_owned());
         };
         let mut others = self.index.declaring(topic.topic_name(), stores);
-        let params = ListParams {
-            label_selector: self.settings.selector.clone(),
-            ..ListParams::default()
-        };
+        let params = self.settings.listed();
         for namespace in self
             .settings
             .namespaces
@@ -86,13 +193,10 @@ impl<S: Storage> Context<S> {
                     .map(|item| Arc::new(item.0)),
             );
         }
-        let other = others.iter().find(|other| {
-            other.metadata.deletion_timestamp.is_none()
-                && other.metadata.uid != topic.metadata.uid
-                && other.topic_name() == topic.topic_name()
-                && other.cluster() == topic.cluster()
+        others.retain(|other| {
+            other.metadata.uid != topic.metadata.uid && other.topic_name() == topic.topic_name()
         });
-        Ok(other.map(|other| format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any())))
+        Ok(self.successor(&others, topic.cluster().as_ref(), owner).await)
     }
 
     async fn cause_of_removal(&self, owner: &Owner) -> Removal {

@@ -2,7 +2,7 @@
 use std::time::Duration;
 
 use kube::Client;
-use kube::api::Api;
+use kube::api::{Api, ListParams};
 use kube::runtime::watcher;
 use tokio::sync::watch;
 
@@ -85,6 +85,14 @@ impl ClusterSettings {
             None => Api::all(client.clone()),
         };
         namespaces.map(api).collect()
+    }
+
+    /// What a list asks for.
+    pub(super) fn listed(&self) -> ListParams {
+        ListParams {
+            label_selector: self.selector.clone(),
+            ..ListParams::default()
+        }
     }
 
     /// What a watch asks for.

@@ -3,14 +3,16 @@
 use std::sync::Arc;
 
 use futures::channel::mpsc::unbounded;
-use futures::{StreamExt as _, future};
+use futures::{FutureExt as _, StreamExt as _, future};
 use kube::Client;
 use kube::runtime::reflector::{self, Store};
 use tidemark_core::telemetry::clock::Clock;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::definitions::{DefinitionCheck, while_current};
 use super::{ClusterSettings, watches};
-use crate::source::kafka_clusters::{Shared, WorkerRole};
+use crate::source::kafka_clusters::{Shared, WatchedResources, WorkerRole};
 
 /// Follows until the handle is dropped. The process is not ready before it can answer.
 pub(super) fn follow(
@@ -18,7 +20,36 @@ pub(super) fn follow(
     clock: Arc<dyn Clock>,
     settings: ClusterSettings,
 ) -> AbortOnDropHandle<()> {
-    let unready = settings.readiness.hold();
+    let mut unready = Some(settings.readiness.hold());
+    AbortOnDropHandle::new(tokio::spawn(async move {
+        let term = |check, _| {
+            let (unready, term) = (
+                unready.take(),
+                stand_by(&client, Arc::clone(&clock), &settings, check),
+            );
+            let settings = &settings;
+            let connected = async move {
+                settings.clusters.until_started(WorkerRole::Standby).await;
+                drop(unready);
+            };
+            future::join(term, connected).map(drop).boxed()
+        };
+        while_current(
+            &client,
+            &settings,
+            (WorkerRole::Standby, &CancellationToken::new()),
+            term,
+        )
+        .await;
+    }))
+}
+
+async fn stand_by(
+    client: &Client,
+    clock: Arc<dyn Clock>,
+    settings: &ClusterSettings,
+    check: DefinitionCheck,
+) {
     let clusters = settings.clusters.begin(Shared {
         client: client.clone(),
         namespaces: settings.watched_namespaces(),
@@ -31,22 +62,17 @@ pub(super) fn follow(
         storages: settings.storages.clone(),
         role: WorkerRole::Standby,
         leadership: settings.clusters.leadership.clone(),
+        watched: WatchedResources::default(),
     });
-    AbortOnDropHandle::new(tokio::spawn(async move {
-        let (mut stores, mut watching) = (Vec::new(), Vec::new());
-        for api in settings.apis(&client) {
-            let (store, writer) = reflector::store();
-            stores.push(store);
-            watching.push(watches::topics(api, &settings, writer).for_each(|_| future::ready(())));
-        }
-        let following = async {
-            future::join_all(stores.iter().map(Store::wait_until_ready)).await;
-            watches::keep_clusters(&client, &settings, &clusters, &stores).await;
-        };
-        let connected = async {
-            settings.clusters.until_started(WorkerRole::Standby).await;
-            drop(unready);
-        };
-        future::join3(future::join_all(watching), following, connected).await;
-    }))
+    let (mut stores, mut watching) = (Vec::new(), Vec::new());
+    for api in settings.apis(client) {
+        let (store, writer) = reflector::store();
+        stores.push(store);
+        watching.push(watches::topics(api, settings, &check, writer).for_each(|_| future::ready(())));
+    }
+    let following = async {
+        future::join_all(stores.iter().map(Store::wait_until_ready)).await;
+        watches::keep_clusters(client, settings, (&clusters, &check), &stores).await;
+    };
+    future::join(future::join_all(watching), following).await;
 }

@@ -1,12 +1,15 @@
 //! The watches on Topics and KafkaClusters, the same for the leader and for a standby.
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
+use kube::core::object::HasSpec;
 use kube::runtime::reflector::store::Writer;
-use kube::runtime::reflector::{self, Store};
+use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::runtime::{WatchStreamExt as _, watcher};
-use kube::{Api, Client, ResourceExt as _};
+use kube::{Api, Client, Resource, ResourceExt as _};
+use serde::Serialize;
 
 use super::ClusterSettings;
+use super::definitions::DefinitionCheck;
 use crate::resource::bounded::Bounded;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
@@ -17,9 +20,10 @@ use crate::source::watch_backoff::WatchBackoff;
 pub(super) fn topics(
     api: Api<Bounded<Topic>>,
     settings: &ClusterSettings,
+    check: &DefinitionCheck,
     writer: Writer<Topic>,
 ) -> impl Stream<Item = Result<watcher::Event<Topic>, watcher::Error>> + Send + use<> {
-    watcher(api, settings.watched())
+    let changes = watcher(api, settings.watched())
         .map_ok(unwrapped)
         .backoff(WatchBackoff::default())
         .inspect_err(log_failed_watch)
@@ -27,8 +31,44 @@ pub(super) fn topics(
             topic
                 .annotations_mut()
                 .remove("kubectl.kubernetes.io/last-applied-configuration");
-        })
-        .reflect(writer)
+        });
+    unpruned(changes, check, writer.as_reader()).reflect(writer)
+}
+
+/// Lets a change through once it is certain that no old CRD has cut fields off it. `store` has what came before.
+fn unpruned<K, C>(
+    changes: C,
+    check: &DefinitionCheck,
+    store: Store<K>,
+) -> BoxStream<'static, Result<watcher::Event<K>, watcher::Error>>
+where
+    K: Resource<DynamicType = ()>
+        + HasSpec<Spec: Serialize + PartialEq + Sync>
+        + Clone
+        + Send
+        + Sync
+        + 'static,
+    C: Stream<Item = Result<watcher::Event<K>, watcher::Error>> + Send + 'static,
+{
+    let check = check.clone();
+    let checked = changes.and_then(move |event| {
+        let (check, store) = (check.clone(), store.clone());
+        async move {
+            match &event {
+                watcher::Event::InitDone => check.pass().await,
+                watcher::Event::Apply(now) | watcher::Event::InitApply(now) => {
+                    let before = store.get(&ObjectRef::from_obj(now));
+                    if let Some(before) = before.filter(|before| before.meta().uid == now.meta().uid) {
+                        let before = (before.spec(), before.meta().generation);
+                        check.pass_edit(before, (now.spec(), now.meta().generation)).await;
+                    }
+                }
+                watcher::Event::Init | watcher::Event::Delete(_) => {}
+            }
+            Ok(event)
+        }
+    });
+    checked.boxed()
 }
 
 fn unwrapped<K>(event: watcher::Event<Bounded<K>>) -> watcher::Event<K> {
@@ -57,19 +97,18 @@ fn log_failed_watch(error: &watcher::Error) {
 pub(super) async fn keep_clusters(
     client: &Client,
     settings: &ClusterSettings,
-    served: &KafkaClusters,
+    (served, check): (&KafkaClusters, &DefinitionCheck),
     topics: &[Store<Topic>],
 ) {
     let mut clusters: Vec<Store<KafkaCluster>> = Vec::new();
     let mut changes = Vec::new();
     for api in settings.apis::<Bounded<KafkaCluster>>(client) {
         let (store, writer) = reflector::store();
-        clusters.push(store);
+        clusters.push(store.clone());
         let watched = watcher(api, settings.watched())
             .map_ok(unwrapped)
-            .backoff(WatchBackoff::default())
-            .reflect(writer);
-        changes.push(watched.boxed());
+            .backoff(WatchBackoff::default());
+        changes.push(unpruned(watched, check, store).reflect(writer).boxed());
     }
     let mut changes = once_all_are_listed(changes);
     while changes.next().await.is_some() {

@@ -1,0 +1,40 @@
+//! Why a topic is still there although the `deletionDelay` of its deleted Topic is over.
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tidemark_core::contract::{NotApplied, Owner};
+
+use crate::events::with_ending;
+
+/// A deletion that is due, and waits.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OverdueDeletion {
+    /// The name of the topic.
+    pub topic: String,
+    /// namespace/name of the deleted Topic.
+    pub owner: String,
+    /// Why it waits, as in a condition.
+    pub reason: String,
+    /// The same in words, with the way out.
+    pub message: String,
+}
+
+impl OverdueDeletion {
+    /// The deletion of `topic` for `owner`, which waits because of `why`.
+    pub fn new(topic: &str, owner: &Owner, why: &NotApplied) -> Self {
+        let owner = format!("{}/{}", owner.namespace, owner.name);
+        let cause = format!(
+            "deletionDelay is over, and topic {topic} is still there: {}",
+            why.message
+        );
+        let way_out = format!(
+            "It goes by itself when that ends. To keep it, or to change its readers or minAge, apply Topic {owner} again"
+        );
+        Self {
+            topic: topic.to_owned(),
+            reason: why.reason.to_string(),
+            message: with_ending(&cause, &way_out),
+            owner,
+        }
+    }
+}

@@ -1,0 +1,246 @@
+//! One owner for a topic, whichever KafkaCluster leads to it.
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use kube::ResourceExt as _;
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy, NotApplied, Owner};
+use tidemark_core::reason::Reason;
+use tidemark_core::spec_rules::SpecRejection;
+use tidemark_kafka::apply::managed::ManagedTopic;
+
+use super::KafkaClusters;
+use super::same_brokers::{ANSWERS_WITHIN, Route};
+use super::served_cluster::{ServedCluster, owner, recorded};
+use crate::backend::storage::Storage as _;
+use crate::resource::topic::Topic;
+use crate::source::directory::scan::Key;
+
+/// What another KafkaCluster of the same id knows of a topic that a Topic owns or has owned through it.
+struct Holder<'a> {
+    route: &'a Route,
+    owner: Owner,
+    /// The Topic, unless it is gone.
+    topic: Option<Arc<Topic>>,
+    topic_id: Option<String>,
+    is_deletion_pending: bool,
+}
+
+/// Of two Topics that declare one topic, the lesser has it. `false` comes first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Precedence {
+    has_never_owned: bool,
+    is_untrusted: bool,
+    is_unclaimed: bool,
+    created: Option<Timestamp>,
+    uid: Option<String>,
+}
+
+impl Precedence {
+    fn new(topic: &Topic, route: &Route) -> Self {
+        let claimed = known(route, topic.topic_name()).owner;
+        Self {
+            has_never_owned: topic_id(topic).is_none(),
+            is_untrusted: !route.is_trusted,
+            is_unclaimed: route.served.is_some()
+                && claimed.is_none_or(|claimed| Some(claimed.uid) != topic.uid()),
+            created: topic.metadata.creation_timestamp.as_ref().map(|time| time.0),
+            uid: topic.uid(),
+        }
+    }
+}
+
+fn topic_id(topic: &Topic) -> Option<&str> {
+    topic.status.as_ref()?.topic_id.as_deref()
+}
+
+fn known(route: &Route, topic: &str) -> ManagedTopic {
+    match (&route.served, &route.resource.status) {
+        (Some(served), _) => served.reconciler.storage().topics().get(topic),
+        (None, Some(status)) => recorded(status, topic),
+        (None, None) => ManagedTopic::default(),
+    }
+}
+
+/// Whether a Topic can be reconciled on its cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Claim {
+    /// No Topic of another KafkaCluster has the topic.
+    Free,
+    /// So it is from now on: these Topics have given way.
+    Taken(Vec<Owner>),
+    Refused(NotApplied),
+    /// The first poll has not found out yet which brokers these are.
+    Undecided,
+}
+
+impl KafkaClusters {
+    /// Makes `topic` the owner of its topic on `cluster` if it has the right to, and no Topic of another KafkaCluster has.
+    pub async fn claim(
+        &self,
+        cluster: &ServedCluster,
+        topic: &Topic,
+        exists: impl Fn(&Owner) -> bool,
+    ) -> Claim {
+        let (us, name) = (owner(topic), topic.topic_name());
+        let routes = self.routes();
+        let ours = routes
+            .iter()
+            .find(|route| topic.cluster().as_ref() == Some(&route.key));
+        let Some(ours) = ours.filter(|_| routes.len() > 1) else {
+            cluster.claim(topic, &us, exists);
+            return Claim::Free;
+        };
+        let mut our_id = None;
+        if ours.cluster_id().is_none() || !self.holders(&routes, ours, name).is_empty() {
+            match Box::pin(cluster.reconciler.storage().observe(name)).await {
+                Err(error) => return Claim::Refused(error.not_applied()),
+                Ok(_) if ours.cluster_id().is_none() => return Claim::Undecided,
+                Ok(found) => our_id = found.map(|found| found.id),
+            }
+        }
+        let holders = {
+            let _alone = self.claims.lock();
+            let holders = self.holders(&routes, ours, name);
+            if let Some(refused) = conflict(topic, (ours, our_id.as_deref()), &holders) {
+                cluster.give_up(name, &us);
+                return Claim::Refused(refused);
+            }
+            cluster.claim(topic, &us, exists);
+            holders
+        };
+        let mut former_owners = Vec::new();
+        for holder in holders {
+            let ids = (our_id.as_deref(), holder.topic_id.as_deref());
+            if !ours.shares_topic_with(holder.route, ids) {
+                continue;
+            }
+            match &holder.topic {
+                Some(theirs) if Precedence::new(topic, ours) < Precedence::new(theirs, holder.route) => {
+                    former_owners.push(holder.owner);
+                }
+                Some(_) => {}
+                None => holder.forget(name).await,
+            }
+        }
+        match former_owners.is_empty() {
+            true => Claim::Free,
+            false => Claim::Taken(former_owners),
+        }
+    }
+
+    /// Why [`Self::claim`] would refuse a Topic. Nothing is changed.
+    pub(crate) async fn conflict(&self, topic: &Topic) -> Option<NotApplied> {
+        let (routes, name) = (self.routes(), topic.topic_name());
+        let ours = routes
+            .iter()
+            .find(|route| topic.cluster().as_ref() == Some(&route.key))?;
+        let holders = self.holders(&routes, ours, name);
+        holders.first()?;
+        conflict(topic, (ours, ours.topic_id(name).await.as_deref()), &holders)
+    }
+
+    /// The Topic, as `namespace/name`, that has had a topic of `cluster` through another KafkaCluster, and has left it there.
+    pub(crate) fn kept_elsewhere(&self, cluster: &Key, topic: &str) -> Option<String> {
+        let routes = self.routes();
+        let ours = routes.iter().find(|route| route.key == *cluster)?;
+        let our_id = known(ours, topic).remembered.declared_topic_id;
+        let holder = self.holders(&routes, ours, topic).into_iter().find(|holder| {
+            let ids = (holder.topic_id.as_deref(), our_id.as_deref());
+            holder.topic.is_none() && holder.route.shares_topic_with(ours, ids)
+        })?;
+        Some(format!("{}/{}", holder.owner.namespace, holder.owner.name))
+    }
+
+    fn holders<'a>(&self, routes: &'a [Route], ours: &Route, name: &str) -> Vec<Holder<'a>> {
+        let id = ours.cluster_id();
+        let others = routes
+            .iter()
+            .filter(|route| route.key != ours.key && id.is_some() && route.cluster_id() == id);
+        let holder = |route: &'a Route| {
+            let known = known(route, name);
+            let is_released = route.served.is_some() && known.owner.is_none();
+            let owner = known.owner.or(known.retained_for)?;
+            let topic = self
+                .shared
+                .watched
+                .topic(&owner.namespace, &owner.name)
+                .filter(|topic| {
+                    !is_released
+                        && topic.cluster().as_ref() == Some(&route.key)
+                        && topic.topic_name() == name
+                        && route.resource.check_allowed(topic).is_ok()
+                });
+            let in_status = topic.as_deref().and_then(topic_id).map(str::to_owned);
+            Some(Holder {
+                route,
+                owner,
+                topic,
+                topic_id: in_status.or(known.remembered.declared_topic_id),
+                is_deletion_pending: known.deletion_due_ms.is_some(),
+            })
+        };
+        others.filter_map(holder).collect()
+    }
+}
+
+/// Why `topic` does not get the topic that has this id on its own route.
+fn conflict(
+    topic: &Topic,
+    (ours, our_id): (&Route, Option<&str>),
+    holders: &[Holder<'_>],
+) -> Option<NotApplied> {
+    let (us, name) = (owner(topic), topic.topic_name().to_owned());
+    let holder = holders.iter().find(|holder| {
+        let has_right = match &holder.topic {
+            Some(theirs) => Precedence::new(theirs, holder.route) < Precedence::new(topic, ours),
+            None => {
+                our_id.is_some()
+                    && !holder.owner.is_namesake_of(&us)
+                    && topic.spec.adopt != Some(true)
+                    && topic_id(topic).is_none()
+            }
+        };
+        has_right
+            && holder
+                .route
+                .shares_topic_with(ours, (holder.topic_id.as_deref(), our_id))
+    })?;
+    let owner = holder.owner.clone();
+    // Who only claims an id learns no names by it.
+    let may_know = ours.is_trusted || ours.key.0 == holder.route.key.0;
+    let message = match (&holder.topic, may_know) {
+        (Some(_), true) => format!(
+            "KafkaCluster {} leads to the same brokers, and {}",
+            holder.route.resource.qualified_name(),
+            SpecRejection::Owned { name, owner }
+        ),
+        (None, true) => SpecRejection::Retained { name, owner }.to_string(),
+        (Some(_), false) => {
+            format!("topic {name} belongs to a Topic of another KafkaCluster with the same cluster id")
+        }
+        (None, false) => format!(
+            "topic {name} was kept by another KafkaCluster with the same cluster id; to take it over with its records, \
+             set spec.adopt to true"
+        ),
+    };
+    Some(NotApplied::new(Reason::Conflict, message))
+}
+
+impl Holder<'_> {
+    /// Ends what is left of a Topic that is gone. A pending deletion that cannot be ended now is ended when it is due.
+    async fn forget(&self, topic: &str) {
+        let Some(served) = &self.route.served else { return };
+        if self.is_deletion_pending {
+            let request = DeleteTopic {
+                owner: self.owner.uid.clone(),
+                policy: Some(DeletionPolicy::Retain),
+                ..DeleteTopic::default()
+            };
+            let released = Box::pin(served.reconciler.storage().delete(topic, &request));
+            if !matches!(tokio::time::timeout(ANSWERS_WITHIN, released).await, Ok(Ok(_))) {
+                return tracing::warn!(topic, "cannot end the pending deletion of another KafkaCluster");
+            }
+        }
+        served.give_up(topic, &self.owner);
+    }
+}

@@ -1,0 +1,176 @@
+//! KafkaClusters that lead to the same brokers.
+//!
+//! Equal cluster ids do not prove that, because anybody's broker can claim any id. So a KafkaCluster is believed by those
+//! of its own namespace, and by all if its namespace is trusted. Any other has to show the id of the topic, too.
+use std::sync::Arc;
+use std::time::Duration;
+
+use kube::ResourceExt as _;
+use kube::runtime::reflector::{ObjectRef, Store};
+use parking_lot::Mutex;
+
+use super::KafkaClusters;
+use super::served_cluster::ServedCluster;
+use crate::backend::storage::Storage as _;
+use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::topic::Topic;
+use crate::source::directory::scan::Key;
+
+/// How long the brokers of one KafkaCluster may delay a Topic of another.
+pub(super) const ANSWERS_WITHIN: Duration = Duration::from_secs(5);
+
+/// The KafkaClusters and Topics that the watches have.
+#[derive(Clone, Default)]
+pub struct WatchedResources(Arc<Mutex<(Vec<Arc<KafkaCluster>>, Vec<Store<Topic>>)>>);
+
+impl WatchedResources {
+    pub(super) fn set(&self, clusters: &[Arc<KafkaCluster>], topics: &[Store<Topic>]) {
+        *self.0.lock() = (clusters.to_vec(), topics.to_vec());
+    }
+
+    pub(super) fn topic(&self, namespace: &str, name: &str) -> Option<Arc<Topic>> {
+        let reference = ObjectRef::new(name).within(namespace);
+        self.0.lock().1.iter().find_map(|store| store.get(&reference))
+    }
+
+    /// The other KafkaClusters with this id whose rules hold for the topics of `cluster`, by name.
+    pub(super) fn ruling(
+        &self,
+        cluster: &KafkaCluster,
+        id: &str,
+        trusted: &[String],
+    ) -> Vec<Arc<KafkaCluster>> {
+        let mut others = self.0.lock().0.clone();
+        others.retain(|other| {
+            other.metadata.uid != cluster.metadata.uid
+                && recorded_id(other).as_deref() == Some(id)
+                && (other.metadata.namespace == cluster.metadata.namespace || is_trusted(other, trusted))
+        });
+        others.sort_by_cached_key(|other| other.qualified_name());
+        others
+    }
+}
+
+fn recorded_id(cluster: &KafkaCluster) -> Option<String> {
+    cluster.status.as_ref()?.cluster_id.clone()
+}
+
+fn is_trusted(cluster: &KafkaCluster, trusted: &[String]) -> bool {
+    let namespace = cluster.metadata.namespace.as_ref();
+    namespace.is_some_and(|namespace| trusted.contains(namespace))
+}
+
+/// A KafkaCluster as one way to some brokers.
+pub(super) struct Route {
+    pub key: Key,
+    pub resource: Arc<KafkaCluster>,
+    pub served: Option<Arc<ServedCluster>>,
+    pub is_trusted: bool,
+}
+
+impl Route {
+    /// `None` until its brokers have answered once.
+    pub fn cluster_id(&self) -> Option<String> {
+        let served = self.served.as_ref();
+        let id = served.and_then(|served| served.reconciler.storage().topics().cluster_id());
+        id.or_else(|| recorded_id(&self.resource))
+    }
+
+    /// Whether its topic is the one of the same name on `other`, whose brokers have the same id. `topic_ids` are
+    /// those that the two have for it.
+    pub fn shares_topic_with(&self, other: &Self, topic_ids: (Option<&str>, Option<&str>)) -> bool {
+        match topic_ids {
+            _ if self.key.0 == other.key.0 => true,
+            (Some(one), Some(other)) => one == other,
+            _ => self.is_trusted,
+        }
+    }
+
+    /// The id of a topic, if it exists and the brokers answer.
+    pub async fn topic_id(&self, topic: &str) -> Option<String> {
+        let observed = self.served.as_ref()?.reconciler.storage().observe(topic);
+        let found = tokio::time::timeout(ANSWERS_WITHIN, Box::pin(observed)).await;
+        Some(found.ok()?.ok()??.id)
+    }
+}
+
+/// Whether a Topic declares a topic that is about to be deleted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Declaration {
+    Same,
+    /// Another topic of that name, or none that it may have.
+    Other,
+    /// It may, for this reason.
+    Possible(String),
+}
+
+impl KafkaClusters {
+    /// Every KafkaCluster that is not gone.
+    pub(super) fn routes(&self) -> Vec<Route> {
+        let clusters = self.clusters.lock();
+        let present = clusters
+            .iter()
+            .flatten()
+            .filter(|(_, run)| !run.stop.is_cancelled());
+        let routes = present.map(|(key, run)| {
+            let resource = Arc::clone(&run.resource.borrow());
+            Route {
+                key: key.clone(),
+                is_trusted: is_trusted(&resource, &self.shared.trusted_namespaces),
+                served: run.served(),
+                resource,
+            }
+        });
+        routes.collect()
+    }
+
+    /// Whether `topic` declares the topic of its name on `cluster`, or on the engine, which a Topic of `namespace` deletes.
+    pub async fn declaration(&self, topic: &Topic, cluster: Option<&Key>, namespace: &str) -> Declaration {
+        let (ours, theirs) = match (cluster, topic.cluster()) {
+            (Some(ours), Some(theirs)) => (ours, theirs),
+            (None, None) => return Declaration::Same,
+            _ => return Declaration::Other,
+        };
+        let its_namespace = topic.namespace().unwrap_or_default();
+        let is_neighbour = its_namespace == namespace;
+        let possible = |counts: bool, why: String| match counts {
+            true => Declaration::Possible(why),
+            false => Declaration::Other,
+        };
+        let routes = self.routes();
+        let route = |key: &Key| routes.iter().find(|route| route.key == *key);
+        let with_id = |key: &Key| route(key).and_then(|route| Some((route, route.cluster_id()?)));
+        if let Some(Err(refused)) = route(&theirs).map(|route| route.resource.check_allowed(topic)) {
+            // It may be the revert of the deleted one, with a mistake.
+            return possible(is_neighbour && theirs == *ours, refused.message);
+        }
+        if theirs == *ours {
+            return Declaration::Same;
+        }
+        let (Some((our_route, our_id)), Some((their_route, their_id))) = (with_id(ours), with_id(&theirs))
+        else {
+            let (namespace, name) = &theirs;
+            return possible(
+                is_neighbour || self.shared.trusted_namespaces.contains(&its_namespace),
+                format!(
+                    "it is not known yet whether KafkaCluster {namespace}/{name} leads to the same brokers"
+                ),
+            );
+        };
+        if our_id != their_id {
+            return Declaration::Other;
+        }
+        let name = topic.topic_name();
+        let (their_topic, our_topic) = tokio::join!(their_route.topic_id(name), our_route.topic_id(name));
+        match their_route.shares_topic_with(our_route, (their_topic.as_deref(), our_topic.as_deref())) {
+            true => Declaration::Same,
+            false => possible(
+                is_neighbour && their_topic.is_none(),
+                format!(
+                    "the brokers of KafkaCluster {}/{} have not shown that topic",
+                    theirs.0, theirs.1
+                ),
+            ),
+        }
+    }
+}

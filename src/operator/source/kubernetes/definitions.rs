@@ -1,0 +1,293 @@
+//! Nothing is done under CRDs that lack fields of this release.
+//!
+//! An API server drops such fields from what it returns, so a Topic would seem to have no `minAge`, and its block would be
+//! lifted. It drops them from what it stores with any write, so no status is written either.
+use std::collections::BTreeSet;
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
+
+use kube::runtime::events::Reporter;
+use kube::{Client, CustomResourceExt as _, Resource as _};
+use parking_lot::Mutex;
+use serde::Serialize;
+use serde_json::{Value, json};
+use tidemark_core::reason::Reason;
+use tokio_util::sync::CancellationToken;
+
+use super::ClusterSettings;
+use crate::events::TopicEvent;
+use crate::metrics::OperatorMetrics;
+use crate::resource::crd;
+use crate::resource::topic::{API_VERSION, Topic};
+use crate::source::kafka_clusters::WorkerRole;
+use crate::source::publisher::EventPublisher;
+use crate::source::writes;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+/// While fields are missing. The API server needs less to publish a new schema.
+const RETRY_INTERVAL: Duration = Duration::from_secs(3);
+/// For how long a check serves further edits.
+const REUSED_FOR: Duration = Duration::from_secs(1);
+const REPORT_INTERVAL: Duration = Duration::from_secs(300);
+/// The Topics that get an event, of each watched namespace.
+const MAX_REPORTED_TOPICS: usize = 50;
+const MAX_NAMED_FIELDS: usize = 5;
+/// Below an object that keeps fields which its schema does not name.
+const ANY_FIELD: &str = "*";
+
+/// By kind, the fields of this release.
+static NEEDED: LazyLock<Vec<(String, BTreeSet<String>)>> = LazyLock::new(|| {
+    let definitions = crd::definitions().into_iter();
+    definitions
+        .map(|definition| {
+            (
+                definition.spec.names.kind.clone(),
+                fields(served_schema(&json!(definition))),
+            )
+        })
+        .collect()
+});
+
+/// The check of the CRDs during one term of work.
+#[derive(Clone)]
+pub(super) struct DefinitionCheck {
+    client: Client,
+    metrics: OperatorMetrics,
+    passed_at: Arc<Mutex<Option<Instant>>>,
+    failed: CancellationToken,
+}
+
+impl DefinitionCheck {
+    /// Returns if the CRDs have all fields now. Otherwise the term ends.
+    pub async fn pass(&self) {
+        if !self.missing_fields().await.is_empty() {
+            return self.fail().await;
+        }
+        *self.passed_at.lock() = Some(Instant::now());
+    }
+
+    /// Returns if the spec of a resource has changed by an edit, and not by a CRD. Each spec comes with its generation.
+    pub async fn pass_edit<S: Serialize + PartialEq>(
+        &self,
+        before: (&S, Option<i64>),
+        now: (&S, Option<i64>),
+    ) {
+        if before.0 == now.0 {
+            return;
+        }
+        if before.1 == now.1 {
+            return self.fail().await;
+        }
+        let mut removed = Vec::new();
+        writes::missing_fields(&json!(before.0), &json!(now.0), "", &mut removed);
+        let is_recent = self.passed_at.lock().is_some_and(|at| at.elapsed() < REUSED_FOR);
+        if !removed.is_empty() && !is_recent {
+            self.pass().await;
+        }
+    }
+
+    async fn fail(&self) {
+        self.failed.cancel();
+        std::future::pending().await
+    }
+
+    /// Each as `Kind spec.field`. It asks until the API server answers.
+    async fn missing_fields(&self) -> Vec<String> {
+        loop {
+            match self.try_missing_fields().await {
+                Ok(missing) => return missing,
+                Err(error) => tracing::warn!(%error, "cannot check the CRDs"),
+            }
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Every client may read the published schemas. They lag a little, so the one CRD that may be read comes first.
+    async fn try_missing_fields(&self) -> Result<Vec<String>, kube::Error> {
+        let path = format!(
+            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{}",
+            Topic::crd_name()
+        );
+        let definition = self.get(&path).await?;
+        let published = self.get(&format!("/openapi/v3/apis/{API_VERSION}")).await?;
+        let missing = NEEDED.iter().flat_map(|(kind, needed)| {
+            let schema = match definition["spec"]["names"]["kind"] == **kind {
+                true => served_schema(&definition),
+                false => &published["components"]["schemas"][format!("dev.tidemark.v1alpha1.{kind}")],
+            };
+            // The watch reports a CRD that is not installed.
+            let lacking = schema.is_object().then(|| lacking(needed, &fields(schema)));
+            lacking
+                .into_iter()
+                .flatten()
+                .map(move |field| format!("{kind} {field}"))
+        });
+        Ok(missing.collect())
+    }
+
+    /// Null for what is not there, or may not be read.
+    async fn get(&self, path: &str) -> Result<Value, kube::Error> {
+        let request = http::Request::get(path).header(http::header::ACCEPT, "application/json");
+        let request = request.body(Vec::new()).map_err(kube::Error::HttpError)?;
+        let answer = match self.client.request(request).await {
+            Err(kube::Error::Api(answer)) if [403, 404].contains(&answer.code) => Ok(Value::Null),
+            answer => answer,
+        };
+        self.metrics.request("definition", answer.is_ok());
+        answer
+    }
+}
+
+/// Runs `term` to its end, which comes after `stop`. Whenever the CRDs lack fields it is dropped, and begun again when they
+/// have them. It must pass the check before it acts on what it has listed.
+pub(super) async fn while_current<F: Future<Output = ()>>(
+    client: &Client,
+    settings: &ClusterSettings,
+    (role, stop): (WorkerRole, &CancellationToken),
+    mut term: impl FnMut(DefinitionCheck, CancellationToken) -> F,
+) {
+    while !stop.is_cancelled() {
+        let check = DefinitionCheck {
+            client: client.clone(),
+            metrics: settings.metrics.clone(),
+            passed_at: Arc::default(),
+            failed: CancellationToken::new(),
+        };
+        let ended = stop.child_token();
+        let checking = async {
+            loop {
+                tokio::time::sleep(CHECK_INTERVAL).await;
+                check.pass().await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = check.failed.cancelled() => ended.cancel(),
+            () = checking => {}
+            () = term(check.clone(), ended.clone()) => return,
+        }
+        // A pod that is not ready would hold up the rollback that replaces it.
+        settings.readiness.set_ready(true);
+        stop.run_until_cancelled(until_current(&check, settings, role))
+            .await;
+    }
+}
+
+async fn until_current(check: &DefinitionCheck, settings: &ClusterSettings, role: WorkerRole) {
+    let mut reported_at: Option<Instant> = None;
+    loop {
+        tokio::time::sleep(RETRY_INTERVAL).await;
+        let missing = check.missing_fields().await;
+        if missing.is_empty() {
+            return tracing::info!("the CRDs have changed, and have every field of this release");
+        }
+        if reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL) {
+            reported_at = Some(Instant::now());
+            let message = describe(&missing);
+            tracing::error!("{message}");
+            if role == WorkerRole::Leader {
+                report(&check.client, settings, &message).await;
+            }
+        }
+    }
+}
+
+fn describe(missing: &[String]) -> String {
+    let (named, others) = missing.split_at(missing.len().min(MAX_NAMED_FIELDS));
+    let more = match others.len() {
+        0 => String::new(),
+        more => format!(" and {more} more fields"),
+    };
+    format!(
+        "the installed CRDs are older than this operator, and lack {}{more}. It applies, lowers and deletes nothing, and \
+         statuses are out of date, until you run `tidemark crd | kubectl apply --server-side --force-conflicts -f -`. \
+         If a resource was edited meanwhile, read `tidemark explain OutdatedCrds` first",
+        named.join(", ")
+    )
+}
+
+/// Counts every Topic as not ready, which raises the alert, and says why in events.
+async fn report(client: &Client, settings: &ClusterSettings, message: &str) {
+    let reporter = Reporter {
+        controller: writes::MANAGER.to_owned(),
+        instance: Some(settings.identity.clone()),
+    };
+    let publisher = EventPublisher::new(client.clone(), reporter);
+    let event = TopicEvent::warning(Reason::OutdatedCrds.as_str(), "Reconcile", message);
+    let mut names = Vec::new();
+    for api in settings.apis::<Topic>(client) {
+        let listed = api.list_metadata(&settings.listed()).await;
+        let topics = listed.map(|listed| listed.items).unwrap_or_default();
+        for topic in topics.iter().take(MAX_REPORTED_TOPICS) {
+            let reference = topic.object_ref(&());
+            publisher
+                .publish_about(&reference, &event, &event.note, &settings.metrics)
+                .await;
+        }
+        names.extend(topics.into_iter().map(|topic| topic.metadata));
+    }
+    settings.metrics.stopped_topics(&names, Reason::OutdatedCrds);
+}
+
+fn served_schema(definition: &Value) -> &Value {
+    let mut versions = definition["spec"]["versions"].as_array().into_iter().flatten();
+    let version = versions.find(|version| version["name"] == *Topic::version(&()));
+    version.map_or(&Value::Null, |version| &version["schema"]["openAPIV3Schema"])
+}
+
+/// The paths of the fields of `spec` and `status`.
+fn fields(schema: &Value) -> BTreeSet<String> {
+    fn add(schema: &Value, path: &str, all: &mut BTreeSet<String>) {
+        if schema["x-kubernetes-preserve-unknown-fields"] == true {
+            all.insert(format!("{path}.{ANY_FIELD}"));
+        }
+        for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+            let path = format!("{path}.{name}");
+            add(field, &path, all);
+            all.insert(path);
+        }
+        for element in ["items", "additionalProperties"]
+            .iter()
+            .filter_map(|key| schema.get(key))
+        {
+            add(element, path, all);
+        }
+    }
+    let mut all = BTreeSet::new();
+    for section in ["spec", "status"] {
+        add(&schema["properties"][section], section, &mut all);
+    }
+    all
+}
+
+/// The outermost fields that an API server with the `installed` ones drops.
+fn lacking(needed: &BTreeSet<String>, installed: &BTreeSet<String>) -> Vec<String> {
+    let is_dropped = |path: &&String| {
+        let (parent, name) = path.rsplit_once('.').unwrap_or_default();
+        name != ANY_FIELD
+            && !installed.contains(*path)
+            && (installed.contains(parent) || !parent.contains('.'))
+            && !installed.contains(&format!("{parent}.{ANY_FIELD}"))
+    };
+    needed.iter().filter(is_dropped).cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_outermost_fields_that_are_dropped_are_named() {
+        let needed = &NEEDED[0].1;
+        let mut schema = served_schema(&json!(crd::definition())).clone();
+        assert_eq!(lacking(needed, &fields(&schema)), [""; 0]);
+        let spec = schema["properties"]["spec"]["properties"]
+            .as_object_mut()
+            .unwrap();
+        spec.remove("minAge");
+        spec.remove("trim");
+        spec["readers"] = json!({"x-kubernetes-preserve-unknown-fields": true});
+        spec.insert("ofALaterRelease".to_owned(), json!({}));
+        assert_eq!(lacking(needed, &fields(&schema)), ["spec.minAge", "spec.trim"]);
+    }
+}
