@@ -2,6 +2,7 @@
 //!
 //! The engine implements [`Broker`]; nothing here knows how it stores topics.
 use std::sync::Arc;
+pub use tidemark_protocol::admin::ConfigSynonym;
 
 use tidemark_core::keys::ConfigType;
 use tidemark_core::newtypes::TopicRef;
@@ -75,15 +76,6 @@ pub struct ConfigEntry {
     /// Every layer that has a value, the one in force first.
     pub synonyms: Vec<ConfigSynonym>,
     pub documentation: String,
-}
-
-/// One layer's value of a setting, under that layer's key.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConfigSynonym {
-    /// The key in that layer, such as `log.retention.ms`.
-    pub name: String,
-    pub value: Option<String>,
-    pub source: ConfigSource,
 }
 
 /// A change of settings.

@@ -231,6 +231,7 @@ impl ClusterClient for FakeClient {
             value: Some(value.clone()),
             source: Some(ConfigSource::DynamicTopic),
             inherited: None,
+            synonyms: Vec::new(),
         });
         let defaults = [
             ("cleanup.policy", "delete"),
@@ -245,6 +246,7 @@ impl ClusterClient for FakeClient {
             value: Some(value.to_owned()),
             source: Some(ConfigSource::Default),
             inherited: Some(value.to_owned()),
+            synonyms: Vec::new(),
         });
         let settings: Vec<Setting> = settings.chain(defaults).collect();
         Ok(resources.iter().map(|_| Ok(settings.clone())).collect())

@@ -27,6 +27,15 @@ pub enum ConfigSource {
     Default = 5,
 }
 
+/// One layer's value of a setting, under that layer's key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConfigSynonym {
+    /// The key in that layer, such as `log.retention.ms`.
+    pub name: String,
+    pub value: Option<String>,
+    pub source: ConfigSource,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConfigResource {
     /// A topic by name.

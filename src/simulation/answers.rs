@@ -133,6 +133,7 @@ pub fn settings(
             value: Some(set.unwrap_or(&default).clone()),
             source: Some(set.map_or(ConfigSource::Default, |_| ConfigSource::DynamicTopic)),
             inherited: Some(default),
+            synonyms: Vec::new(),
         }
     };
     Ok(asked.map(setting).collect())

@@ -16,6 +16,7 @@ mod bounds;
 mod calls;
 mod careless;
 mod commands;
+mod defaults;
 mod documented;
 mod guarantee;
 mod interfering;

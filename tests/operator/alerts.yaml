@@ -425,3 +425,19 @@ tests:
               description: The events of the Topics say which. Start their consumers, or list them under spec.readers.required.
               runbook_url: docs/how-to/monitoring.md#tidemarkoffsetsexpiring
       - {eval_time: 50m, alertname: TidemarkOffsetsExpiring}
+
+  - name: a deletion is due after ten minutes, and waits
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_deletion_due_timestamp_seconds{namespace="n", job="e", instance="i", topic="t"}', values: 600+0x30}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: TidemarkDeletionOverdue}
+      - eval_time: 28m
+        alertname: TidemarkDeletionOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, topic: t}
+            exp_annotations:
+              summary: t is still there although the deletionDelay of its deleted Topic is over
+              description: The event DeletionHeld says why.
+              runbook_url: docs/how-to/monitoring.md#tidemarkdeletionoverdue
+      - {eval_time: 50m, alertname: TidemarkDeletionOverdue}

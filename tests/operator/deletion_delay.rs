@@ -1,7 +1,7 @@
 //! `spec.deletionDelay` on a real API server: a prune, its revert, and the deletion after a restart.
 use serde_json::Value;
 
-use crate::running::{Operator, TIMEOUT, apply, delete, gone, kubectl, ready};
+use crate::running::{Operator, TIMEOUT, apply, delete, gone, kubectl, notes, ready};
 use crate::support::kcat::produce;
 use crate::support::kube::KubeApi;
 use crate::support::temp::TempDir;
@@ -53,6 +53,11 @@ pub fn a_prune_on_the_engine_can_be_undone(kube: &KubeApi) {
     prune(kube, "unwanted", "deletionDelay: 1s", || {});
     until("the topic to go", TIMEOUT, || {
         engine.http("GET", "/v1/topics/unwanted", None).status == 404
+    });
+    until("its event", TIMEOUT, || {
+        notes(kube, "unwanted", "Deleted")
+            .iter()
+            .any(|note| note.starts_with("deletionDelay is over"))
     });
     assert_eq!(engine.get("/v1/topics/wanted")["partitions"][0]["logEnd"], 2);
 }

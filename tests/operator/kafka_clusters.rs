@@ -140,7 +140,7 @@ fn secret(kube: &KubeApi, name: &str, key: &str, value: &str) {
     kube.apply(&manifest.to_string());
 }
 
-fn declare_cluster(kube: &KubeApi, name: &str, spec: &str) {
+pub fn declare_cluster(kube: &KubeApi, name: &str, spec: &str) {
     kube.apply(&format!(
         "apiVersion: tidemark.dev/v1alpha1\nkind: KafkaCluster\nmetadata: {{name: {name}, namespace: {NAMESPACE}}}\nspec: {spec}\n"
     ));
@@ -148,7 +148,7 @@ fn declare_cluster(kube: &KubeApi, name: &str, spec: &str) {
 
 /// Waits until `Ready` of a KafkaCluster is `STATUS/REASON`; answers it.
 #[track_caller]
-fn cluster_ready(kube: &KubeApi, name: &str, wanted: &str) -> Value {
+pub fn cluster_ready(kube: &KubeApi, name: &str, wanted: &str) -> Value {
     let kubectl = kubectl(kube, ["get", "kafkacluster", name, "-o", "json"]);
     eventually(&format!("KafkaCluster {name} to be {wanted}"), TIMEOUT, || {
         let cluster: Value =

@@ -36,6 +36,7 @@ mod kills;
 mod misspelt;
 mod monitoring;
 mod oldest;
+mod one_owner;
 mod outages;
 mod overlays;
 mod permissions;

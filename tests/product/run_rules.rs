@@ -8,7 +8,7 @@ use tokio::runtime::Runtime;
 
 use crate::support::plan_table;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::Tidemark;
+use crate::support::tidemark::{Tidemark, tidemark};
 use crate::support::wait::{TIMEOUT, eventually, until};
 
 const KEEPS_ALL: &str = "- {topics: [orders], minAge: 20d}";
@@ -170,4 +170,48 @@ fn clients_are_held_to_a_rule_during_a_delay_while_it_exists() {
     scene.write_rules("- {topics: [other], minAge: 1d}");
     until("the rule to end", TIMEOUT, || scene.can_purge());
     assert_eq!(scene.topic()["deletionDueMs"], due);
+}
+
+#[test]
+fn an_overdue_deletion_has_a_row_with_its_reason() {
+    let scene = Scene::new("1s");
+    scene.declare("30d", &json!({"deletionDelay": "1s", "minAge": "20d"}));
+    until("the delay to be declared", TIMEOUT, || {
+        !scene.topic()["deletionDelayMs"].is_null()
+    });
+    std::fs::remove_file(scene.manifest()).unwrap();
+    let data = scene.home.join("data").display().to_string();
+    for flags in [["--data", &data], ["--control", scene.run.control()]] {
+        eventually("the row", TIMEOUT, || {
+            let table = tidemark(["status"]).args(flags).run();
+            let is_row = |line: &str| line.contains("default/") && line.ends_with("BelowMinAge");
+            (table.starts_with("OVERDUE DELETION") && table.lines().any(is_row))
+                .then_some(())
+                .ok_or(table)
+        });
+    }
+}
+
+#[test]
+fn a_typo_in_the_rules_is_refused_with_its_cause() {
+    let home = TempDir::new("typos");
+    for (text, cause) in [
+        ("- topics: [a]\n  minAge:20d\n", "a colon needs a space"),
+        ("- {topics: [a], minAge:20d}\n", "a colon needs a space"),
+        (
+            "- topics: [a]\n  minAge:\u{a0}20d\n",
+            "line 2 has a no-break space",
+        ),
+        ("- topics: [*]\n  minAge: 20d\n", "needs quotes"),
+    ] {
+        std::fs::write(home.join("rules.yaml"), text).unwrap();
+        let output = tidemark(["run", "--topics", ".", "--readers", "rules.yaml"])
+            .directory(home.path())
+            .output();
+        let error = String::from_utf8_lossy(&output.stderr)
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ");
+        assert!(error.contains(cause), "{error}");
+    }
 }

@@ -3,13 +3,15 @@ use std::path::Path;
 
 use redb::{ReadableDatabase as _, TableDefinition};
 use serde_json::Value;
+use tidemark_log::store::{Batch, Store, Table};
 
 use crate::site::{Site, manifest, until_reason};
 use crate::stored::Opened;
 use crate::support::peers::source;
 use crate::support::releases::{Build, unpack};
 use crate::support::temp::TempDir;
-use crate::support::tidemark::{Tidemark, tidemark};
+use crate::support::tidemark::{Tidemark, request, tidemark};
+use crate::support::wait::{TIMEOUT, eventually};
 
 const FORMAT: TableDefinition<'_, &str, u32> = TableDefinition::new("format");
 
@@ -87,6 +89,27 @@ fn a_store_without_a_format_version_gets_one() {
     assert_eq!(version_of(&store), None);
     Tidemark::engine(home.path(), &[]).stop();
     assert_eq!(version_of(&store), Some(1));
+}
+
+#[tokio::test]
+async fn a_setting_of_a_newer_release_is_not_called_corrupt() {
+    let home = TempDir::new("newer-record");
+    unpack(&source("tests/releases/b9f905b3/stopped.tar.zst"), home.path());
+    let store = Store::open(&home.join("data/state.redb")).unwrap();
+    let (key, record) = store.scan(Table::Topics).unwrap().remove(0);
+    let mut record: Value = serde_json::from_slice(&record).unwrap();
+    record["readers"]["ofALaterRelease"] = true.into();
+    let mut batch = Batch::new();
+    batch.put_json(Table::Topics, key, &record);
+    store.write(batch).await.unwrap();
+    drop(store);
+    let engine = Tidemark::engine_unready(home.path(), &[]);
+    eventually("the reason", TIMEOUT, || {
+        let reply =
+            request(engine.control(), "GET", "/v1/topics", None, None).map_err(|error| error.to_string())?;
+        let is_named = reply.body.contains("NewerRelease") && reply.body.contains("ofALaterRelease");
+        is_named.then_some(()).ok_or(reply.body)
+    });
 }
 
 #[track_caller]

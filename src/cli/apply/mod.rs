@@ -29,7 +29,7 @@ use crate::plan::{GivenReaders, Output, PlanOutput, PlannedSettings, SettingsFla
 mod engine;
 mod kafka;
 mod progress;
-mod restore;
+pub(crate) mod restore;
 mod words;
 
 const EXAMPLES: &str = "\

@@ -27,11 +27,11 @@ const OF_READERS: [&str; 6] = [
 /// The flags that say where the topics are and who reads them, as shell words by their fields. Those of variables are
 /// among them, because another shell may not have these. Flatten it before those flags.
 #[derive(Debug, Default)]
-pub(super) struct RepeatedFlags(BTreeMap<&'static str, Vec<String>>);
+pub(crate) struct RepeatedFlags(BTreeMap<&'static str, Vec<String>>);
 
 impl RepeatedFlags {
     /// One command for each set of former values. None of them asks, so that several can be pasted at once.
-    pub fn restoring(&self, target: Target, due: &[Candidate]) -> Vec<String> {
+    pub(super) fn restoring(&self, target: Target, due: &[Candidate]) -> Vec<String> {
         let mut by_settings: BTreeMap<Vec<String>, Vec<&str>> = BTreeMap::new();
         for one in due {
             let former = assignments(target, &one.plan.desired.config, &one.plan.former.config);
@@ -62,7 +62,8 @@ impl RepeatedFlags {
         }
     }
 
-    fn command(&self, target: Target, topics: &[&str], settings: &[String]) -> String {
+    /// The `apply` of these settings to these topics.
+    pub fn command(&self, target: Target, topics: &[&str], settings: &[String]) -> String {
         let fields = if target == Target::Kafka {
             OF_KAFKA
         } else {
@@ -79,7 +80,7 @@ impl RepeatedFlags {
 }
 
 /// The values of `--set` that turn the overrides `from` into `to`, as shell words: `retention.ms=30d`.
-pub(super) fn assignments(target: Target, from: &Overrides, to: &Overrides) -> Vec<String> {
+pub(crate) fn assignments(target: Target, from: &Overrides, to: &Overrides) -> Vec<String> {
     let keys: BTreeSet<&String> = from.keys().chain(to.keys()).collect();
     let changed = keys.into_iter().filter(|key| from.get(*key) != to.get(*key));
     let assignment = |key: &String| {

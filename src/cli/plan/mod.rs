@@ -6,11 +6,15 @@ use std::time::Duration;
 
 use anyhow::bail;
 use clap::{Args, ValueEnum};
+use tidemark_core::settings::Overrides;
+use tidemark_kafka::apply::batching_client::BatchingClient;
 use tidemark_operator::backend::engine_survey;
 use tidemark_operator::backend::storage::{Storage, StorageError};
+use tidemark_operator::resource::target::Target;
 
 use super::ExitStatus;
 use super::output::Tip;
+use crate::apply::restore::{RepeatedFlags, assignments};
 use crate::flags::backend::{Backend, BackendFlags, KafkaAddress};
 use crate::flags::engine_flags::duration;
 use crate::flags::given::GivenFlags;
@@ -21,11 +25,13 @@ use crate::flags::shared::{ASK_KAFKA, START_TIDEMARK, runtime};
 
 mod ask;
 mod declared;
+mod defaults;
 mod planned;
 mod question;
 mod read;
 mod show;
 
+use ask::defaults::DefaultFlags;
 pub(crate) use ask::engine::{RunningEngine, topics_of_engine};
 pub(crate) use ask::kafka::{ClusterPlanner, listed_topics};
 pub(crate) use ask::planner::Planner;
@@ -58,6 +64,7 @@ Examples:
 
 On an Apache Kafka cluster:
   tidemark plan --kafka localhost:9092 --topic orders --set retention.ms=1d
+  tidemark plan --kafka localhost:9092 --default log.retention.hours=24
   tidemark plan --kafka localhost:9092 -f topics/    Topics, and KafkaTopics of Strimzi
   tidemark plan --kafka localhost:9092 -f topics/ --ignore-group 'console-consumer-*'
   tofu show -json plan.bin | tidemark plan --kafka localhost:9092 -f -
@@ -116,9 +123,13 @@ pub struct PlanCommand {
     #[command(flatten)]
     given: GivenFlags,
     #[command(flatten)]
+    repeated: RepeatedFlags,
+    #[command(flatten)]
     view: PlanView,
     #[command(flatten)]
     settings: SettingsFlags,
+    #[command(flatten)]
+    defaults: DefaultFlags,
     /// Namespace of manifests that name none
     #[arg(
         long,
@@ -146,10 +157,14 @@ impl PlanCommand {
     /// # Errors
     /// A manifest is invalid, or the engine cannot be asked.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
-        if self.settings.is_given() {
-            self.given.note_ignored::<ManifestFlags>(&[], "with --topic");
-            self.given
-                .note_ignored_fields(&["selector", "namespace"], "with --topic");
+        if !self.view.manifests.is_given() {
+            let flag = if self.settings.is_given() {
+                "with --topic"
+            } else {
+                "with --default"
+            };
+            self.given.note_ignored::<ManifestFlags>(&[], flag);
+            self.given.note_ignored_fields(&["selector", "namespace"], flag);
         }
         let report = runtime()?.block_on(async {
             if let Some(data) = &self.data {
@@ -169,12 +184,16 @@ impl PlanCommand {
                         false => engine_survey::cluster_id(&client).await,
                     };
                     if cluster_id.is_some() {
+                        anyhow::ensure!(
+                            subject.defaults.is_none(),
+                            "--default needs the settings of the brokers; name them with --kafka HOST:PORT"
+                        );
                         subject.refuse_without_readers();
                     }
                     let report = async {
-                        let named = self.settings.topics(topics_of_engine(&client)).await?;
+                        let named = self.topics(&subject, topics_of_engine(&client)).await?;
                         let engine = RunningEngine(&client);
-                        self.ask(&engine, &asked, (&subject, &named), topics_behind(&client))
+                        self.ask(&engine, &asked, (subject, &named), topics_behind(&client))
                             .await
                     };
                     let mut report = report.await.map_err(|error| helped(error, &asked))?;
@@ -199,8 +218,8 @@ impl PlanCommand {
         }
         let asked = format!("the data directory {}", data.display());
         let at_rest = ask::engine::at_rest(data, self.check_interval)?;
-        let named = self.settings.topics(async { Ok(at_rest.topic_names()) }).await?;
-        self.ask(&at_rest, &asked, (&subject, &named), async {
+        let named = self.topics(&subject, async { Ok(at_rest.topic_names()) }).await?;
+        self.ask(&at_rest, &asked, (subject, &named), async {
             Some(at_rest.topic_names())
         })
         .await
@@ -212,38 +231,70 @@ impl PlanCommand {
         if subject.has_only_errors() {
             return Ok(PlanOutput::of(&subject));
         }
-        let client = cluster.client()?;
-        let named = self.settings.topics(listed_topics(&client)).await?;
+        let client = BatchingClient::new(cluster.client()?);
+        let named = self.topics(&subject, listed_topics(&client)).await?;
         let polling = ClusterPlanner::poll(&client, &subject, &named);
         let planner = with_progress(cluster.bootstrap, polling).await?;
-        self.ask(&planner, &asked, (&subject, &named), topics_of(&client))
+        self.ask(&planner, &asked, (subject, &named), topics_of(&client))
             .await
     }
 
-    /// The manifests; none with `--topic`.
+    /// The manifests, or the defaults; nothing with `--topic`.
     fn subject(&self, kinds: Kinds) -> anyhow::Result<Subject> {
-        match self.settings.is_given() {
-            true => Ok(Subject::default()),
-            false => self.view.read(kinds, &self.namespace),
+        if self.view.manifests.is_given() {
+            return self.view.read(kinds, &self.namespace);
+        }
+        Ok(Subject {
+            defaults: self.defaults.change(kinds.options(&self.namespace).target)?,
+            ..Subject::default()
+        })
+    }
+
+    /// Those that `--topic` names, or all that may inherit a default.
+    async fn topics(
+        &self,
+        subject: &Subject,
+        listed: impl Future<Output = anyhow::Result<Vec<String>>>,
+    ) -> anyhow::Result<Vec<String>> {
+        match subject.defaults {
+            Some(_) => listed.await,
+            None => self.settings.topics(listed).await,
         }
     }
 
-    async fn ask(
+    async fn ask<P: Planner + SettingsPlanner>(
         &self,
-        planner: &(impl Planner + SettingsPlanner),
+        planner: &P,
         asked: &str,
-        (subject, named): (&Subject, &[String]),
+        (mut subject, named): (Subject, &[String]),
         topics: impl Future<Output = Option<Vec<String>>>,
     ) -> anyhow::Result<PlanOutput> {
         let readers = self.view.given_readers()?;
-        readers.note_unmatched(subject, topics).await;
-        let mut report = report(planner, &readers, asked, subject).await?;
-        let plans = self
-            .settings
-            .plan(planner, (named, false), &readers, asked)
-            .await?;
-        report.planned.extend(plans.into_iter().map(|plan| plan.planned));
+        readers.note_unmatched(&subject, topics).await;
+        let defaults = ask::defaults::plan(planner, &mut subject, named, &readers).await?;
+        let mut report = report(planner, &readers, asked, &subject).await?;
+        if self.settings.is_given() {
+            let plans = self
+                .settings
+                .plan(planner, (named, false), &readers, asked)
+                .await?;
+            report.planned.extend(plans.into_iter().map(|plan| plan.planned));
+        }
+        report.planned.extend(defaults.planned);
+        report.remarks = defaults.remarks;
+        report.pinning = defaults
+            .pins
+            .iter()
+            .map(|(pins, topics)| self.pinning(P::TARGET, pins, topics))
+            .collect();
         Ok(report)
+    }
+
+    /// The command that gives these topics these overrides.
+    fn pinning(&self, target: Target, pins: &Overrides, topics: &[String]) -> String {
+        let topics: Vec<&str> = topics.iter().map(String::as_str).collect();
+        self.repeated
+            .command(target, &topics, &assignments(target, &Overrides::new(), pins))
     }
 }
 

@@ -1,13 +1,15 @@
 //! What a plan is asked, and what is said of the rest.
 use std::collections::BTreeMap;
 
-use tidemark_core::contract::{Outcome, SettingChange, Verdict, WhenNone};
+use tidemark_core::contract::{Outcome, ReadersPolicy, SettingChange, Verdict, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::broken_max_age;
 use tidemark_core::telemetry::text;
+use tidemark_operator::backend::kafka::manifests::ManifestVersion;
 use tidemark_operator::preview;
 
 use super::declared::{Declared, EarlierVersion, ManifestError, Origin, UNKNOWN_NAME};
+use super::defaults::DefaultsChange;
 use super::planned::{Planned, WrittenIn};
 
 /// A topic to plan.
@@ -193,9 +195,21 @@ pub struct Subject {
     pub questions: Vec<Question>,
     pub errors: Vec<ManifestError>,
     pub notes: Vec<PlanNote>,
+    pub defaults: Option<DefaultsChange>,
+    /// By topic, the readers that its manifest declares, changed or not. They count for the defaults.
+    pub declared_readers: BTreeMap<String, ReadersPolicy>,
 }
 
 impl Subject {
+    /// Adds to [`Self::declared_readers`], of a Kafka cluster. Of two manifests of a topic, the stricter counts.
+    pub fn note_readers(&mut self, Declared { topic, desired, .. }: &Declared) {
+        let readers = ManifestVersion { topic, desired }.readers();
+        let known = self.declared_readers.entry(topic.topic_name().to_owned());
+        known
+            .and_modify(|known| *known = known.clone().stricter(&readers))
+            .or_insert(readers);
+    }
+
     /// Gives `readers.whenNone` the default that it has on a Kafka cluster.
     pub fn refuse_without_readers(&mut self) {
         for question in &mut self.questions {
@@ -213,6 +227,6 @@ impl Subject {
 
     /// Whether there is nothing to ask, because no manifest is valid.
     pub fn has_only_errors(&self) -> bool {
-        self.questions.is_empty() && !self.errors.is_empty()
+        self.questions.is_empty() && self.defaults.is_none() && !self.errors.is_empty()
     }
 }

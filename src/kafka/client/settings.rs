@@ -1,6 +1,6 @@
 //! Settings of topics and brokers.
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
-use tidemark_protocol::admin::ConfigSource;
+use tidemark_protocol::admin::{ConfigSource, ConfigSynonym};
 
 /// A setting as one broker has it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub struct Setting {
     pub source: Option<ConfigSource>,
     /// The value that is in force once the topic has none of its own; `None` for one that is unset or secret.
     pub inherited: Option<String>,
+    /// For a broker's default of logs, every value that it has under any name, the one in force first.
+    pub synonyms: Vec<ConfigSynonym>,
 }
 
 /// `ConfigResource.Type` of Kafka.
@@ -58,6 +60,17 @@ fn in_unit_of_topic(name: &str, value: &str) -> Option<String> {
     Some(if ms < 0 { ms } else { ms.saturating_mul(unit_ms) }.to_string())
 }
 
+fn source(code: i8) -> Option<ConfigSource> {
+    match code {
+        1 => Some(ConfigSource::DynamicTopic),
+        2 => Some(ConfigSource::DynamicBroker),
+        3 => Some(ConfigSource::DynamicDefaultBroker),
+        4 => Some(ConfigSource::StaticBroker),
+        5 => Some(ConfigSource::Default),
+        _ => None,
+    }
+}
+
 impl From<DescribeConfigsResourceResult> for Setting {
     fn from(answer: DescribeConfigsResourceResult) -> Self {
         // The first one applies.
@@ -65,18 +78,20 @@ impl From<DescribeConfigsResourceResult> for Setting {
             .synonyms
             .iter()
             .find(|synonym| synonym.source != OF_THE_TOPIC);
+        let synonyms = answer.synonyms.iter().filter(|_| answer.name.starts_with("log."));
+        let synonyms = synonyms.filter_map(|synonym| {
+            Some(ConfigSynonym {
+                name: synonym.name.to_string(),
+                value: synonym.value.as_ref().map(ToString::to_string),
+                source: source(synonym.source)?,
+            })
+        });
         Self {
             name: answer.name.to_string(),
             inherited: below.and_then(|below| in_unit_of_topic(&below.name, below.value.as_ref()?)),
             value: answer.value.map(|value| value.to_string()),
-            source: match answer.config_source {
-                1 => Some(ConfigSource::DynamicTopic),
-                2 => Some(ConfigSource::DynamicBroker),
-                3 => Some(ConfigSource::DynamicDefaultBroker),
-                4 => Some(ConfigSource::StaticBroker),
-                5 => Some(ConfigSource::Default),
-                _ => None,
-            },
+            source: source(answer.config_source),
+            synonyms: synonyms.collect(),
         }
     }
 }

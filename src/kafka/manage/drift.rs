@@ -29,6 +29,8 @@ use crate::{CheckedChange, PlanError};
 /// How long a repair waits for a check whose fetches a quota holds up. A lowering that cannot be checked is set back.
 const QUOTA_PATIENCE: Duration = Duration::from_secs(5);
 
+const MAX_NAMED_TOPICS: usize = 20;
+
 /// A change by others of settings that decide what is deleted.
 #[derive(Debug)]
 struct OutsideChange<'a> {
@@ -42,6 +44,8 @@ struct OutsideChange<'a> {
     description: String,
     /// Taking it back in words.
     repair: &'static str,
+    /// Whether it is one of the brokers' defaults, which reaches many topics.
+    is_default: bool,
 }
 
 /// What the guard says of such a change.
@@ -140,6 +144,7 @@ impl<C: ClusterClient> Drift<'_, C> {
                 former: &expected,
                 description: format!("{what} on the cluster{by_whom}"),
                 repair: "the retention limits were restored",
+                is_default: false,
             };
             if let Some(restored) = Box::pin(self.check_outside(topic, managed, &change)).await? {
                 present = restored;
@@ -182,6 +187,7 @@ impl<C: ClusterClient> Drift<'_, C> {
             former: &former,
             description,
             repair: "the former value is pinned on the topic until no reader loses records without it",
+            is_default: true,
         };
         let pinned = Box::pin(self.check_outside(topic, managed, &change)).await?;
         writers.accept_defaults(topic, &settings);
@@ -193,6 +199,20 @@ impl<C: ClusterClient> Drift<'_, C> {
             self.cluster.wake(topic, managed);
         }
         Ok(())
+    }
+
+    /// Says in one line which topics a lowered default has reached behind a reader since the last call.
+    pub fn report_lowered_defaults(&self) {
+        for (description, topics) in self.cluster.writers.take_lowered_defaults() {
+            let named = Vec::from_iter(topics.iter().take(MAX_NAMED_TOPICS).map(String::as_str)).join(", ");
+            let more = match topics.len().saturating_sub(MAX_NAMED_TOPICS) {
+                0 => String::new(),
+                more => format!(" and {more} more"),
+            };
+            tracing::warn!(
+                "{description}, behind readers of {named}{more}; the event LoweredBehindReader of each has the details"
+            );
+        }
     }
 
     fn repairs(&self, topic: &str, managed: &ManagedTopic) -> bool {
@@ -257,6 +277,11 @@ impl<C: ClusterClient> Drift<'_, C> {
         let is_safe = action == RepairAction::Count && verdict.losses.is_none() && verdict.doubt.is_none();
         self.cluster.metrics.count_lowering(topic, is_safe);
         self.cluster.emit(kind, topic, managed, message);
+        if change.is_default && kind == EventKind::LoweredBehindReader {
+            self.cluster
+                .writers
+                .note_lowered_default(&change.description, topic);
+        }
         if compacts {
             self.cluster
                 .surveyor

@@ -1,5 +1,5 @@
 //! What is known of others who write the settings of managed topics. It is kept in memory only.
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use parking_lot::Mutex;
 use tidemark_core::contract::{Outcome, Verdict};
@@ -63,6 +63,8 @@ struct History {
 pub struct OtherWriters {
     topics: Mutex<HashMap<String, History>>,
     kafka_topics: Mutex<BTreeMap<String, String>>,
+    /// By the change of a default in words, the topics whose readers it has passed and that are not summed up yet.
+    behind_defaults: Mutex<BTreeMap<String, BTreeSet<String>>>,
 }
 
 impl OtherWriters {
@@ -100,6 +102,19 @@ impl OtherWriters {
     /// From now on, what is lower than these defaults was lowered.
     pub fn accept_defaults(&self, topic: &str, settings: &SettingsByBroker) {
         self.of(topic, |history| history.defaults = Some(settings.clone()));
+    }
+
+    /// Notes that this change of a default has reached a topic behind a reader.
+    pub fn note_lowered_default(&self, description: &str, topic: &str) {
+        let mut all = self.behind_defaults.lock();
+        all.entry(description.to_owned())
+            .or_default()
+            .insert(topic.to_owned());
+    }
+
+    /// What was noted since the last call.
+    pub fn take_lowered_defaults(&self) -> BTreeMap<String, BTreeSet<String>> {
+        std::mem::take(&mut self.behind_defaults.lock())
     }
 
     /// What was lowered since the defaults were last accepted.

@@ -216,6 +216,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         }
         let may_alter = !repairs.is_empty() && self.cluster.mode.manages();
         side_by_side(repairs).await;
+        self.drift().report_lowered_defaults();
         may_alter
     }
 

@@ -287,6 +287,14 @@ pub async fn describe_topic(
     last(&mut describe(client, brokers, &resource, keys).await?)
 }
 
+/// These settings of one broker itself.
+///
+/// # Errors
+/// When it does not answer, or denies them.
+pub async fn describe_broker(client: &impl ClusterClient, broker: i32, keys: &[&str]) -> Described {
+    last(&mut client.settings(broker, &[ConfigResource::Broker], keys).await?)
+}
+
 /// `offsets.retention.minutes` in ms, from the first of `brokers` that answers; `None` where it is not reported.
 pub(crate) async fn offsets_retention_ms(client: &impl ClusterClient, brokers: &[i32]) -> Option<i64> {
     let described = describe(client, brokers, &[ConfigResource::Broker], &[OFFSETS_RETENTION]).await;

@@ -145,7 +145,7 @@ impl ClusterState {
     }
 
     /// The topic, if it was found.
-    pub(crate) fn metadata(&self, topic: &str) -> Option<&TopicMetadata> {
+    pub fn metadata(&self, topic: &str) -> Option<&TopicMetadata> {
         self.topics.get(topic)?.as_ref().ok()
     }
 

@@ -224,6 +224,9 @@ fn object(
 
 /// An unknown field, with a suggestion.
 pub fn not_a_field(path: Path, name: &str, known: Vec<&str>) -> Violation {
+    if let Some(typo) = super::document::likely_typo(name) {
+        return Violation::of(path, format!("is not a field{typo}"));
+    }
     let hint = suggestions::meant(name, known.iter().copied()).map_or_else(
         || format!("valid fields are {}", known.join(", ")),
         |meant| format!("did you mean {meant}?"),

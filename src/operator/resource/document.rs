@@ -270,6 +270,37 @@ pub fn is_well_formed(text: &str) -> bool {
     }
 }
 
+/// The end of a message about a text that has a no-break space outside a comment. Text that is copied from a web page has
+/// them, and they look like the spaces that YAML needs.
+pub fn no_break_space(text: &str) -> Option<String> {
+    let is_in_code = |line: &str| line.split('#').next().is_some_and(|code| code.contains('\u{a0}'));
+    let line = text.lines().position(is_in_code)? + 1;
+    Some(format!(
+        " (line {line} has a no-break space, U+00A0; type a plain space there)"
+    ))
+}
+
+/// The end of a message about a line that the parser refuses, or about the name of a field.
+pub(super) fn likely_typo(line: &str) -> Option<&'static str> {
+    let mut words = line.split(" #").next()?.split([' ', '[', ']', ',', '{', '}']);
+    let (name, value) = line
+        .trim_start_matches([' ', '-'])
+        .split_once(':')
+        .unwrap_or_default();
+    let is_joined = value.starts_with(|first: char| !first.is_whitespace() && first != '/');
+    if words.any(|word| word == "*" || word.starts_with("*.") || word.starts_with("*-")) {
+        Some("; a value that begins with * needs quotes, as in '*'")
+    } else if is_joined
+        && name
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || letter == '.')
+    {
+        Some("; a colon needs a space after it")
+    } else {
+        None
+    }
+}
+
 struct DocumentReader<'a> {
     parser: Parser<'a, StrInput<'a>>,
     piece: &'a Piece<'a>,
@@ -283,7 +314,15 @@ struct DocumentReader<'a> {
 impl<'a> DocumentReader<'a> {
     fn next(&mut self) -> Result<Option<(Event<'a>, Span)>, InvalidDocument> {
         self.parser.next_event().transpose().map_err(|error| {
-            let message = format!("is not valid YAML: {}", text::escaped(&error.info()));
+            let lines = self.piece.text.lines().take(error.marker().line());
+            let hint = lines
+                .skip(error.marker().line().saturating_sub(2))
+                .find_map(likely_typo);
+            let message = format!(
+                "is not valid YAML: {}{}",
+                text::escaped(&error.info()),
+                hint.unwrap_or_default()
+            );
             InvalidDocument::new(self.lines_before + error.marker().line(), message)
         })
     }

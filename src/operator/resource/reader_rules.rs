@@ -115,6 +115,15 @@ impl ReaderRules {
     /// # Errors
     /// Every validation error, with its line.
     pub fn read(text: &str) -> Result<Self, Vec<ValidationError>> {
+        Self::parse(text).map_err(|mut errors| {
+            if let Some(first) = errors.first_mut() {
+                first.message.extend(document::no_break_space(text));
+            }
+            errors
+        })
+    }
+
+    fn parse(text: &str) -> Result<Self, Vec<ValidationError>> {
         let at = |line, message: &str| ValidationError {
             line,
             ..ValidationError::of_file(message)

@@ -11,15 +11,26 @@ use super::strimzi::{STRIMZI_GROUP, STRIMZI_KIND};
 use super::topic::{GROUP, KIND};
 
 /// Beginnings of the broker settings that give topics a default by which records are deleted.
-const DELETING_DEFAULTS: [&str; 7] = [
+const DELETING_DEFAULTS: [&str; 10] = [
     "log.retention.",
     "log.cleanup.",
     "log.cleaner.",
+    "log.index.interval.bytes",
+    "log.index.size.max.bytes",
     "log.local.retention.",
+    "log.message.timestamp.type",
     "log.roll.",
     "log.segment.bytes",
     "offsets.retention.",
 ];
+
+/// Ends a note on defaults of the brokers.
+pub const CHECK_DEFAULTS: &str = "check one with `tidemark plan --kafka HOST:PORT --default KEY=VALUE`";
+
+/// Whether a setting of a broker gives topics a default by which records are deleted.
+pub fn is_deleting_default(name: &str) -> bool {
+    DELETING_DEFAULTS.iter().any(|start| name.starts_with(start))
+}
 
 /// A document or a file that is not checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,7 +113,7 @@ pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<ManifestE
             let defaults = deleting_defaults(node)?;
             fingerprint = document::fingerprint((name, &defaults));
             format!(
-                "it sets defaults for all topics ({defaults}), and a lower default can delete unread records"
+                "it sets defaults for all topics ({defaults}), and a lower default can delete unread records; {CHECK_DEFAULTS}"
             )
         }
         _ if is_about_topics(kind) => {
@@ -138,11 +149,7 @@ fn name_of(node: &Node) -> Option<String> {
 /// Those of a Kafka of Strimzi, as text.
 fn deleting_defaults(kafka: &Node) -> Option<String> {
     let settings = kafka.at(&["spec", "kafka", "config"])?.fields().iter();
-    let deleting = settings.filter(|setting| {
-        DELETING_DEFAULTS
-            .iter()
-            .any(|start| setting.name.starts_with(start))
-    });
+    let deleting = settings.filter(|setting| is_deleting_default(&setting.name));
     let shown = deleting
         .map(|setting| shortened(&format!("{}: {}", setting.name, setting.node.json())).replace("\\\"", ""));
     let shown: BTreeSet<String> = shown.collect();

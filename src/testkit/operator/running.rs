@@ -1,5 +1,5 @@
 //! `tidemark operator` as a process of its own, under the Role of `deploy/`.
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -60,7 +60,7 @@ impl Operator {
         name: &str,
         flags: &[&str],
     ) -> Self {
-        let mut operator = Self::new(kube, control, kubeconfig, name, flags);
+        let mut operator = Self::new(Path::new(binary()), kube, control, kubeconfig, name, flags);
         operator.start_again();
         operator
     }
@@ -69,8 +69,17 @@ impl Operator {
     #[track_caller]
     pub fn start_with_env(kube: &KubeApi, control: &str, flags: &[&str], key: &str, value: &str) -> Self {
         let kubeconfig = kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
-        let mut operator = Self::new(kube, control, kubeconfig, "operator", flags);
+        let mut operator = Self::new(Path::new(binary()), kube, control, kubeconfig, "operator", flags);
         operator.start = operator.start.clone().env(key, value);
+        operator.start_again();
+        operator
+    }
+
+    /// As [`Self::start`], with more flags and the binary of any release.
+    #[track_caller]
+    pub fn start_program(program: &Path, kube: &KubeApi, control: &str, flags: &[&str]) -> Self {
+        let kubeconfig = kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
+        let mut operator = Self::new(program, kube, control, kubeconfig, "operator", flags);
         operator.start_again();
         operator
     }
@@ -78,14 +87,21 @@ impl Operator {
     /// Without waiting until it is ready.
     #[track_caller]
     pub fn start_unready(kube: &KubeApi, control: &str, kubeconfig: PathBuf, name: &str) -> Self {
-        let mut operator = Self::new(kube, control, kubeconfig, name, &[]);
+        let mut operator = Self::new(Path::new(binary()), kube, control, kubeconfig, name, &[]);
         operator.process = Some(operator.start.spawn(&operator.home));
         operator
     }
 
-    fn new(kube: &KubeApi, control: &str, kubeconfig: PathBuf, name: &str, flags: &[&str]) -> Self {
+    fn new(
+        program: &Path,
+        kube: &KubeApi,
+        control: &str,
+        kubeconfig: PathBuf,
+        name: &str,
+        flags: &[&str],
+    ) -> Self {
         let probes = format!("127.0.0.1:{}", free_port());
-        let start = Start::new(name, binary())
+        let start = Start::new(name, program)
             .env("KUBECONFIG", kubeconfig)
             .env("NO_COLOR", "1")
             .env("TIDEMARK_LOG", "info,tidemark=debug")

@@ -1,6 +1,6 @@
 //! Random topics with one cause each that keeps their bytes. The diagnosis has to name it, and its step has to free what it
 //! promises.
-mod site;
+pub mod site;
 mod state;
 
 use serde_json::json;

@@ -59,15 +59,6 @@ fn what_reaches_every_topic(shell: &Shell) {
     );
     unknown["change"]["after_unknown"] = aiven(true.into());
     for (change, why) in [
-        (
-            entry(
-                "aiven_kafka.a",
-                &["update"],
-                aiven(720.into()),
-                aiven(4321.into()),
-            ),
-            "it has log_retention_hours",
-        ),
         (unknown, "it has log_retention_hours"),
         (
             entry("aws_msk_cluster.a", &["update"], msk("made-up"), msk("made-up-2")),
@@ -83,10 +74,7 @@ fn what_reaches_every_topic(shell: &Shell) {
             printed.contains("does to 1 other topic of the plan is not checked"),
             "{printed}"
         );
-        assert!(
-            !printed.contains("changes nothing") && !printed.contains("4321"),
-            "{printed}"
-        );
+        assert!(!printed.contains("changes nothing"), "{printed}");
     }
     let mut script = plan(&[entry("null_resource.a", &["create"], Value::Null, json!({}))]);
     let command = json!({"command": {"constant_value": "kafka-configs.sh --alter made-up"}});

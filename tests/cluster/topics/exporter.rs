@@ -78,4 +78,8 @@ pub fn counts_lowered_defaults_and_every_loss(site: &Site) {
         let is_logged = log.contains("group ledger, partition 0: 6 unread records (3-8) were deleted");
         is_logged.then_some(()).ok_or(log)
     });
+    let summary = "by a default of the cluster, behind readers of ";
+    let log = exporter.log();
+    let lines = Vec::from_iter(log.lines().filter(|line| line.contains(summary)));
+    assert!(matches!(lines[..], [line] if line.contains("inherits")), "{log}");
 }

@@ -12,6 +12,7 @@ mod as_run;
 mod gitops;
 mod holds;
 mod outages;
+mod rollback;
 mod same_as_plan;
 mod tenants;
 mod trim;

@@ -3,19 +3,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use futures::future::join_all;
 use tidemark_core::contract::{DesiredTopic, Outcome, Verdict};
+use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_kafka::apply::managed::ManagedTopic;
-use tidemark_kafka::client::ClusterClient;
-use tidemark_kafka::observe::settings::{describe_topic, overrides};
+use tidemark_kafka::client::{ClusterClient, TopicMetadata};
+use tidemark_kafka::observe::settings::{describe_broker, describe_topic, overrides};
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner, is_missing, replicas};
 use tidemark_kafka::{ClusterState, PlanError};
 use tidemark_operator::backend::kafka::manifests::{self, AppliedManifest, EarlierManifest, ManifestVersion};
 use tidemark_operator::resource::target::Target;
 use tidemark_protocol::error_code::ErrorCode;
 
+use super::defaults::BrokerDefaults;
 use super::planner::Planner;
 use super::settings::SettingsPlanner;
 use super::terraform;
@@ -137,6 +140,38 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
 
 impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
     const TARGET: Target = Target::Kafka;
+    /// Their requests are joined.
+    const TOPICS_AT_A_TIME: usize = 128;
+
+    async fn broker_defaults(&self, keys: &[&TopicKey]) -> BrokerDefaults {
+        let names: Vec<&str> = keys
+            .iter()
+            .flat_map(|key| key.broker_names)
+            .map(|broker| broker.name)
+            .collect();
+        let brokers = self.state.broker_ids();
+        let described = join_all(brokers.iter().map(|id| describe_broker(self.client, *id, &names))).await;
+        let mut defaults = BrokerDefaults::default();
+        for (id, settings) in brokers.into_iter().zip(described) {
+            let values =
+                settings.map(|all| Vec::from_iter(all.into_iter().flat_map(|setting| setting.synonyms)));
+            match values {
+                Ok(values) if values.is_empty() => {
+                    defaults.unread = Some(format!("broker {id} does not list them"))
+                }
+                Ok(values) => _ = defaults.values.insert(id, values),
+                Err(error) => defaults.unread = Some(error.to_string()),
+            }
+        }
+        defaults
+    }
+
+    fn brokers_of(&self, topic: &str) -> BTreeSet<i32> {
+        self.state
+            .metadata(topic)
+            .map(TopicMetadata::brokers)
+            .unwrap_or_default()
+    }
 
     async fn in_force(&self, topic: &str) -> anyhow::Result<Option<DesiredTopic>> {
         if is_missing(&self.state, topic) {

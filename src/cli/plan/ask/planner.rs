@@ -73,7 +73,7 @@ pub trait Planner: Sized {
     }
 }
 
-fn progress(done: Arc<AtomicUsize>, total: usize) -> ProgressLine {
+pub(super) fn progress(done: Arc<AtomicUsize>, total: usize) -> ProgressLine {
     let began = Instant::now();
     ProgressLine::show(move || {
         let done = done.load(Ordering::Relaxed);

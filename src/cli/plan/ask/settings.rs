@@ -5,6 +5,7 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tidemark_core::contract::{DesiredTopic, Outcome, ProblemCode, TrimPolicy, Verdict};
+use tidemark_core::keys::TopicKey;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::matches;
 use tidemark_core::settings::Overrides;
@@ -15,6 +16,7 @@ use tidemark_core::units::parse_duration_ms;
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::resource::waiver::Waiver;
 
+use super::defaults::BrokerDefaults;
 use super::planner::MAX_CONCURRENT_PLANS;
 use super::reader_flags::GivenReaders;
 use crate::complete::topic_names;
@@ -37,7 +39,7 @@ pub struct SettingsFlags {
     settings: Vec<(String, String)>,
 }
 
-fn setting(text: &str) -> anyhow::Result<(String, String)> {
+pub(super) fn setting(text: &str) -> anyhow::Result<(String, String)> {
     let (key, value) = text
         .split_once('=')
         .context("a setting is KEY=VALUE, such as retention.ms=1d")?;
@@ -48,6 +50,18 @@ fn setting(text: &str) -> anyhow::Result<(String, String)> {
 pub trait SettingsPlanner {
     /// Whose rules its settings follow.
     const TARGET: Target = Target::Engine;
+    /// How many topics inherit a default side by side.
+    const TOPICS_AT_A_TIME: usize = MAX_CONCURRENT_PLANS;
+
+    /// The values that the brokers have for the defaults of these settings. An engine has one for each.
+    async fn broker_defaults(&self, _keys: &[&TopicKey]) -> BrokerDefaults {
+        BrokerDefaults::default()
+    }
+
+    /// The brokers that hold a replica of a topic.
+    fn brokers_of(&self, _topic: &str) -> BTreeSet<i32> {
+        BTreeSet::new()
+    }
 
     /// The desired state that leaves a topic as it is; `None` if there is no such topic.
     async fn in_force(&self, topic: &str) -> anyhow::Result<Option<DesiredTopic>>;
@@ -253,7 +267,7 @@ fn is_invalid(error: &anyhow::Error) -> bool {
     error.downcast_ref().and_then(StorageError::code) == Some(ProblemCode::Invalid)
 }
 
-fn planned(topic: &str, verdict: Verdict) -> Planned {
+pub(super) fn planned(topic: &str, verdict: Verdict) -> Planned {
     Planned {
         resource: topic.to_owned(),
         topic: topic.to_owned(),

@@ -16,6 +16,7 @@ use crate::plan::show::job_log;
 
 mod comparison;
 mod containers;
+mod defaults;
 mod hooks;
 pub mod manifests;
 mod mentions;
@@ -50,6 +51,11 @@ pub struct ManifestFlags {
 }
 
 impl ManifestFlags {
+    /// Whether `--file` is given.
+    pub fn is_given(&self) -> bool {
+        !self.files.is_empty()
+    }
+
     /// What to plan: without a base every Topic, else those that changed or are gone.
     ///
     /// # Errors
@@ -103,7 +109,24 @@ impl ManifestFlags {
             };
             subject.notes.push(note);
         }
-        terraform::add(&now.terraform, options, selector, &mut subject);
+        terraform::add(
+            &now.terraform,
+            (options, selector),
+            &mut subject,
+            |mut found, subject| {
+                if kinds == Kinds::TopicAndKafkaTopic {
+                    found.extend(defaults::of_manifests(&now, comparison.has_base.then_some(&base)));
+                    let kafkas = now.kafkas.iter().map(|(_, kafka)| kafka.name.as_str());
+                    defaults::select(found, &kafkas.collect(), selector, subject);
+                }
+            },
+        );
+        if subject.defaults.is_some() {
+            let declared = now.valid.values().map(|valid| &valid.declared);
+            let selected =
+                declared.filter(|declared| selector.is_none_or(|selector| selector.selects(declared)));
+            selected.for_each(|declared| subject.note_readers(declared));
+        }
         let in_plans = subject.questions.iter().map(Question::manifest);
         let in_plans = in_plans.filter(|manifest| manifest.address.is_some());
         let in_files = now.valid.values().map(|valid| &valid.declared);

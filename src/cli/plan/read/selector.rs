@@ -86,7 +86,7 @@ impl TopicSelector {
             || (self.to_string().contains(ENGINE_LABEL) && !manifests.any(names_engine))
     }
 
-    fn selects(&self, manifest: &Declared) -> bool {
+    pub fn selects(&self, manifest: &Declared) -> bool {
         let mut labels = manifest.topic.labels().clone();
         labels.extend(
             manifest
@@ -157,6 +157,7 @@ pub fn select(
         questions: selected,
         errors,
         notes,
+        ..
     } = subject;
     let mut left_out = 0;
     for question in std::mem::take(selected) {

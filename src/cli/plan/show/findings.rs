@@ -16,7 +16,15 @@ pub struct PlanOutput {
     pub planned: Vec<Planned>,
     pub errors: Vec<ManifestError>,
     pub notes: Vec<PlanNote>,
+    /// On a change of defaults as a whole: sentences without a full stop.
+    pub remarks: Vec<String>,
+    /// The commands that give blocked topics today's default as an override.
+    pub pinning: Vec<String>,
 }
+
+/// What leads those commands.
+pub const PINNING: &str =
+    "Give the blocked topics today's value as an override; the default can then go down:";
 
 impl PlanOutput {
     /// What there is to say before anything is asked.

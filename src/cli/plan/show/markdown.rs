@@ -4,7 +4,7 @@ use std::fmt::Write;
 use tidemark_core::contract::Attention;
 use tidemark_core::reason::Reason;
 
-use super::findings::PlanOutput;
+use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;
 use super::render;
 use super::shared::SharedSentences;
@@ -53,6 +53,12 @@ pub fn document(report: &PlanOutput) -> String {
     }
     if let Some(unchanged) = unchanged(planned) {
         let _ = writeln!(text, "\n{}", cell(&unchanged));
+    }
+    for remark in &report.remarks {
+        let _ = writeln!(text, "\n{}.", cell(remark));
+    }
+    if !report.pinning.is_empty() {
+        let _ = writeln!(text, "\n{PINNING}\n\n{}", fenced(&report.pinning.join("\n")));
     }
     let shared = SharedSentences::of(&listed, false);
     for (topics, sentences) in shared.by_topics() {

@@ -11,5 +11,5 @@ pub mod render;
 pub mod report;
 mod sarif;
 mod screen;
-mod shared;
+pub mod shared;
 mod trim;

@@ -8,7 +8,7 @@ use serde::Serialize;
 use tidemark_core::contract::Attention;
 use tidemark_core::telemetry::text;
 
-use super::findings::PlanOutput;
+use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;
 use super::{github, job_log, junit, markdown, sarif, screen};
 use crate::ExitStatus;
@@ -87,7 +87,9 @@ impl PlanOutput {
             let heading = self
                 .partial_heading()
                 .map(|heading| format!("Retention plan: {heading}"));
-            for note in heading.into_iter().chain(self.note_lines()) {
+            let pinning = self.pinning.iter().map(|command| format!("{PINNING} {command}"));
+            let remarks = self.remarks.iter().cloned().chain(pinning);
+            for note in heading.into_iter().chain(self.note_lines()).chain(remarks) {
                 output::note(&job_log::inert(&text::escaped(&note)));
             }
             self.asked

@@ -3,7 +3,7 @@ use tidemark_core::contract::{Attention, Outcome};
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_bytes;
 
-use super::findings::PlanOutput;
+use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;
 use super::shared::{SharedSentences, standing_caveats};
 use super::{pattern, render};
@@ -21,7 +21,12 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
         planned::listed(&output.planned)
     };
     let shared = SharedSentences::of(&listed, layout.is_verbose);
-    if !is_alone && !layout.is_verbose && listed.iter().all(|one| one.written_in == WrittenIn::Flags) {
+    let is_pattern = !listed.is_empty() || output.remarks.is_empty();
+    if !is_alone
+        && is_pattern
+        && !layout.is_verbose
+        && listed.iter().all(|one| one.written_in == WrittenIn::Flags)
+    {
         let mut sections = pattern::sections(&listed, &shared, layout);
         sections.push(last_lines(output, &shared.caveats, layout));
         sections.retain(|section| !section.is_empty());
@@ -119,6 +124,14 @@ fn safe_lines(safe: &[&Planned], follow_others: bool, layout: Layout) -> String 
 fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String {
     let (planned, is_alone) = (&output.planned, output.planned.len() == 1);
     let mut text = String::new();
+    for remark in &output.remarks {
+        text.push_str(&layout.line("", &format!("{}.", text::escaped(remark))));
+    }
+    if !output.pinning.is_empty() {
+        text.push_str(&layout.line("", PINNING));
+        // Not wrapped, so that they can be copied.
+        text.extend(output.pinning.iter().map(|command| format!("  {command}\n")));
+    }
     if let Some(caveats) = caveat_line(output, caveats, layout) {
         text.push_str(&layout.line("", &caveats));
     }

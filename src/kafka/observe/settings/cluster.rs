@@ -315,6 +315,7 @@ fn as_of_topic(of_broker: &Described) -> [Setting; DEFAULT_KEYS.len()] {
             value: found.and_then(|found| found.value.clone()),
             source: None,
             inherited: None,
+            synonyms: Vec::new(),
         }
     })
 }

@@ -44,7 +44,7 @@ pub struct AppliedManifest<'a> {
 
 impl ManifestVersion<'_> {
     /// Readers of a cluster can be invisible, so there may be some although none is known.
-    fn readers(&self) -> ReadersPolicy {
+    pub fn readers(&self) -> ReadersPolicy {
         let declared = self.topic.spec.readers.as_ref();
         ReadersPolicy {
             when_none: declared

@@ -81,6 +81,7 @@ pub struct Listing {
     /// Folders that cannot be listed, with the reason.
     pub unreadable: BTreeMap<String, String>,
     others: BTreeMap<String, PathBuf>,
+    hidden_folders: BTreeSet<PathBuf>,
     pub(super) devices: BTreeMap<String, u64>,
     entries: usize,
     folders: HashSet<DirectoryId>,
@@ -108,6 +109,11 @@ impl Listing {
         &self.others
     }
 
+    /// The folders that were left out because their names begin with a dot.
+    pub fn hidden_folders(&self) -> &BTreeSet<PathBuf> {
+        &self.hidden_folders
+    }
+
     fn folder(&mut self, folder: &Path, prefix: &str, depth: usize) -> io::Result<()> {
         let metadata = fs::metadata(folder)?;
         if !self.folders.insert((metadata.dev(), metadata.ino())) {
@@ -132,7 +138,9 @@ impl Listing {
             let extension = path.extension().unwrap_or_default();
             let name = format!("{prefix}{name}");
             if fs::metadata(&path).is_ok_and(|metadata| metadata.is_dir()) {
-                if !is_hidden && let Err(error) = self.folder(&path, &format!("{name}/"), depth + 1) {
+                if is_hidden {
+                    self.hidden_folders.insert(path);
+                } else if let Err(error) = self.folder(&path, &format!("{name}/"), depth + 1) {
                     self.unreadable.insert(name, format!("cannot be listed: {error}"));
                 }
             } else if !is_hidden && (extension == "yaml" || extension == "yml" || extension == "json") {

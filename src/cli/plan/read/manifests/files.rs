@@ -1,4 +1,5 @@
 //! The files at a path, and what each of them is.
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -19,6 +20,10 @@ use crate::plan::read::terraform::document as terraform;
 pub const STANDARD_INPUT: &str = "-";
 /// What Terragrunt calls the plan of each unit below its `--json-out-dir`.
 const TERRAGRUNT_PLAN: &str = "tfplan.json";
+/// The same below its `--out-dir`.
+const TERRAGRUNT_SAVED_PLAN: &str = "tfplan.tfplan";
+/// The folder of the units of a `terragrunt.stack.hcl`.
+const TERRAGRUNT_STACK: &str = ".terragrunt-stack";
 
 #[derive(Debug)]
 pub struct SourceFile {
@@ -48,14 +53,35 @@ pub enum FileRole {
         has_topic: bool,
     },
     /// What Terraform printed.
-    Terraform(String),
+    Terraform(PlanSource),
+}
+
+/// Where a plan of Terraform is. One can have hundreds of MiB, so it is read when its turn comes.
+#[derive(Debug)]
+pub enum PlanSource {
+    File(PathBuf),
+    /// What a pipe has given.
+    Text(String),
+}
+
+impl PlanSource {
+    /// # Errors
+    /// The file cannot be read, or is too large.
+    pub fn text(&self) -> io::Result<Cow<'_, str>> {
+        match self {
+            Self::File(path) => named_text(path).map(Cow::Owned),
+            Self::Text(text) => Ok(Cow::Borrowed(text)),
+        }
+    }
 }
 
 impl SourceFile {
     /// Whether it declares a topic, or may be meant to.
     pub fn is_about_topics(&self) -> bool {
         match &self.role {
-            FileRole::Manifests(entries) => entries.iter().any(is_declaration),
+            FileRole::Manifests(entries) => {
+                entries.iter().any(is_declaration) || !self.unjudged.kafkas.is_empty()
+            }
             FileRole::Template { has_topic, .. } => *has_topic,
             FileRole::Unreadable(_) | FileRole::Terraform(_) => true,
             FileRole::Foreign { .. } | FileRole::Kustomization => false,
@@ -105,26 +131,35 @@ pub fn read(input: usize, path: &Path, options: ReadOptions<'_>) -> anyhow::Resu
         unjudged,
     };
     if is_named {
-        let found = match named_text(path) {
-            Ok(text) if terraform::is_output(&text) => (FileRole::Terraform(text), Unjudged::default()),
-            // The two sides of a change have different names.
-            text => classify(path, "", text, options),
+        let text = named_text(path);
+        let has_plan = text.as_deref().is_ok_and(terraform::has_plan);
+        let as_plan = |text: String| {
+            let is_file = path.as_os_str() != STANDARD_INPUT && path.is_file();
+            let plan = if is_file {
+                PlanSource::File(path.to_owned())
+            } else {
+                PlanSource::Text(text)
+            };
+            source(path, (FileRole::Terraform(plan), Unjudged::default()))
         };
-        return Ok(vec![source(path, found)]);
+        // The two sides of a change have different names.
+        let as_manifests = |text| source(path, classify(path, "", text, options));
+        return Ok(vec![match text {
+            Ok(text) if terraform::is_output(&text) => as_plan(text),
+            // A plan in a shape that is not read is an error, and no file without topics.
+            Ok(text) if has_plan => Some(as_manifests(Ok(text.clone())))
+                .filter(SourceFile::is_about_topics)
+                .unwrap_or_else(|| as_plan(text)),
+            text => as_manifests(text),
+        }]);
     }
-    let listing = scan::list(path).with_context(|| format!("list {}", shown(path)))?;
-    if let Some((folder, why)) = listing.unreadable.first_key_value() {
-        bail!("{}: {why}", shown(&path.join(folder)));
-    }
-    let mut files = Vec::new();
+    let listing = listed(path)?;
+    let plans = terragrunt_plans(&listing)?.into_iter();
+    let mut files = Vec::from_iter(plans.map(|(path, role)| source(&path, (role, Unjudged::default()))));
     for (within, path) in &listing.files {
-        if path.ends_with(TERRAGRUNT_PLAN) && path.is_file() {
-            let role = named_text(path).map_or_else(
-                |error| FileRole::Unreadable(error.to_string()),
-                FileRole::Terraform,
-            );
-            files.push(source(path, (role, Unjudged::default())));
-        } else if let Some(text) = scan::read(path).transpose() {
+        if !path.ends_with(TERRAGRUNT_PLAN)
+            && let Some(text) = scan::read(path).transpose()
+        {
             files.push(source(path, classify(path, within, text, options)));
         }
     }
@@ -146,6 +181,41 @@ pub fn read(input: usize, path: &Path, options: ReadOptions<'_>) -> anyhow::Resu
         files.push(source(path, found));
     }
     Ok(files)
+}
+
+fn listed(directory: &Path) -> anyhow::Result<scan::Listing> {
+    let listing = scan::list(directory).with_context(|| format!("list {}", shown(directory)))?;
+    if let Some((folder, why)) = listing.unreadable.first_key_value() {
+        bail!("{}: {why}", shown(&directory.join(folder)));
+    }
+    Ok(listing)
+}
+
+/// The plan of each unit in a tree, also of those of its stacks. Nothing else is read of a stack.
+fn terragrunt_plans(listing: &scan::Listing) -> anyhow::Result<Vec<(PathBuf, FileRole)>> {
+    let json = listing
+        .files
+        .values()
+        .filter(|path| path.ends_with(TERRAGRUNT_PLAN));
+    let mut plans = Vec::from_iter(json.map(|path| match path.is_file() {
+        true => (path.clone(), FileRole::Terraform(PlanSource::File(path.clone()))),
+        false => (
+            path.clone(),
+            FileRole::Unreadable("it is not a regular file".to_owned()),
+        ),
+    }));
+    for path in listing.others().values() {
+        if path.ends_with(TERRAGRUNT_SAVED_PLAN) && !path.with_file_name(TERRAGRUNT_PLAN).exists() {
+            let why = "is a saved plan, as Terragrunt's --out-dir writes it; give it --json-out-dir too, and name that folder";
+            plans.push((path.clone(), FileRole::Unreadable(why.to_owned())));
+        }
+    }
+    // A link could lead back to the tree.
+    let is_stack = |folder: &&PathBuf| folder.ends_with(TERRAGRUNT_STACK) && !folder.is_symlink();
+    for stack in listing.hidden_folders().iter().filter(is_stack) {
+        plans.extend(terragrunt_plans(&listed(stack)?)?);
+    }
+    Ok(plans)
 }
 
 fn classify(
@@ -208,22 +278,14 @@ fn of_template(names: FileNames<'_>, chart: &Path, text: &str) -> Unjudged {
     unjudged
 }
 
-/// Text that is copied from a web page has no-break spaces, which look like the spaces that YAML needs.
+/// Adds that cause to the first error.
 pub fn explain_no_break_space(text: &str, entries: &mut [ManifestEntry]) {
-    let is_in_code = |line: &str| line.split('#').next().is_some_and(|code| code.contains('\u{a0}'));
-    let Some(index) = text.lines().position(is_in_code) else {
-        return;
-    };
     let mut errors = entries.iter_mut().filter_map(|entry| match &mut entry.meaning {
         Meaning::Invalid(invalid) => invalid.errors.first_mut(),
         _ => None,
     });
     if let Some(error) = errors.next() {
-        let cause = format!(
-            " (line {} has a no-break space, U+00A0; type a plain space there)",
-            index + 1
-        );
-        error.message.push_str(&cause);
+        error.message.extend(document::no_break_space(text));
     }
 }
 

@@ -52,7 +52,10 @@ impl Rendering {
     /// Whether it declares a topic, or may be meant to.
     pub fn is_about_topics(&self) -> bool {
         match &self.entries {
-            Ok(entries) => entries.iter().any(|(_, entry)| files::is_declaration(entry)),
+            Ok(entries) => {
+                entries.iter().any(|(_, entry)| files::is_declaration(entry))
+                    || !self.unjudged.kafkas.is_empty()
+            }
             Err(_) => true,
         }
     }
@@ -262,6 +265,7 @@ fn entries(
         }
         let mut found = Unjudged::of_documents(names, document);
         found.skipped.iter_mut().for_each(|skipped| skipped.line = 0);
+        found.kafkas.iter_mut().for_each(|kafka| kafka.line = 0);
         unjudged.extend(found);
         let found = contents::read(document, options).into_iter();
         entries.extend(found.map(|entry| located(entry, &sources, &file)));

@@ -11,11 +11,12 @@ use tidemark_operator::resource::manifest::ValidationError;
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::scan::Key;
 
-use self::files::{FileRole, SourceFile};
+use self::files::{FileRole, PlanSource, SourceFile};
 use self::kustomize::{Kustomizations, Rendering};
 use self::unchecked::SkippedManifest;
 use self::unjudged::Unjudged;
 use super::containers::Container;
+use super::defaults::StrimziKafka;
 use super::mentions::keys::names_other_service;
 use crate::plan::declared::{Declared, ManifestError, Origin};
 
@@ -105,7 +106,7 @@ pub struct ForeignFile {
 #[derive(Debug)]
 pub struct TerraformFile {
     pub file: String,
-    pub text: String,
+    pub source: PlanSource,
     /// The number of the path on the command line that has it.
     pub input: usize,
     /// Whether it is that path itself.
@@ -122,6 +123,8 @@ pub struct Read {
     pub skipped: Vec<SkippedManifest>,
     /// What may contain topics, with what deploys it.
     pub containers: Vec<(DeploymentId, Container)>,
+    /// The Kafkas of Strimzi, with what deploys them.
+    pub kafkas: Vec<(DeploymentId, StrimziKafka)>,
     /// That of manifests that name none.
     pub namespace: String,
     pub foreign: Vec<ForeignFile>,
@@ -212,6 +215,12 @@ pub fn read_one(file: &str, text: &str, options: ReadOptions<'_>) -> Result<Vali
 impl Read {
     fn take_unjudged(&mut self, deployment: &DeploymentId, unjudged: Unjudged) {
         self.skipped.extend(unjudged.skipped);
+        self.kafkas.extend(
+            unjudged
+                .kafkas
+                .into_iter()
+                .map(|kafka| (deployment.clone(), kafka)),
+        );
         let containers = unjudged.containers.into_iter();
         self.containers
             .extend(containers.map(|container| (deployment.clone(), container)));
@@ -265,9 +274,9 @@ impl Read {
                 fingerprint,
                 is_named: source.is_named,
             }),
-            FileRole::Terraform(text) => self.terraform.push(TerraformFile {
+            FileRole::Terraform(plan) => self.terraform.push(TerraformFile {
                 file,
-                text,
+                source: plan,
                 input: source.input,
                 is_named: source.is_named,
             }),
@@ -280,6 +289,7 @@ impl Read {
     fn take_left_out(&mut self, mut source: SourceFile) {
         let file = files::shown(&source.path);
         source.unjudged.containers.clear();
+        source.unjudged.kafkas.clear();
         if let FileRole::Manifests(entries) = &mut source.role {
             for entry in std::mem::take(entries) {
                 let subject = match (files::declared_name(&entry), &entry.meaning) {

@@ -11,6 +11,7 @@ use tidemark_operator::source::directory::scan;
 
 use super::unchecked::{self, SkippedManifest, THE_DOCUMENT, THE_FILE};
 use crate::plan::read::containers::Container;
+use crate::plan::read::defaults::StrimziKafka;
 use crate::plan::read::mentions::{self, Mention};
 
 /// Documentation speaks of settings without setting them.
@@ -23,6 +24,7 @@ const HASH_LENGTH: usize = 10;
 pub struct Unjudged {
     pub skipped: Vec<SkippedManifest>,
     pub containers: Vec<Container>,
+    pub kafkas: Vec<StrimziKafka>,
 }
 
 /// A file as messages name it, and as it is named on both sides of a change.
@@ -37,7 +39,7 @@ impl From<SkippedManifest> for Unjudged {
     fn from(skipped: SkippedManifest) -> Self {
         Self {
             skipped: vec![skipped],
-            containers: Vec::new(),
+            ..Self::default()
         }
     }
 }
@@ -46,6 +48,7 @@ impl Unjudged {
     pub fn extend(&mut self, other: Self) {
         self.skipped.extend(other.skipped);
         self.containers.extend(other.containers);
+        self.kafkas.extend(other.kafkas);
     }
 
     /// Of YAML or JSON. What cannot be parsed as a manifest is searched as text.
@@ -85,6 +88,7 @@ impl Unjudged {
 
     fn add(&mut self, file: FileNames<'_>, resource: &Node) {
         self.containers.extend(Container::of(resource));
+        self.kafkas.extend(StrimziKafka::read(file.shown, resource));
         if let Some(deployer) = unchecked::deployer(file.shown, resource) {
             return self.skipped.push(deployer);
         }

@@ -4,6 +4,7 @@
 //! not kept: it may be a secret.
 use tidemark_core::telemetry::text::shortened;
 use tidemark_operator::resource::document::{Node, Value, fingerprint};
+use tidemark_operator::resource::skipped::{CHECK_DEFAULTS, is_deleting_default};
 
 use self::keys::{KeyContext, words};
 
@@ -64,7 +65,11 @@ impl Mention {
             return format!("it runs {}, which can change or delete topics", self.name);
         }
         let key = self.key.as_deref().unwrap_or(self.name);
-        format!("it has {key}, which may decide what a Kafka topic keeps")
+        let reason = format!("it has {key}, which may decide what a Kafka topic keeps");
+        match is_deleting_default(&key.to_lowercase().replace('_', ".")) {
+            true => format!("{reason}; {CHECK_DEFAULTS}"),
+            false => reason,
+        }
     }
 }
 

@@ -32,7 +32,11 @@ pub fn is_output(text: &str) -> bool {
     if text.starts_with(ARCHIVE) {
         return text.contains("tfplan");
     }
-    let Some(fields) = text.strip_prefix('{') else {
+    let Some(fields) = text
+        .strip_prefix('[')
+        .map_or(text, str::trim_start)
+        .strip_prefix('{')
+    else {
         // A wrapper has printed its own lines first.
         return text.contains("\n{\"format_version\":");
     };
@@ -44,6 +48,14 @@ pub fn is_output(text: &str) -> bool {
         && ["format_version", "terraform_version", "provider_config", "@level"]
             .iter()
             .any(has)
+}
+
+/// Whether a text has a plan somewhere, in whatever shape. `deploy/ci/plan` looks for the same words.
+pub fn has_plan(text: &str) -> bool {
+    text.contains("format_version")
+        && ["resource_changes", "planned_values", "terraform_version"]
+            .iter()
+            .any(|field| text.contains(field))
 }
 
 #[derive(Debug, Deserialize)]
@@ -155,7 +167,7 @@ struct ResourceConfig {
 }
 
 impl<'a> PlanDocument<'a> {
-    /// Gives each plan of a text to `take`: Terragrunt prints one a line.
+    /// Gives each plan of a text to `take`: Terragrunt prints one a line, and `jq --slurp` makes a list of them.
     ///
     /// # Errors
     /// What the text is instead of plans, and what to do.
@@ -170,6 +182,21 @@ impl<'a> PlanDocument<'a> {
         if text.trim_start().starts_with("{\"@") {
             return Err(instead("the log that `plan -json` prints, which has no values"));
         }
+        if text
+            .trim_start()
+            .strip_prefix('[')
+            .is_some_and(|items| items.trim_start().starts_with('{'))
+        {
+            let plans: Vec<&RawValue> =
+                serde_json::from_str(text).map_err(|error| malformed(text, &error))?;
+            return plans
+                .into_iter()
+                .try_for_each(|plan| Self::read_lines(plan.get(), &mut take));
+        }
+        Self::read_lines(text, &mut take)
+    }
+
+    fn read_lines(text: &'a str, take: &mut impl FnMut(Self)) -> Result<(), String> {
         if !text.trim_start().starts_with('{') {
             return Err(
                 "has other text before the plan, such as that of a wrapper around terraform or tofu; \

@@ -11,6 +11,7 @@ use self::document::PlanDocument;
 use self::manifest::ManifestChange;
 use self::others::UncheckedResource;
 use self::providers::TopicResource;
+use super::defaults::ClusterDefaults;
 use super::manifests::TerraformFile;
 use super::selector::TopicSelector;
 use crate::plan::declared::{ManifestError, TopicPresence};
@@ -18,27 +19,32 @@ use crate::plan::question::{PlanNote, Question, Subject, TopicReplacement};
 
 mod change;
 mod clusters;
+mod defaults;
 pub mod document;
 mod manifest;
 mod others;
 mod providers;
 
-/// Adds what these plans do to topics.
+/// Adds what these plans do to topics, one plan at a time. `select_defaults` gets their changes of the brokers' defaults.
 pub fn add(
     plans: &[TerraformFile],
-    options: ReadOptions<'_>,
-    selector: Option<&TopicSelector>,
+    (options, selector): (ReadOptions<'_>, Option<&TopicSelector>),
     subject: &mut Subject,
+    select_defaults: impl FnOnce(Vec<ClusterDefaults>, &mut Subject),
 ) {
     let mut found = FoundChanges::default();
-    for TerraformFile { file, text, .. } in plans {
-        let read = PlanDocument::read_each(text, |document| found.add(file, &document, options, subject));
+    for TerraformFile { file, source, .. } in plans {
+        let read = source.text().map_err(|error| error.to_string()).and_then(|text| {
+            PlanDocument::read_each(&text, |document| found.add(file, &document, options, subject))
+        });
         if let Err(message) = read {
             subject.errors.push(ManifestError::new(file, 0, message));
         }
     }
+    select_defaults(found.defaults, subject);
     let mut changes = clusters::select(found.topics, selector, subject);
-    if let Some(address) = found.reaching_all_topics {
+    let is_unchecked = |address: &String| subject.notes.iter().any(|note| note.name == *address);
+    if let Some(address) = found.reaching_all_topics.into_iter().find(is_unchecked) {
         // "Changes nothing" would not be true of these.
         let count = changes.len();
         changes.retain(|change| change.action.changes());
@@ -61,8 +67,9 @@ pub fn add(
 #[derive(Default)]
 struct FoundChanges<'a> {
     topics: Vec<TerraformChange<'a>>,
-    /// The address of a cluster that is deleted, or whose defaults change.
-    reaching_all_topics: Option<String>,
+    defaults: Vec<ClusterDefaults>,
+    /// The addresses of clusters that are deleted, or whose defaults change.
+    reaching_all_topics: Vec<String>,
 }
 
 impl<'a> FoundChanges<'a> {
@@ -76,6 +83,7 @@ impl<'a> FoundChanges<'a> {
         let configuration = document.configuration();
         for entry in document.changes() {
             let (address, facts) = (text::name(&entry.address), configuration.facts(entry));
+            self.defaults.extend(defaults::changed(file, entry));
             if let Some(resource) = TopicResource::of(&entry.kind) {
                 match TerraformChange::new(file, entry, resource, facts.provider) {
                     Ok(change) => self.topics.push(change),
@@ -91,7 +99,7 @@ impl<'a> FoundChanges<'a> {
                 let sentence = format!("{file}: {address} is not checked: {}", unchecked.why);
                 subject.notes.push(PlanNote::new(&address, sentence));
                 if unchecked.reaches_all_topics {
-                    self.reaching_all_topics.get_or_insert(address);
+                    self.reaching_all_topics.push(address);
                 }
             }
         }

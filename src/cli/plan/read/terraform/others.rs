@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use tidemark_operator::resource::document::Node;
+use tidemark_operator::resource::skipped::CHECK_DEFAULTS;
 
 use super::change::TerraformAction;
 use super::document::{MAX_RESOURCE_BYTES, ResourceChange, ResourceFacts, has_true};
@@ -87,10 +88,12 @@ impl UncheckedResource {
             |attribute: &str| before[attribute] != after[attribute] || has_true(&unknown[attribute]);
         let why = match kind {
             "aws_msk_configuration" | "confluent_kafka_cluster_config" => {
-                return Some(for_all(DEFAULTS.to_owned()));
+                return Some(for_all(format!("{DEFAULTS}; {CHECK_DEFAULTS}")));
             }
             "aws_msk_cluster" if switches("configuration_info") => {
-                return Some(for_all(format!("its configuration_info changes; {DEFAULTS}")));
+                return Some(for_all(format!(
+                    "its configuration_info changes; {DEFAULTS}; {CHECK_DEFAULTS}"
+                )));
             }
             "kubernetes_manifest" if [&before, &after].into_iter().any(is_other_topic) => {
                 "its manifest is the topic of another operator"
@@ -157,7 +160,8 @@ fn deployed(attributes: &Value) -> Option<u64> {
     Some(deployer("", &Node::from_json(&attributes["manifest"]))?.fingerprint)
 }
 
-fn values(entry: &ResourceChange<'_>) -> Option<[Value; 3]> {
+/// `before`, `after` and `after_unknown`, unless they are too large.
+pub fn values(entry: &ResourceChange<'_>) -> Option<[Value; 3]> {
     if entry.size() > MAX_RESOURCE_BYTES {
         return None;
     }

@@ -1,0 +1,324 @@
+//! A change of the brokers' defaults is checked as the same change of each topic that inherits them.
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use anyhow::{Context as _, anyhow};
+use clap::Args;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use tidemark_core::contract::Outcome;
+use tidemark_core::keys::effects::{keeps_as_long, rank};
+use tidemark_core::keys::{self, TopicKey};
+use tidemark_core::settings::Overrides;
+use tidemark_core::telemetry::text;
+use tidemark_operator::preview;
+use tidemark_operator::resource::target::Target;
+use tidemark_operator::resource::waiver::Waiver;
+use tidemark_protocol::admin::{ConfigSource, ConfigSynonym};
+
+use super::planner::progress;
+use super::reader_flags::GivenReaders;
+use super::settings::{DEFAULT, SettingsPlanner, planned, setting};
+use crate::plan::declared::{Declared, EarlierVersion, Origin, Resets};
+use crate::plan::defaults::{DefaultEdit, DefaultsChange, EditedIn, deciding, inherited};
+use crate::plan::planned::Planned;
+use crate::plan::question::{Question, Subject};
+
+/// New defaults of the brokers.
+#[derive(Debug, Args)]
+pub struct DefaultFlags {
+    /// A default of the brokers, such as log.retention.hours=24, to check on every topic that inherits it; KEY=default
+    /// removes it; repeatable
+    #[arg(long = "default", value_name = "KEY=VALUE", value_parser = setting, group = "subject", conflicts_with = "settings")]
+    defaults: Vec<(String, String)>,
+}
+
+impl DefaultFlags {
+    /// `None` without the flag.
+    ///
+    /// # Errors
+    /// A key or a value is invalid.
+    pub fn change(&self, target: Target) -> anyhow::Result<Option<DefaultsChange>> {
+        let edits = self.defaults.iter().map(|(name, value)| {
+            let edit = DefaultEdit::new(name, (value != DEFAULT).then_some(value), target);
+            edit.map_err(|why| anyhow!("--default {why}"))
+        });
+        let edits: Vec<DefaultEdit> = edits.collect::<anyhow::Result<_>>()?;
+        Ok((!edits.is_empty()).then(|| DefaultsChange {
+            edits,
+            edited_in: EditedIn::Cluster,
+            file: "--default".to_owned(),
+            line: 0,
+        }))
+    }
+}
+
+/// The values that brokers have for some defaults.
+#[derive(Debug, Default)]
+pub struct BrokerDefaults {
+    /// By node id; without those that do not show them.
+    pub values: BTreeMap<i32, Vec<ConfigSynonym>>,
+    /// Why some do not.
+    pub unread: Option<String>,
+}
+
+/// The verdicts on the topics that inherit a change, and what else there is to say.
+#[derive(Debug, Default)]
+pub struct PlannedDefaults {
+    pub planned: Vec<Planned>,
+    /// Sentences without a full stop.
+    pub remarks: Vec<String>,
+    /// By the overrides that keep them as they are, the blocked topics.
+    pub pins: BTreeMap<Overrides, Vec<String>>,
+}
+
+/// What a change does to one setting on the brokers of a topic.
+struct NewDefault {
+    key: &'static str,
+    /// The value that keeps least, of the brokers on which it changes.
+    value: String,
+    /// The one that keeps most now; `None` where the brokers do not show it.
+    former: Option<String>,
+}
+
+impl BrokerDefaults {
+    /// A broker that shows nothing is taken to have no value that would come before the edit.
+    fn new_default(
+        &self,
+        change: &DefaultsChange,
+        key: &'static TopicKey,
+        brokers: &BTreeSet<i32>,
+    ) -> Option<NewDefault> {
+        let mut each: Vec<_> = brokers.iter().map(|id| self.values.get(id)).collect();
+        each.extend(brokers.is_empty().then_some(None));
+        let pairs = each.into_iter().filter_map(|values| {
+            let former = values.and_then(|values| inherited(key, values));
+            let value = inherited(key, &change.applied_to(values.map_or(&[], Vec::as_slice)))?;
+            Some((former, value))
+        });
+        let pairs: Vec<(Option<String>, String)> = pairs.collect();
+        let changed = pairs
+            .iter()
+            .filter(|(former, value)| former.as_ref() != Some(value));
+        let formers = pairs.iter().filter_map(|(former, _)| former.clone());
+        Some(NewDefault {
+            key: key.name,
+            value: changed
+                .map(|(_, value)| value.clone())
+                .min_by_key(|value| rank(key.name, value))?,
+            former: formers.max_by_key(|former| rank(key.name, former)),
+        })
+    }
+
+    /// Where an edit has no effect, and why.
+    fn remarks(&self, change: &DefaultsChange) -> Vec<String> {
+        let mut remarks = Vec::from_iter(self.unread.iter().map(|why| {
+            format!("The edit is taken to have effect, because it is not known which other values the brokers have: {why}")
+        }));
+        for edit in &change.edits {
+            let mut by_cause: BTreeMap<String, Vec<String>> = BTreeMap::new();
+            for (id, values) in &self.values {
+                if let Some(cause) = why_no_effect(edit, values, &change.applied_to(values)) {
+                    by_cause.entry(cause).or_default().push(id.to_string());
+                }
+            }
+            remarks.extend(by_cause.into_iter().map(|(cause, brokers)| {
+                let place = match brokers.len() {
+                    count if count == self.values.len() => String::new(),
+                    1 => format!(" on broker {}", brokers.concat()),
+                    _ => format!(" on brokers {}", brokers.join(", ")),
+                };
+                format!("{} has no effect{place}, because {cause}", edit.shown())
+            }));
+        }
+        remarks
+    }
+}
+
+/// A clause; `None` if a broker's values `after` the edit give topics what it asks for, and that is new.
+fn why_no_effect(edit: &DefaultEdit, before: &[ConfigSynonym], after: &[ConfigSynonym]) -> Option<String> {
+    let now = inherited(edit.key, after)?;
+    let is_same = inherited(edit.key, before).as_ref() == Some(&now);
+    let first = deciding(edit.key, after).filter(|first| {
+        let is_other = first.name != edit.name || first.value != edit.value;
+        is_other && first.source != ConfigSource::Default && (edit.value.is_some() || is_same)
+    });
+    let Some(first) = first else {
+        return is_same.then(|| {
+            format!(
+                "topics inherit {} {} already",
+                edit.key.name,
+                keys::shown(edit.key.name, &now)
+            )
+        });
+    };
+    let place = match first.source {
+        ConfigSource::DynamicBroker => "the broker's own dynamic",
+        ConfigSource::DynamicDefaultBroker => "the cluster's dynamic",
+        _ => "the broker's",
+    };
+    let value = keys::shortened(first.value.as_deref().unwrap_or_default());
+    Some(format!("{place} {}={value} comes first", first.name))
+}
+
+/// Whether a topic with these overrides has no override of `key` once it is declared like this.
+fn comes_to_inherit(declared: &Declared, overrides: &Overrides, key: &str) -> bool {
+    let is_removed = match (&declared.origin, &declared.earlier) {
+        (Origin::KafkaTopic, _) => true,
+        (Origin::Terraform(facts), _) => match &facts.resets {
+            Resets::Others => true,
+            Resets::Keys(keys) => keys.contains(key),
+        },
+        (Origin::Topic, EarlierVersion::Was(earlier)) => earlier.desired.config.contains_key(key),
+        (Origin::Topic, _) => false,
+    };
+    !declared.desired.config.contains_key(key) && (is_removed || !overrides.contains_key(key))
+}
+
+/// Plans the defaults of `subject` on these topics. A topic that the subject also changes has no verdict here: its question
+/// gets the new default as a setting, so that the two are judged together.
+///
+/// # Errors
+/// Storage cannot be asked.
+pub async fn plan<P: SettingsPlanner>(
+    planner: &P,
+    subject: &mut Subject,
+    topics: &[String],
+    readers: &GivenReaders<'_>,
+) -> anyhow::Result<PlannedDefaults> {
+    let Some(change) = subject.defaults.clone() else {
+        return Ok(PlannedDefaults::default());
+    };
+    let keys = change.keys();
+    let brokers = planner.broker_defaults(&keys).await;
+    let mut questions: HashMap<String, usize> = HashMap::new();
+    for (index, question) in subject.questions.iter().enumerate() {
+        let stays = matches!(question, Question::Settled(..))
+            || (matches!(question, Question::Deleted(deleted) if preview::kept(&deleted.topic).is_some()));
+        questions.extend((!stays).then(|| (question.manifest().topic.topic_name().to_owned(), index)));
+    }
+    let done = Arc::new(AtomicUsize::new(0));
+    let _progress = progress(Arc::clone(&done), topics.len());
+    let asked: &Subject = subject;
+    let plan_topic = async |topic: &String| {
+        let replicas = planner.brokers_of(topic);
+        let mut new: Vec<_> = keys
+            .iter()
+            .filter_map(|key| brokers.new_default(&change, key, &replicas))
+            .collect();
+        let in_force = if new.is_empty() {
+            None
+        } else {
+            planner.in_force(topic).await?
+        };
+        done.fetch_add(1, Ordering::Relaxed);
+        let Some(mut desired) = in_force else {
+            return anyhow::Ok(TopicPlan::Unchanged);
+        };
+        if let Some(index) = questions.get(topic) {
+            // Until the brokers have a higher default, the present one holds.
+            new.retain(|new| {
+                matches!(&asked.questions[*index], Question::Declared(declared) if comes_to_inherit(declared, &desired.config, new.key))
+                    && !keeps_as_long(new.key, new.former.as_deref(), Some(&new.value))
+            });
+            return Ok(TopicPlan::Joined(*index, values(&new)));
+        }
+        let former = desired.config.clone();
+        new.retain(|new| !former.contains_key(new.key));
+        if new.is_empty() {
+            return Ok(TopicPlan::Unchanged);
+        }
+        let waiver = Waiver::of_settings(&values(&new));
+        desired.config.extend(values(&new));
+        let own = asked.declared_readers.get(topic).cloned();
+        desired.readers = readers.over(topic, own.unwrap_or(desired.readers), Some(&waiver));
+        let verdict = planner.settings(topic, &former, &desired).await;
+        let mut verdict = verdict.with_context(|| format!("plan {topic}"))?;
+        let is_known = new.iter().all(|new| new.former.is_some());
+        if !is_known
+            && verdict.verdict != Outcome::Refused
+            && verdict.changes.iter().all(|one| one.from == one.to)
+        {
+            return Ok(TopicPlan::Unchanged);
+        }
+        readers.offer_with_file(topic, &waiver, &mut verdict);
+        let shown = |key: &str| Some(verdict.changes.iter().find(|one| one.key == key)?.from.clone());
+        let pins = new
+            .iter()
+            .filter_map(|new| Some((new.key.to_owned(), new.former.clone().or_else(|| shown(new.key))?)));
+        let pins = pins.collect();
+        let planned = Planned {
+            file: change.file.clone(),
+            line: change.line,
+            ..planned(topic, verdict)
+        };
+        Ok(TopicPlan::Own(Box::new(planned), pins))
+    };
+    let plans = stream::iter(topics).map(plan_topic).buffered(P::TOPICS_AT_A_TIME);
+    let plans: Vec<TopicPlan> = plans.try_collect().await?;
+    Ok(gather(plans, subject, brokers.remarks(&change), topics.len()))
+}
+
+enum TopicPlan {
+    Unchanged,
+    /// The question of this number is to be asked with these settings too.
+    Joined(usize, Overrides),
+    /// With the overrides that keep the topic as it is.
+    Own(Box<Planned>, Overrides),
+}
+
+fn values(new: &[NewDefault]) -> Overrides {
+    new.iter()
+        .map(|new| (new.key.to_owned(), new.value.clone()))
+        .collect()
+}
+
+fn gather(
+    plans: Vec<TopicPlan>,
+    subject: &mut Subject,
+    remarks: Vec<String>,
+    count: usize,
+) -> PlannedDefaults {
+    let mut all = PlannedDefaults {
+        remarks,
+        ..PlannedDefaults::default()
+    };
+    let (mut joined, mut declared) = (0, Vec::new());
+    for plan in plans {
+        match plan {
+            TopicPlan::Unchanged => {}
+            TopicPlan::Joined(index, settings) => {
+                joined += usize::from(!settings.is_empty());
+                if let Question::Declared(question) = &mut subject.questions[index] {
+                    question.desired.config.extend(settings);
+                }
+            }
+            TopicPlan::Own(planned, pins) => {
+                if planned.is_refused() && subject.declared_readers.contains_key(&planned.topic) {
+                    declared.push(text::name(&planned.topic));
+                } else if planned.is_refused() {
+                    all.pins.entry(pins).or_default().push(planned.topic.clone());
+                }
+                all.planned.push(*planned);
+            }
+        }
+    }
+    // "The plan does not change it" is not true of these.
+    let inheriting: BTreeSet<&str> = all.planned.iter().map(|one| one.topic.as_str()).collect();
+    subject.questions.retain(|question| {
+        !matches!(question, Question::Settled(settled, verdict) if verdict.verdict == Outcome::Unchanged && inheriting.contains(settled.topic.topic_name()))
+    });
+    match inheriting.len() + joined {
+        0 if !all.remarks.is_empty() => {}
+        inheriting => all
+            .remarks
+            .push(format!("The new default reaches {inheriting} of {count} topics")),
+    }
+    if !declared.is_empty() {
+        let topics = crate::plan::show::shared::topics(&declared);
+        all.remarks.push(format!(
+            "Write today's value into the manifest of {topics}, and merge that first"
+        ));
+    }
+    all
+}

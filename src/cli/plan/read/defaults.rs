@@ -1,0 +1,146 @@
+//! The changes of the brokers' defaults that manifests and plans of Terraform make.
+use std::collections::{BTreeMap, BTreeSet};
+
+use tidemark_operator::resource::document::Node;
+use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
+use tidemark_operator::resource::skipped::{CHECK_DEFAULTS, is_deleting_default};
+
+use super::manifests::{DeploymentId, Read};
+use super::selector::TopicSelector;
+use crate::plan::defaults::{DefaultsChange, EditedIn};
+use crate::plan::question::{PlanNote, Subject};
+
+/// By name, the settings of brokers that bear on what topics keep.
+pub type BrokerConfig = BTreeMap<String, String>;
+
+/// A `Kafka` of Strimzi.
+#[derive(Debug, Clone)]
+pub struct StrimziKafka {
+    pub file: String,
+    pub line: usize,
+    namespace: String,
+    pub name: String,
+    pub config: BrokerConfig,
+}
+
+impl StrimziKafka {
+    /// `None` for any other resource.
+    pub fn read(file: &str, resource: &Node) -> Option<Self> {
+        let is_kafka = resource.text("kind")? == "Kafka"
+            && resource.text("apiVersion")?.starts_with("kafka.strimzi.io/");
+        let text = |field: &str| {
+            resource
+                .at(&["metadata", field])
+                .and_then(Node::as_text)
+                .unwrap_or_default()
+        };
+        let settings = resource
+            .at(&["spec", "kafka", "config"])
+            .map(Node::fields)
+            .unwrap_or_default();
+        is_kafka.then(|| Self {
+            file: file.to_owned(),
+            line: resource.line,
+            namespace: text("namespace").to_owned(),
+            name: text("name").to_owned(),
+            config: broker_config(
+                settings
+                    .iter()
+                    .map(|setting| (setting.name.clone(), setting.node.json())),
+            ),
+        })
+    }
+}
+
+/// Of all settings of a broker. A null is no value.
+pub fn broker_config(settings: impl Iterator<Item = (String, serde_json::Value)>) -> BrokerConfig {
+    let deleting = settings.filter(|(name, value)| is_deleting_default(name) && !value.is_null());
+    deleting
+        .map(|(name, value)| {
+            (
+                name,
+                value.as_str().map_or_else(|| value.to_string(), str::to_owned),
+            )
+        })
+        .collect()
+}
+
+/// A change of the defaults of one cluster, which may not be the one that is asked.
+#[derive(Debug)]
+pub struct ClusterDefaults {
+    /// The name of its notes.
+    pub name: String,
+    /// What a selector tells its cluster by.
+    pub labels: BTreeMap<String, String>,
+    pub change: DefaultsChange,
+    /// Whether the resource changes nothing else that has a note.
+    pub is_whole: bool,
+}
+
+/// Those of the Kafkas that the base has too; without a base, all that they set.
+pub fn of_manifests(now: &Read, base: Option<&Read>) -> Vec<ClusterDefaults> {
+    let changed = |(deployment, kafka): &(DeploymentId, StrimziKafka)| {
+        let before = match base {
+            None => &BrokerConfig::new(),
+            Some(base) => {
+                let namesakes = base
+                    .kafkas
+                    .iter()
+                    .filter(|(_, was)| (&was.namespace, &was.name) == (&kafka.namespace, &kafka.name));
+                &namesakes.min_by_key(|(place, _)| place != deployment)?.1.config
+            }
+        };
+        let (edits, is_whole) = DefaultsChange::edits_between(before, &kafka.config);
+        (!edits.is_empty()).then(|| ClusterDefaults {
+            name: tidemark_core::keys::shortened(&format!("Kafka {}", kafka.name)),
+            labels: [(CLUSTER_LABEL.to_owned(), kafka.name.clone())].into(),
+            change: DefaultsChange {
+                edits,
+                edited_in: EditedIn::EveryBroker,
+                file: kafka.file.clone(),
+                line: kafka.line,
+            },
+            is_whole,
+        })
+    };
+    now.kafkas.iter().filter_map(changed).collect()
+}
+
+/// Takes the change of the cluster that is asked into `subject`, in place of its notes. Where it is not clear which one that
+/// is, all keep their notes. `kafkas` are the names of all Kafkas of Strimzi, changed or not.
+pub fn select(
+    found: Vec<ClusterDefaults>,
+    kafkas: &BTreeSet<&str>,
+    selector: Option<&TopicSelector>,
+    subject: &mut Subject,
+) {
+    let (selected, others): (Vec<_>, Vec<_>) = found
+        .into_iter()
+        .partition(|one| selector.is_none_or(|selector| selector.matches(&one.labels)));
+    let is_its_note =
+        |note: &PlanNote, name: &str| note.name == name && note.sentence.contains(CHECK_DEFAULTS);
+    for other in others {
+        let named = |label: &String| selector.is_some_and(|selector| selector.to_string().contains(label));
+        let notes = subject
+            .notes
+            .iter_mut()
+            .filter(|note| is_its_note(note, &other.name));
+        notes.for_each(|note| note.passes_strict = other.labels.keys().any(named) && !selected.is_empty());
+    }
+    let Some(first) = selected.first() else { return };
+    let is_same =
+        |other: &ClusterDefaults| other.name == first.name && other.change.edits == first.change.edits;
+    let is_one_of_several =
+        selector.is_none() && first.labels.contains_key(CLUSTER_LABEL) && kafkas.len() > 1;
+    if is_one_of_several || !selected.iter().all(is_same) {
+        let labels = Vec::from_iter(first.labels.keys().map(String::as_str)).join(" or ");
+        let sentence = format!(
+            "the defaults of several clusters are here; plan each with a --selector of {labels}, or with a path of its own"
+        );
+        return subject.notes.push(PlanNote::new("the defaults", sentence));
+    }
+    if selected.iter().all(|one| one.is_whole) {
+        subject.notes.retain(|note| !is_its_note(note, &first.name));
+    }
+    subject.defaults = Some(first.change.clone());
+}

@@ -1,0 +1,295 @@
+//! Two KafkaClusters for the same brokers, a tenant whose broker has their id, and CRDs of an earlier release.
+use serde_json::{Value, json};
+
+use crate::kafka_clusters::{cluster_ready, declare_cluster};
+use crate::running::{
+    NAMESPACE, Operator, TIMEOUT, apply, condition, delete, event, gone, install, kubectl, manifest, notes,
+    ready, topic,
+};
+use crate::support::kafka::Kafka;
+use crate::support::kcat::produce;
+use crate::support::kube::KubeApi;
+use crate::support::process::Start;
+use crate::support::tidemark::binary;
+use crate::support::wait::{eventually, until};
+
+/// Deletes at once, without a known reader.
+const DELETE: &str = "deletionPolicy: Delete, readers: {whenNone: Allow}";
+
+struct Site {
+    operator: Operator,
+    kafka: Kafka,
+    kube: KubeApi,
+}
+
+impl Site {
+    fn spec(kafka: &Kafka, more: &str) -> String {
+        format!(
+            "{{bootstrapServers: ['{}'], mode: Manage, poll: 1s, {more}}}",
+            kafka.bootstrap()
+        )
+    }
+
+    fn has(&self, topic: &str) -> bool {
+        self.kafka.logs().join(format!("{topic}-0")).exists()
+    }
+
+    fn status(&self, cluster: &str) -> Value {
+        cluster_ready(&self.kube, cluster, "True/Healthy")["status"].clone()
+    }
+
+    fn apply_in(&self, namespace: &str, name: &str, spec: &str) {
+        self.kube.apply(&manifest(name, spec).replace(
+            &format!("namespace: {NAMESPACE}}}\n"),
+            &format!("namespace: {namespace}}}\n"),
+        ));
+    }
+
+    /// With a KafkaCluster `own`.
+    fn tenant(&self, namespace: &str, kafka: &Kafka, more: &str) {
+        self.kube.kubectl(["create", "namespace", namespace]).run();
+        self.kube.apply(&format!(
+            "apiVersion: tidemark.dev/v1alpha1\nkind: KafkaCluster\nmetadata: {{name: own, namespace: {namespace}}}\nspec: {}\n",
+            Self::spec(kafka, more)
+        ));
+    }
+
+    #[track_caller]
+    fn until_in(&self, namespace: &str, name: &str, wanted: &str) -> String {
+        let get = self
+            .kube
+            .kubectl(["-n", namespace, "get", "topic", name, "-o", "json"]);
+        eventually(&format!("{namespace}/{name} to be {wanted}"), TIMEOUT, || {
+            let found: Value = serde_json::from_slice(&get.output().stdout).unwrap_or_default();
+            let status = found["status"].to_string();
+            if condition(&found, "Ready") == wanted {
+                Ok(status)
+            } else {
+                Err(status)
+            }
+        })
+    }
+
+    fn commit(&self, topic: &str, offset: &str) {
+        let line = format!("--group billing --topic {topic} --reset-offsets --execute --to-offset {offset}");
+        self.kafka.tool(
+            "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+            line.split(' '),
+        );
+    }
+}
+
+#[test]
+fn a_topic_has_one_owner_and_its_deletion_a_visible_end() {
+    let (kube, kafka) = (KubeApi::start(), Kafka::start(&[]));
+    install(&kube);
+    let binding =
+        "create clusterrolebinding all --clusterrole=tidemark-operator --serviceaccount=tidemark:tidemark";
+    kube.kubectl(binding.split(' ')).run();
+    declare_cluster(
+        &kube,
+        "old",
+        &Site::spec(&kafka, "rules: [{topics: [ruled], minAge: 7d}]"),
+    );
+    declare_cluster(&kube, "new", &Site::spec(&kafka, ""));
+    let rights = kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
+    let operator = Operator::start_with(&kube, "off", rights, "operator", &["--all-namespaces"]);
+    let mut site = Site {
+        operator,
+        kafka,
+        kube,
+    };
+    an_overdue_deletion_says_why(&site);
+    a_move_keeps_the_topic(&mut site);
+    a_tenant_gains_nothing_by_an_id(&site);
+    a_namespace_with_its_cluster_goes(&site);
+    until("the deletion and its event", TIMEOUT, || {
+        let is_end = |note: &String| note.starts_with("deletionDelay is over: ");
+        notes(&site.kube, "late", "Deleted").iter().any(is_end) && !site.has("late")
+    });
+    until("the row to go", TIMEOUT, || {
+        site.status("old")["overdueDeletions"].is_null()
+    });
+    old_crds_lift_no_block(&mut site);
+}
+
+/// It leaves the deletion of `late` to go on.
+fn an_overdue_deletion_says_why(site: &Site) {
+    let kube = &site.kube;
+    apply(
+        kube,
+        "late",
+        "{clusterRef: {name: old}, deletionPolicy: Delete, deletionDelay: 1s}",
+    );
+    ready(kube, "late", "True/Applied");
+    produce(site.kafka.bootstrap(), "late", 0, &["a", "b"].map(str::to_owned));
+    site.commit("late", "1");
+    kube.kubectl(["create", "namespace", "guest"]).run();
+    site.apply_in("guest", "late", "{clusterRef: {name: old, namespace: tidemark}}");
+    site.until_in("guest", "late", "False/NotAuthorized");
+    delete(kube, "late");
+    let note = event(kube, "late", "DeletionHeld");
+    assert!(
+        note.contains("billing") && note.contains("apply Topic tidemark/late again"),
+        "{note}"
+    );
+    let plugin = kube.home().join("kubectl-tidemark");
+    std::os::unix::fs::symlink(binary(), &plugin).unwrap();
+    let status = Start::new("plugin", plugin)
+        .env("KUBECONFIG", kube.kubeconfig())
+        .args(["status", "-n", NAMESPACE]);
+    eventually("its row", TIMEOUT, || {
+        let table = status.run();
+        table
+            .lines()
+            .any(|row| row.starts_with("late") && row.ends_with("SlowReader"))
+            .then_some(())
+            .ok_or(table)
+    });
+    site.commit("late", "2");
+}
+
+fn a_move_keeps_the_topic(site: &mut Site) {
+    let kube = &site.kube;
+    apply(
+        kube,
+        "first",
+        &format!("{{clusterRef: {{name: old}}, topicName: moved, minAge: 5d, {DELETE}}}"),
+    );
+    let id = ready(kube, "first", "True/Applied")["status"]["topicId"].clone();
+    let second = |more: &str| {
+        format!("{{clusterRef: {{name: new}}, topicName: moved, config: {{retention.ms: 1h}}, {more}}}")
+    };
+    apply(kube, "second", &second("adopt: true"));
+    assert!(
+        ready(kube, "second", "False/Conflict")
+            .to_string()
+            .contains("tidemark/first")
+    );
+    site.operator.kill();
+    site.operator.start_again();
+    apply(kube, "second", &second("adopt: true, partitions: 1"));
+    ready(kube, "second", "False/Conflict");
+    assert_eq!(topic(kube, "first")["status"]["retention"], "7d");
+    delete(kube, "first");
+    gone(kube, "first");
+    assert_eq!(ready(kube, "second", "True/Applied")["status"]["topicId"], id);
+
+    // The rules of one hold on the other, and an adoption ends the other's pending deletion.
+    apply(
+        kube,
+        "ruled",
+        &format!("{{clusterRef: {{name: old}}, deletionDelay: 1d, {DELETE}}}"),
+    );
+    ready(kube, "ruled", "True/Applied");
+    kubectl(kube, ["delete", "topic", "ruled"]).run();
+    apply(kube, "heir", "{clusterRef: {name: new}, topicName: ruled}");
+    assert!(
+        ready(kube, "heir", "False/Conflict")
+            .to_string()
+            .contains("set spec.adopt")
+    );
+    assert!(site.status("old")["pendingDeletions"]["ruled"].is_object());
+    apply(
+        kube,
+        "heir",
+        "{clusterRef: {name: new}, topicName: ruled, adopt: true}",
+    );
+    assert_eq!(ready(kube, "heir", "True/Applied")["status"]["minAge"], "7d");
+    assert!(site.status("old")["pendingDeletions"]["ruled"].is_null());
+}
+
+fn a_tenant_gains_nothing_by_an_id(site: &Site) {
+    let (kube, theirs) = (&site.kube, Kafka::start(&[]));
+    site.tenant("tenant", &theirs, "rules: [{topics: [wanted], minAge: 5d}]");
+    site.apply_in("tenant", "wanted", "{clusterRef: {name: own}}");
+    site.until_in("tenant", "wanted", "True/Applied");
+    apply(
+        kube,
+        "wanted",
+        &format!("{{clusterRef: {{name: old}}, config: {{retention.ms: 1h}}, deletionDelay: 1s, {DELETE}}}"),
+    );
+    ready(kube, "wanted", "True/Applied");
+    delete(kube, "wanted");
+    until("the topic to go", TIMEOUT, || !site.has("wanted"));
+    site.until_in("tenant", "wanted", "True/Applied");
+    kube.kubectl(["-n", "tenant", "delete", "topics,kafkaclusters", "--all"])
+        .run();
+}
+
+/// No controller empties a namespace here, so the test does.
+fn a_namespace_with_its_cluster_goes(site: &Site) {
+    site.tenant("team", &site.kafka, "");
+    site.apply_in("team", "taken", "{clusterRef: {name: own}, topicName: moved}");
+    assert!(
+        !site
+            .until_in("team", "taken", "False/Conflict")
+            .contains("second")
+    );
+    for (name, delay) in [("delayed", "deletionDelay: 1d,"), ("prompt", "")] {
+        site.apply_in(
+            "team",
+            name,
+            &format!("{{clusterRef: {{name: own}}, {delay} {DELETE}}}"),
+        );
+        site.until_in("team", name, "True/Applied");
+    }
+    site.kube
+        .kubectl(["delete", "namespace", "team", "--wait=false"])
+        .run();
+    for kind in ["kafkaclusters", "topics"] {
+        site.kube
+            .kubectl(["-n", "team", "delete", kind, "--all", "--timeout=120s"])
+            .run();
+    }
+    assert!(site.has("delayed") && site.has("prompt") && site.has("moved"));
+}
+
+fn old_crds_lift_no_block(site: &mut Site) {
+    let kube = &site.kube;
+    apply(
+        kube,
+        "guarded",
+        "{clusterRef: {name: new}, config: {retention.ms: 7d}, minAge: 7d}",
+    );
+    ready(kube, "guarded", "True/Applied");
+    apply(
+        kube,
+        "guarded",
+        "{clusterRef: {name: new}, config: {retention.ms: 1h}, minAge: 7d}",
+    );
+    let blocked = ready(kube, "guarded", "False/BelowMinAge");
+    let not_ready = r#"tidemark_operator_topics{ready="False",reason="OutdatedCrds"}"#;
+    for (kind, field) in [("topics", "minAge"), ("kafkaclusters", "rules")] {
+        let spec = "/spec/versions/0/schema/openAPIV3Schema/properties/spec";
+        let patch = json!([
+            {"op": "remove", "path": format!("{spec}/properties/{field}")},
+            {"op": "add", "path": format!("{spec}/x-kubernetes-validations"), "value": []},
+        ]);
+        kube.kubectl([
+            "patch",
+            "crd",
+            &format!("{kind}.tidemark.dev"),
+            "--type=json",
+            "-p",
+            &patch.to_string(),
+        ])
+        .run();
+        if field == "minAge" {
+            site.operator.kill();
+            site.operator.start_again();
+        }
+        until("the alert", TIMEOUT, || site.operator.metric(not_ready) > 0.0);
+        assert!(site.operator.log().contains(&format!("spec.{field}")));
+        event(kube, "guarded", "OutdatedCrds");
+        install(kube);
+        until("the operator to go on", TIMEOUT, || {
+            site.operator.metric(not_ready) < 1.0
+        });
+        let now = ready(kube, "guarded", "False/BelowMinAge");
+        assert_eq!(
+            (&now["spec"], &now["status"]["retention"]),
+            (&blocked["spec"], &json!("7d"))
+        );
+    }
+}
