@@ -64,7 +64,7 @@ impl Facts<'_> {
         let needs_edit = |reason| {
             matches!(
                 reason,
-                Reason::Immutable | Reason::Conflict | Reason::NameCollision | Reason::Unsupported
+                Reason::Immutable | Reason::NameCollision | Reason::Unsupported
             )
         };
         let is_rejected =

@@ -71,7 +71,10 @@ impl Site {
     }
 
     fn commit(&self, topic: &str, offset: &str) {
-        let line = format!("--group billing --topic {topic} --reset-offsets --execute --to-offset {offset}");
+        let line = format!(
+            "--bootstrap-server {} --group billing --topic {topic} --reset-offsets --execute --to-offset {offset}",
+            self.kafka.bootstrap()
+        );
         self.kafka.tool(
             "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
             line.split(' '),
@@ -195,7 +198,13 @@ fn a_move_keeps_the_topic(site: &mut Site) {
         "heir",
         "{clusterRef: {name: new}, topicName: ruled, adopt: true}",
     );
-    assert_eq!(ready(kube, "heir", "True/Applied")["status"]["minAge"], "7d");
+    ready(kube, "heir", "True/Applied");
+    apply(
+        kube,
+        "heir",
+        "{clusterRef: {name: new}, topicName: ruled, config: {retention.ms: 1d}}",
+    );
+    ready(kube, "heir", "False/BelowMinAge");
     assert!(site.status("old")["pendingDeletions"]["ruled"].is_null());
 }
 

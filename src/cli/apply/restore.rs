@@ -100,9 +100,10 @@ pub(crate) fn assignments(target: Target, from: &Overrides, to: &Overrides) -> V
 impl FromArgMatches for RepeatedFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let is_given = |field: &&str| {
-            matches
-                .value_source(field)
-                .is_some_and(|source| source != ValueSource::DefaultValue)
+            matches.ids().any(|id| id == field)
+                && matches
+                    .value_source(field)
+                    .is_some_and(|source| source != ValueSource::DefaultValue)
         };
         let fields = OF_KAFKA.into_iter().chain(OF_ENGINE).chain(OF_READERS);
         let words = |field: &'static str| {

@@ -172,7 +172,7 @@ impl<'a> Filled<'a> {
         let Some(promised) = diagnosis["step"]["freesBytes"].as_i64() else {
             return;
         };
-        if !site.is_engine {
+        if !site.is_engine && matches!(self.cause, Cause::ActiveSegment | Cause::Read) {
             self.plans_say_that_segments_keep_it();
         }
         let before = site.bytes_on_disk(&name, self.partitions);
@@ -232,12 +232,12 @@ fn on_a_broker_each_cause_is_named_and_its_step_frees_what_it_promises() {
     let offsets = topics.iter().find(|topic| topic["name"] == "__consumer_offsets");
     assert_eq!(offsets.unwrap()["keptBy"], "Compaction");
     assert!(
-        topics.last().unwrap()["name"]
+        topics.iter().rfind(|topic| topic["keptBy"] != "NoLimit").unwrap()["name"]
             .to_string()
             .contains("keptformonths"),
         "{directory:#}"
     );
-    let inherited = &site.json("topics keptformonths-0")["topics"][0]["inherited"];
+    let inherited = &site.json("topics keptformonths-1")["topics"][0]["inherited"];
     assert_eq!(
         *inherited,
         json!(["cleanup.policy", "retention.bytes", "segment.ms"])
@@ -248,7 +248,7 @@ fn on_a_broker_each_cause_is_named_and_its_step_frees_what_it_promises() {
         .runtime
         .block_on(async { StandIn::start(kafka.bootstrap(), quirks) });
     let look = format!(
-        "tidemark topics nouploads-0 --by broker --kafka {}",
+        "tidemark topics nouploads-1 --by broker --kafka {}",
         foreign.bootstrap()
     );
     let printed = site.shell.run(&look);

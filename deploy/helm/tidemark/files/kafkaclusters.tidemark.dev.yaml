@@ -829,6 +829,31 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              overdueDeletions:
+                description: The first 20 of those whose delay is over, each with why it waits.
+                items:
+                  description: A deletion that is due, and waits.
+                  properties:
+                    message:
+                      description: The same in words, with the way out.
+                      type: string
+                    owner:
+                      description: namespace/name of the deleted Topic.
+                      type: string
+                    reason:
+                      description: Why it waits, as in a condition.
+                      type: string
+                    topic:
+                      description: The name of the topic.
+                      type: string
+                  required:
+                  - message
+                  - owner
+                  - reason
+                  - topic
+                  type: object
+                maxItems: 20
+                type: array
               pendingDeletions:
                 additionalProperties:
                   description: A topic whose Topic is deleted, and which is deleted after a delay.

@@ -224,6 +224,13 @@ spec:
             summary: "{{ $labels.topic }} has not been trimmed for an hour: it grows until its retention is reached"
             description: "The condition TrimActive of the Topic says why."
             runbook_url: docs/how-to/monitoring.md#tidemarktrimstalled
+        - alert: TidemarkDeletionOverdue
+          expr: time() - max by (namespace, cluster, topic) (tidemark_deletion_due_timestamp_seconds) > 900
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.topic }} is still there although the deletionDelay of its deleted Topic is over"
+            description: "The event DeletionHeld says why."
+            runbook_url: docs/how-to/monitoring.md#tidemarkdeletionoverdue
         - alert: TidemarkRecordsOverdue
           expr: >-
             time() - min by (namespace, cluster, topic) (tidemark_oldest_record_timestamp_seconds)

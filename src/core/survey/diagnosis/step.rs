@@ -323,7 +323,9 @@ impl Examined<'_> {
             .logs
             .iter()
             .map(|(log, cause)| match log.size_bytes.unwrap_or(0) {
-                size if kept_by.is_none_or(|kept_by| kept_by == cause.kept_by) => size / 10,
+                size if kept_by.is_none() => size / 10,
+                // The age limit then deletes an unknown part of the rest, so little is left to be wrong about.
+                size if kept_by == Some(cause.kept_by) => size / 20,
                 size => size,
             });
         let limit = kept.fold(self.most_unread_bytes().saturating_mul(2), i64::max);

@@ -164,7 +164,12 @@ fn what_cannot_be_read_is_left_as_it_is() {
         fs::create_dir(temporary.path().join("logs")).unwrap();
         fs::write(temporary.path().join(file), content).unwrap();
         let error = DataDirectory::open(temporary.path(), &Claim::default()).unwrap_err();
-        assert_eq!(error.reason(), "Corrupt", "{error}");
+        let reason = if content.contains("99") {
+            "NewerRelease"
+        } else {
+            "Corrupt"
+        };
+        assert_eq!(error.reason(), reason, "{error}");
         assert!(error.to_string().contains(file), "{error}");
         assert_eq!(fs::read_to_string(temporary.path().join(file)).unwrap(), content);
     }

@@ -76,6 +76,10 @@ impl PlanSource {
 }
 
 impl SourceFile {
+    fn names_topic(&self) -> bool {
+        matches!(&self.role, FileRole::Manifests(entries) if entries.iter().any(|entry| declared_name(entry).is_some()))
+    }
+
     /// Whether it declares a topic, or may be meant to.
     pub fn is_about_topics(&self) -> bool {
         match &self.role {
@@ -148,7 +152,7 @@ pub fn read(input: usize, path: &Path, options: ReadOptions<'_>) -> anyhow::Resu
             Ok(text) if terraform::is_output(&text) => as_plan(text),
             // A plan in a shape that is not read is an error, and no file without topics.
             Ok(text) if has_plan => Some(as_manifests(Ok(text.clone())))
-                .filter(SourceFile::is_about_topics)
+                .filter(SourceFile::names_topic)
                 .unwrap_or_else(|| as_plan(text)),
             text => as_manifests(text),
         }]);
