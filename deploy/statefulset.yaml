@@ -104,6 +104,8 @@ spec:
             - {name: TIDEMARK_LEASE, value: tidemark}
             # Topics of other engines in these namespaces have this label.
             - {name: TIDEMARK_SELECTOR, value: "!tidemark.dev/engine"}
+            # Otherwise each thread keeps the memory that it has freed.
+            - {name: MALLOC_ARENA_MAX, value: "1"}
             - name: TIDEMARK_OPERATOR_IDENTITY
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
           ports:

@@ -118,7 +118,7 @@ fn no_reader_that_was_called_safe_loses_a_record_by_a_default() {
         (
             "log.retention.minutes=43200 --default log.retention.hours=1",
             0,
-            "log.retention.minutes=43200 comes first",
+            "the new log.retention.minutes=43200 comes first",
         ),
         ("retention.ms=1d", 1, "did you mean log.retention.ms?"),
         (
@@ -214,7 +214,7 @@ fn in_a_pull_request(site: &Site) {
         ("", kafka("prod", ""), "", 2, "30d → 7d"),
         (&*plain, day.clone() + &plain, "", 2, "into the manifest of slow"),
         (&ignoring, day.clone() + &ignoring, "", 0, "ignored"),
-        (&plain, day.clone() + &pinned, "", 0, "reaches 1 of 2"),
+        (&plain, day.clone() + &pinned, "", 1, "merge the override first"),
         (&plain, day.clone() + &edited, "", 2, "retention.ms 30d → 1d"),
         (&other, day.clone() + &other, "", 1, "several clusters"),
         (

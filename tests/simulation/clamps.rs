@@ -68,6 +68,20 @@ fn a_clamp_whose_record_is_lost_goes_on_protecting() {
 }
 
 #[test]
+fn a_step_of_a_clamp_that_arrives_late_lifts_no_limit() {
+    play(10, async |simulation| {
+        let declared_ms = setting(simulation, RETENTION_MS).unwrap();
+        simulation
+            .world()
+            .set(ORDERS, RETENTION_MS, declared_ms + DAY_MS + 7_357);
+        settle(simulation).await;
+        assert_eq!(setting(simulation, RETENTION_MS), Some(declared_ms));
+        let changed = simulation.events(EventKind::TopicChanged).join("\n");
+        assert!(!changed.contains("the record of that is lost"), "{changed}");
+    });
+}
+
+#[test]
 fn a_declared_limit_that_has_replaced_a_clamp_stays_beside_a_rival() {
     play(10, async |simulation| {
         for days in [20, 21] {

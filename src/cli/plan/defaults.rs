@@ -144,8 +144,13 @@ impl DefaultsChange {
             .filter(|name| !after.contains_key(*name))
             .chain(after.keys());
         let changed = names.filter(|name| before.get(*name) != after.get(*name));
-        let edit =
-            |name: &String| DefaultEdit::new(name, after.get(name).map(String::as_str), Target::Kafka).ok();
+        // Only our own flag has units.
+        let has_unit =
+            |value: &str| value.starts_with(char::is_numeric) && value.trim().parse::<i64>().is_err();
+        let edit = |name: &String| match after.get(name).map(String::as_str) {
+            Some(value) if has_unit(value) => None,
+            value => DefaultEdit::new(name, value, Target::Kafka).ok(),
+        };
         let edits: Vec<Option<DefaultEdit>> = changed.map(edit).collect();
         let is_all = edits.iter().all(Option::is_some);
         (edits.into_iter().flatten().collect(), is_all)

@@ -183,7 +183,10 @@ fn screen(directories: &[DirectorySurvey], typed: &str, columns: Option<usize>, 
             shared.cautions()
         );
         page.push_str(&format!("\n{}", line("  ", &text::escaped(&words))));
-        for command in shared.step.commands(typed, &shared.names()) {
+        for (place, command) in shared.step.commands(typed, &shared.names()).iter().enumerate() {
+            if place > 0 {
+                page.push_str("  # Wait until each partition has had a write, and that has been read.\n");
+            }
             page.push_str(&format!("  {command}\n"));
         }
     }
@@ -193,6 +196,11 @@ fn screen(directories: &[DirectorySurvey], typed: &str, columns: Option<usize>, 
     let has_volume = directories.iter().any(|one| one.volume.is_some());
     let notes = [
         has_trim.then(FreeingStep::short_margin),
+        (!steps.is_empty()).then(|| {
+            "A segment leaves this page a minute before it leaves the disk (file.delete.delay.ms), so wait that long before \
+             you delete more."
+                .to_owned()
+        }),
         has_volume.then(|| DirectorySurvey::RESERVED_BLOCKS.to_owned()),
     ];
     for words in notes.into_iter().flatten() {

@@ -34,6 +34,8 @@ pub enum DeletionObjection {
 pub(crate) enum DeletionFate {
     /// The topic is deleted, or stays for good.
     Ended(String),
+    /// Nothing is in its way.
+    AwaitsSecondCheck,
     Waits(NotApplied),
 }
 
@@ -75,9 +77,10 @@ pub(crate) fn report_fates(
     for (OwnedTopic { topic, owner }, fate) in fates {
         match fate {
             DeletionFate::Ended(message) => events.push((owner, events::deleted(&message))),
+            DeletionFate::AwaitsSecondCheck => {}
             DeletionFate::Waits(why) => {
                 let waiting = OverdueDeletion::new(&topic, &owner, &why);
-                if why.reason != Reason::Progressing && before.get(&topic) != Some(&waiting.reason) {
+                if before.get(&topic) != Some(&waiting.reason) {
                     events.push((owner, events::deletion_held(&waiting.message)));
                 }
                 overdue.push(waiting);
@@ -114,6 +117,9 @@ async fn delete(
         Ok(verdict) => verdict,
         Err(error) => return DeletionFate::Waits(error.not_applied()),
     };
+    if (verdict.verdict, verdict.reason) == (Outcome::Refused, Reason::DeletionUnconfirmed) {
+        return DeletionFate::AwaitsSecondCheck;
+    }
     if verdict.verdict == Outcome::Refused {
         return DeletionFate::Waits(NotApplied::new(
             verdict.reason,

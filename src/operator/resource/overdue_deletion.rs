@@ -28,7 +28,8 @@ impl OverdueDeletion {
             why.message
         );
         let way_out = format!(
-            "It goes by itself when that ends. To keep it, or to change its readers or minAge, apply Topic {owner} again"
+            "It is tried again all the time. To keep the topic, apply Topic {owner} again; to delete it under other readers \
+             or another minAge, apply it with those and delete it once more"
         );
         Self {
             topic: topic.to_owned(),

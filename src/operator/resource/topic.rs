@@ -230,8 +230,8 @@ pub struct Readers {
     #[schemars(schema_with = "schema::choice::<WhenNone>")]
     pub when_none: Option<WhenNone>,
 
-    /// Consumer groups that must have a known position on every partition with data. Until they do, every
-    /// lowering is blocked.
+    /// Consumer groups that always count as readers. On a partition without a commit, such a group counts from
+    /// the log start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::required_readers")]
     pub required: Option<Vec<String>>,

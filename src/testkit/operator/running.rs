@@ -104,6 +104,8 @@ impl Operator {
         let start = Start::new(name, program)
             .env("KUBECONFIG", kubeconfig)
             .env("NO_COLOR", "1")
+            // As `deploy/` has it.
+            .env("MALLOC_ARENA_MAX", "1")
             .env("TIDEMARK_LOG", "info,tidemark=debug")
             .args([
                 "operator",

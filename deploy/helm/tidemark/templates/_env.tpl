@@ -67,6 +67,7 @@
 {{- with .Values.operator.selector }}
 - {name: TIDEMARK_SELECTOR, value: {{ quote . }}}
 {{- end }}
+- {name: MALLOC_ARENA_MAX, value: "1"}
 - name: TIDEMARK_OPERATOR_IDENTITY
   valueFrom: {fieldRef: {fieldPath: metadata.name}}
 {{- if .Values.operator.namespaces }}

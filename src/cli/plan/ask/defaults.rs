@@ -22,7 +22,8 @@ use super::settings::{DEFAULT, SettingsPlanner, planned, setting};
 use crate::plan::declared::{Declared, EarlierVersion, Origin, Resets};
 use crate::plan::defaults::{DefaultEdit, DefaultsChange, EditedIn, deciding, inherited};
 use crate::plan::planned::Planned;
-use crate::plan::question::{Question, Subject};
+use crate::plan::question::{PlanNote, Question, Subject};
+use crate::plan::show::shared;
 
 /// New defaults of the brokers.
 #[derive(Debug, Args)]
@@ -118,7 +119,7 @@ impl BrokerDefaults {
         for edit in &change.edits {
             let mut by_cause: BTreeMap<String, Vec<String>> = BTreeMap::new();
             for (id, values) in &self.values {
-                if let Some(cause) = why_no_effect(edit, values, &change.applied_to(values)) {
+                if let Some(cause) = why_no_effect(edit, change, values) {
                     by_cause.entry(cause).or_default().push(id.to_string());
                 }
             }
@@ -135,8 +136,13 @@ impl BrokerDefaults {
     }
 }
 
-/// A clause; `None` if a broker's values `after` the edit give topics what it asks for, and that is new.
-fn why_no_effect(edit: &DefaultEdit, before: &[ConfigSynonym], after: &[ConfigSynonym]) -> Option<String> {
+/// A clause; `None` if an edit of a `change` gives topics something new on a broker with the values `before`.
+fn why_no_effect(edit: &DefaultEdit, change: &DefaultsChange, before: &[ConfigSynonym]) -> Option<String> {
+    let is_set = |one: &ConfigSynonym| one.name == edit.name && one.source != ConfigSource::Default;
+    if edit.value.is_none() && !before.iter().any(is_set) {
+        return Some("it is not set".to_owned());
+    }
+    let after = &change.applied_to(before);
     let now = inherited(edit.key, after)?;
     let is_same = inherited(edit.key, before).as_ref() == Some(&now);
     let first = deciding(edit.key, after).filter(|first| {
@@ -153,6 +159,7 @@ fn why_no_effect(edit: &DefaultEdit, before: &[ConfigSynonym], after: &[ConfigSy
         });
     };
     let place = match first.source {
+        _ if !before.contains(first) => "the new",
         ConfigSource::DynamicBroker => "the broker's own dynamic",
         ConfigSource::DynamicDefaultBroker => "the cluster's dynamic",
         _ => "the broker's",
@@ -217,11 +224,17 @@ pub async fn plan<P: SettingsPlanner>(
         };
         if let Some(index) = questions.get(topic) {
             // Until the brokers have a higher default, the present one holds.
-            new.retain(|new| {
-                matches!(&asked.questions[*index], Question::Declared(declared) if comes_to_inherit(declared, &desired.config, new.key))
-                    && !keeps_as_long(new.key, new.former.as_deref(), Some(&new.value))
-            });
-            return Ok(TopicPlan::Joined(*index, values(&new)));
+            new.retain(|new| !keeps_as_long(new.key, new.former.as_deref(), Some(&new.value)));
+            let declared = match &asked.questions[*index] {
+                Question::Declared(declared) => declared,
+                _ => return Ok(TopicPlan::Unchanged),
+            };
+            let gets_override = |new: &NewDefault| {
+                !desired.config.contains_key(new.key) && declared.desired.config.contains_key(new.key)
+            };
+            let races = new.iter().any(gets_override).then(|| text::name(topic));
+            new.retain(|new| comes_to_inherit(declared, &desired.config, new.key));
+            return Ok(TopicPlan::Joined(*index, values(&new), races));
         }
         let former = desired.config.clone();
         new.retain(|new| !former.contains_key(new.key));
@@ -261,8 +274,9 @@ pub async fn plan<P: SettingsPlanner>(
 
 enum TopicPlan {
     Unchanged,
-    /// The question of this number is to be asked with these settings too.
-    Joined(usize, Overrides),
+    /// The question of this number is to be asked with these settings too. With the topic, if an override that is new
+    /// keeps a lower default from it.
+    Joined(usize, Overrides, Option<String>),
     /// With the overrides that keep the topic as it is.
     Own(Box<Planned>, Overrides),
 }
@@ -283,11 +297,12 @@ fn gather(
         remarks,
         ..PlannedDefaults::default()
     };
-    let (mut joined, mut declared) = (0, Vec::new());
+    let (mut joined, mut declared, mut racing) = (0, Vec::new(), Vec::new());
     for plan in plans {
         match plan {
             TopicPlan::Unchanged => {}
-            TopicPlan::Joined(index, settings) => {
+            TopicPlan::Joined(index, settings, races) => {
+                racing.extend(races);
                 joined += usize::from(!settings.is_empty());
                 if let Question::Declared(question) = &mut subject.questions[index] {
                     question.desired.config.extend(settings);
@@ -314,8 +329,18 @@ fn gather(
             .remarks
             .push(format!("The new default reaches {inheriting} of {count} topics")),
     }
+    if !racing.is_empty() {
+        let sentence = format!(
+            "the brokers may have the lower default before the new override of {}, and what it deletes meanwhile is not \
+             checked; merge the override first",
+            shared::topics(&racing)
+        );
+        subject
+            .notes
+            .push(PlanNote::new("the order of default and override", sentence));
+    }
     if !declared.is_empty() {
-        let topics = crate::plan::show::shared::topics(&declared);
+        let topics = shared::topics(&declared);
         all.remarks.push(format!(
             "Write today's value into the manifest of {topics}, and merge that first"
         ));

@@ -125,7 +125,10 @@ pub fn select(
             .notes
             .iter_mut()
             .filter(|note| is_its_note(note, &other.name));
-        notes.for_each(|note| note.passes_strict = other.labels.keys().any(named) && !selected.is_empty());
+        for note in notes {
+            note.passes_strict = other.labels.keys().any(named) && !selected.is_empty();
+            note.sentence.push_str(". The selector leaves it out");
+        }
     }
     let Some(first) = selected.first() else { return };
     let is_same =

@@ -35,6 +35,16 @@ pub fn document(report: &PlanOutput) -> String {
     if let more @ 1.. = report.notes.len().saturating_sub(MAX_NOTES) {
         let _ = writeln!(text, "⚠️ {more} more notes; `tidemark plan` prints them.\n");
     }
+    for remark in &report.remarks {
+        let _ = writeln!(text, "{}.\n", cell(remark));
+    }
+    match report.pinning.join("\n") {
+        none if none.is_empty() => {}
+        long if long.len() > LONGEST / 2 => {
+            _ = writeln!(text, "{PINNING} `tidemark plan` prints the commands.\n")
+        }
+        commands => _ = writeln!(text, "{PINNING}\n\n{}", fenced(&(commands + "\n"))),
+    }
     let listed = planned::listed(planned);
     let notable = listed
         .iter()
@@ -53,12 +63,6 @@ pub fn document(report: &PlanOutput) -> String {
     }
     if let Some(unchanged) = unchanged(planned) {
         let _ = writeln!(text, "\n{}", cell(&unchanged));
-    }
-    for remark in &report.remarks {
-        let _ = writeln!(text, "\n{}.", cell(remark));
-    }
-    if !report.pinning.is_empty() {
-        let _ = writeln!(text, "\n{PINNING}\n\n{}", fenced(&report.pinning.join("\n")));
     }
     let shared = SharedSentences::of(&listed, false);
     for (topics, sentences) in shared.by_topics() {

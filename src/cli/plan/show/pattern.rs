@@ -126,8 +126,15 @@ impl<'a> Row<'a> {
     }
 
     fn is_like(&self, other: &Self) -> bool {
-        let is_plain =
-            self.attention != Attention::Blocked && self.losers.is_empty() && other.losers.is_empty();
+        let lacks_readers = |row: &Self| {
+            row.topics
+                .iter()
+                .all(|one| one.reason() == Reason::NoReadersKnown)
+        };
+        let is_plain = (self.attention != Attention::Blocked
+            || (lacks_readers(self) && lacks_readers(other)))
+            && self.losers.is_empty()
+            && other.losers.is_empty();
         is_plain && (self.attention, &self.settings) == (other.attention, &other.settings)
     }
 

@@ -240,6 +240,10 @@ impl Examined<'_> {
         if !is_taken(largest) || (self.is_unread() && !largest.is_empty()) {
             return Err(NoStep::Cause(KeptBy::ActiveSegment));
         }
+        // The age of a segment whose records are all deleted is unknown, and this is as low as a first step sets it.
+        if largest.is_empty() && self.settings.segment_ms <= HOUR_MS {
+            return Err(NoStep::AwaitsWrites);
+        }
         // Kafka compares the timestamp of a new batch with that of the segment's first.
         let age_ms = largest
             .oldest_ms
@@ -302,7 +306,8 @@ impl Examined<'_> {
             settings: vec![format!("segment.bytes={}", show_bytes(segment_bytes))],
             is_unread: self.is_unread(),
             condition: Some(format!(
-                "the space comes free once another {} is written to a partition",
+                "the space comes free once another {0} is written to a partition; from then on a reader that is {0} \
+                 behind loses records, so raise retention.bytes first if that is too little",
                 about_bytes(limit)
             )),
             ..FreeingStep::default()

@@ -3,6 +3,7 @@ use tidemark_core::contract::Verdict;
 use tidemark_core::keys::effects::{LIMIT_KEYS, rank};
 use tidemark_core::note::Note;
 use tidemark_core::settings::Overrides;
+use tidemark_core::storage::DRIFT_REQUEST;
 
 use crate::apply::clamp_mark::{is_clamp, marked};
 use crate::edits::{edits, restore};
@@ -18,7 +19,16 @@ const INHERITED_MS: &str = "log.retention.ms";
 ///
 /// The limit from before it is unknown, so none is assumed: the clamp follows its reader however far.
 pub fn recognise_clamp(managed: &mut ManagedTopic, present: &Overrides, declared: &Overrides) -> bool {
+    // A step that arrives after the declared limit has replaced it is drift like any other.
+    let applied = managed.remembered.applied.get(RETENTION_MS);
+    let is_replaced = applied.is_some()
+        && applied == declared.get(RETENTION_MS)
+        && managed
+            .pending
+            .as_ref()
+            .is_none_or(|pending| pending.request_id.starts_with(DRIFT_REQUEST));
     let is_lost = managed.clamped.is_none()
+        && !is_replaced
         && is_clamp(limit_ms(present.get(RETENTION_MS)))
         && present.get(RETENTION_MS) != declared.get(RETENTION_MS);
     if is_lost {

@@ -21,16 +21,20 @@ pub(super) const ANSWERS_WITHIN: Duration = Duration::from_secs(5);
 
 /// The KafkaClusters and Topics that the watches have.
 #[derive(Clone, Default)]
-pub struct WatchedResources(Arc<Mutex<(Vec<Arc<KafkaCluster>>, Vec<Store<Topic>>)>>);
+pub struct WatchedResources {
+    clusters: Arc<Mutex<Vec<Arc<KafkaCluster>>>>,
+    topics: Arc<Mutex<Vec<Store<Topic>>>>,
+}
 
 impl WatchedResources {
     pub(super) fn set(&self, clusters: &[Arc<KafkaCluster>], topics: &[Store<Topic>]) {
-        *self.0.lock() = (clusters.to_vec(), topics.to_vec());
+        *self.clusters.lock() = clusters.to_vec();
+        *self.topics.lock() = topics.to_vec();
     }
 
     pub(super) fn topic(&self, namespace: &str, name: &str) -> Option<Arc<Topic>> {
         let reference = ObjectRef::new(name).within(namespace);
-        self.0.lock().1.iter().find_map(|store| store.get(&reference))
+        self.topics.lock().iter().find_map(|store| store.get(&reference))
     }
 
     /// The other KafkaClusters with this id whose rules hold for the topics of `cluster`, by name.
@@ -40,7 +44,7 @@ impl WatchedResources {
         id: &str,
         trusted: &[String],
     ) -> Vec<Arc<KafkaCluster>> {
-        let mut others = self.0.lock().0.clone();
+        let mut others = self.clusters.lock().clone();
         others.retain(|other| {
             other.metadata.uid != cluster.metadata.uid
                 && recorded_id(other).as_deref() == Some(id)

@@ -200,8 +200,7 @@ fn describe(missing: &[String]) -> String {
     };
     format!(
         "the installed CRDs are older than this operator, and lack {}{more}. It applies, lowers and deletes nothing, and \
-         statuses are out of date, until you run `tidemark crd | kubectl apply --server-side --force-conflicts -f -`. \
-         If a resource was edited meanwhile, read `tidemark explain OutdatedCrds` first",
+         statuses are out of date, until the CRDs of this release are installed. What to do: tidemark explain OutdatedCrds",
         named.join(", ")
     )
 }

@@ -15,6 +15,7 @@ use crate::backend::storage::Storage;
 use crate::plan::{DELAY_LABEL, may_be_delayed};
 use crate::reconcile::{Existence, Owners, Removal};
 use crate::resource::bounded::Bounded;
+use crate::resource::conditions::READY;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::{API_VERSION, Topic};
 use crate::source::directory::scan::Key;
@@ -49,7 +50,9 @@ impl<S: Storage> Owners for Context<S> {
         match self.other_declaration(owner).await {
             Ok(Successor::Declares(other)) => Removal::Moved(other),
             Ok(Successor::None | Successor::IsDeleted(_)) => Removal::Requested,
-            Ok(Successor::MayDeclare(why)) => Removal::Unconfirmed(why),
+            Ok(Successor::MayDeclare(why)) => Removal::Unconfirmed(format!(
+                "{why}. If you remove that Topic before you create the right one, this deletion goes on"
+            )),
             Err(error) => Removal::Unconfirmed(format!(
                 "cannot check whether another Topic declares the topic: {error}"
             )),
@@ -196,6 +199,19 @@ impl<S: Storage> Context<S> {
         others.retain(|other| {
             other.metadata.uid != topic.metadata.uid && other.topic_name() == topic.topic_name()
         });
+        // It has taken the topic over already, as when the former KafkaCluster is gone.
+        let id = |topic: &Topic| topic.status.as_ref()?.topic_id.clone();
+        let is_ready = |other: &Topic| other.condition(READY).is_some_and(|ready| ready.status == "True");
+        let heir = others
+            .iter()
+            .find(|other| id(other).is_some() && id(other) == id(&topic) && is_ready(other));
+        if let Some(heir) = heir.filter(|heir| heir.metadata.deletion_timestamp.is_none()) {
+            return Ok(Successor::Declares(format!(
+                "{}/{}",
+                heir.namespace().unwrap_or_default(),
+                heir.name_any()
+            )));
+        }
         Ok(self.successor(&others, topic.cluster().as_ref(), owner).await)
     }
 
