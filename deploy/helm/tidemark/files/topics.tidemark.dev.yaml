@@ -1621,8 +1621,8 @@ spec:
                     type: string
                   required:
                     description: |-
-                      Consumer groups that must have a known position on every partition with data. Until they do, every
-                      lowering is blocked.
+                      Consumer groups that always count as readers. On a partition without a commit, such a group counts from
+                      the log start.
                     items:
                       maxLength: 255
                       minLength: 1
