@@ -14,7 +14,6 @@ use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::failpoints::fail_point;
-use tidemark_kafka::apply::managed::NotDurable;
 use tracing::{debug, info, warn};
 
 use super::events::{self, TopicEvent};
@@ -70,7 +69,7 @@ pub trait Owners: Send + Sync {
 
     /// Stores on the resource that its delay is about to be requested, where `Retain` can still be set after that. If the
     /// answer is lost, the resource then waits until the delay is taken back.
-    fn record_delay(&self, _topic: &Topic) -> impl Future<Output = Result<(), NotDurable>> + Send {
+    fn record_delay(&self, _topic: &Topic) -> impl Future<Output = Result<(), NotApplied>> + Send {
         std::future::ready(Ok(()))
     }
 
@@ -194,7 +193,11 @@ impl<S: Storage> Reconciler<S> {
             && !plan::may_be_delayed(topic)
             && let Err(error) = owners.record_delay(topic).await
         {
-            warn!(topic = name, %error, "cannot note that the deletionDelay of a Topic begins; retrying");
+            warn!(
+                topic = name,
+                error = error.message,
+                "cannot note that the deletionDelay of a Topic begins; retrying"
+            );
             return Reconciliation {
                 next: Next::Retry,
                 ..Reconciliation::quiet("retry")

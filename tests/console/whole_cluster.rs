@@ -275,7 +275,7 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
     browser.open("/disks", json!({"width": 1280}));
     let disks: [(&str, &[&str]); 3] = [
         ("#brokers tr", &["%"]),
-        ("#steps .copy", &["--topic orders", "trim.olderThan"]),
+        ("#steps .copy", &["--topic payments", "trim.olderThan"]),
         (
             "section tr",
             &["clicks", "90d", "retention.ms", "keeps records for months"],

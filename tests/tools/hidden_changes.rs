@@ -266,7 +266,8 @@ impl Tree {
                 ("kafka_topic", "update", topic(MONTH), topic(change.retention()))
             }
             Change::Loss(1) => ("kubernetes_manifest", "update", manifest(MONTH), manifest(DAY)),
-            Change::Loss(2) => ("aiven_kafka", "update", aiven(720, "a"), aiven(1, "a")),
+            // The defaults of `aiven_kafka` are checked, and no topic here inherits them.
+            Change::Loss(2) => ("other_kafka", "update", aiven(720, "a"), aiven(1, "a")),
             Change::Loss(3) => ("aws_msk_cluster", "update", msk(1), msk(2)),
             Change::Loss(4) => ("aws_ebs_volume", "delete", json!({}), Value::Null),
             Change::Loss(5) => {

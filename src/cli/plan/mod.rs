@@ -53,6 +53,11 @@ pub(crate) use show::layout::Layout;
 pub use show::render;
 pub(crate) use show::report::Output;
 
+const USAGE: &str = "\
+tidemark plan [OPTIONS] --file <FILE>...
+       tidemark plan [OPTIONS] --topic <TOPIC> --set <KEY=VALUE>
+       tidemark plan [OPTIONS] --default <KEY=VALUE>";
+
 const EXAMPLES: &str = "\
 Examples:
   tidemark plan -f orders.yaml                 ask the engine on this machine
@@ -117,7 +122,7 @@ pub struct PlanView {
 
 /// Check which unread records manifests would delete; changes nothing
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, override_usage = USAGE)]
 #[command(mut_arg("settings", |flag| flag.conflicts_with("files")))]
 pub struct PlanCommand {
     #[command(flatten)]

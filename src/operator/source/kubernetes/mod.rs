@@ -23,7 +23,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
-use futures::{StreamExt as _, TryStreamExt as _, future};
+use futures::{StreamExt as _, TryStreamExt as _, future, stream};
 use kube::api::Api;
 use kube::runtime::controller::{Action, Config as ControllerConfig};
 use kube::runtime::events::Reporter;
@@ -245,7 +245,7 @@ fn controller<S: Storage>(
 ) -> (Store<Topic>, impl Future<Output = ()> + use<S>) {
     let (store, writer) = reflector::store();
     let shared = Arc::clone(&context);
-    let known = store.clone();
+    let (known, listed) = (store.clone(), store.clone());
     let changes = watches::topics(api, &context.settings, check, writer)
         .inspect_ok(move |event| match event {
             watcher::Event::Init => {
@@ -260,7 +260,10 @@ fn controller<S: Storage>(
             _ => shared.index.update(event, &known),
         })
         .inspect_ok(orphans::on_deletions(Arc::clone(&context)))
-        .applied_objects()
+        .map_ok(move |event| {
+            stream::iter(stored_by(event, &listed)).map(|topic| Ok(Arc::unwrap_or_clone(topic)))
+        })
+        .try_flatten()
         // The status that a reconciliation writes changes none of these.
         .predicate_filter(
             kube::runtime::utils::Predicate::combine(
@@ -288,6 +291,16 @@ fn controller<S: Storage>(
             future::ready(())
         });
     (store, running)
+}
+
+/// The Topics that an event has put into `store`. Those of a list are there only at its end, and a reconciliation before that
+/// would find the version from before.
+fn stored_by(event: watcher::Event<Topic>, store: &Store<Topic>) -> Vec<Arc<Topic>> {
+    match event {
+        watcher::Event::Apply(topic) => vec![Arc::new(topic)],
+        watcher::Event::InitDone => store.state(),
+        watcher::Event::Init | watcher::Event::InitApply(_) | watcher::Event::Delete(_) => Vec::new(),
+    }
 }
 
 /// `TrimActive` names them, and the poll of their cluster writes them.

@@ -7,8 +7,8 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::api::{Api, Patch, PatchParams, PostParams};
 use kube::{CustomResourceExt as _, ResourceExt as _};
 use serde_json::json;
-use tidemark_core::contract::Owner;
-use tidemark_kafka::apply::managed::NotDurable;
+use tidemark_core::contract::{NotApplied, Owner};
+use tidemark_core::reason::Reason;
 
 use super::Context;
 use crate::backend::storage::Storage;
@@ -59,7 +59,7 @@ impl<S: Storage> Owners for Context<S> {
         }
     }
 
-    async fn record_delay(&self, topic: &Topic) -> Result<(), NotDurable> {
+    async fn record_delay(&self, topic: &Topic) -> Result<(), NotApplied> {
         let api: Api<Bounded<Topic>> =
             Api::namespaced(self.client.clone(), &topic.namespace().unwrap_or_default());
         // With the version, every later edit of the spec has the label too.
@@ -70,7 +70,9 @@ impl<S: Storage> Owners for Context<S> {
             .patch(&topic.name_any(), &PatchParams::default(), &patch)
             .await;
         self.metrics.request("finalizer", patched.is_ok());
-        patched.map(drop).map_err(|error| NotDurable(error.to_string()))
+        patched
+            .map(drop)
+            .map_err(|error| NotApplied::new(Reason::DeletionUnconfirmed, error.to_string()))
     }
 
     fn how_to_keep(&self, Owner { namespace, name, .. }: &Owner) -> Option<String> {
