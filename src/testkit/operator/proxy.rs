@@ -185,7 +185,7 @@ impl Proxy {
         self.faults().lists
     }
 
-    /// How many requests there were, watches, lists of Topics and the lease's aside.
+    /// How many requests there were, without watches, lists of Topics, the lease's and the checks of the CRDs.
     pub fn requests(&self) -> usize {
         self.faults().requests
     }
@@ -280,7 +280,9 @@ async fn pass(State(shared): State<Shared>, mut request: Request) -> Response {
         let mut faults = faults.lock().expect("no panic under the lock");
         let lists = request.method() == Method::GET && path.contains("/topics?") && !watching;
         faults.lists += usize::from(lists);
-        faults.requests += usize::from(!lists && !watching && !path.contains("/leases"));
+        let periodic = ["/leases", "/customresourcedefinitions/", "/openapi/"];
+        let is_periodic = periodic.iter().any(|part| path.contains(part));
+        faults.requests += usize::from(!lists && !watching && !is_periodic);
         if request.method() != Method::GET && !path.contains("/leases") {
             faults.writes.push(format!("{} {path}", request.method()));
         }
