@@ -237,7 +237,8 @@ fn on_a_broker_each_cause_is_named_and_its_step_frees_what_it_promises() {
             .contains("keptformonths"),
         "{directory:#}"
     );
-    let inherited = &site.json("topics keptformonths-1")["topics"][0]["inherited"];
+    let round = rounds(1, 4).start;
+    let inherited = &site.json(&format!("topics keptformonths-{round}"))["topics"][0]["inherited"];
     assert_eq!(
         *inherited,
         json!(["cleanup.policy", "retention.bytes", "segment.ms"])
@@ -248,7 +249,7 @@ fn on_a_broker_each_cause_is_named_and_its_step_frees_what_it_promises() {
         .runtime
         .block_on(async { StandIn::start(kafka.bootstrap(), quirks) });
     let look = format!(
-        "tidemark topics nouploads-1 --by broker --kafka {}",
+        "tidemark topics nouploads-{round} --by broker --kafka {}",
         foreign.bootstrap()
     );
     let printed = site.shell.run(&look);
