@@ -1,6 +1,7 @@
 //! The accept loop that all listeners share.
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,12 +10,10 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::connection_limit::ConnectionLimit;
+use crate::http::WRITE_STALL;
 
 /// How long to wait after an accept that failed for lack of descriptors or memory.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
-
-/// How long an HTTP client may leave a response unread before the kernel closes its connection, ms.
-const WRITE_STALL_MS: u32 = 60_000;
 
 /// Accepts HTTP connections until `stop` and serves each in a task of its own. Connections beyond
 /// `max_connections` are closed at once, so that the others continue to be served; `rejected` is called for
@@ -30,7 +29,7 @@ where
     F: Future<Output = ()> + Send + 'static,
 {
     let serve = |stream: TcpStream, peer| {
-        if let Err(error) = rustix::net::sockopt::set_tcp_user_timeout(&stream, WRITE_STALL_MS) {
+        if let Err(error) = tidemark_platform::set_delivery_timeout(stream.as_fd(), WRITE_STALL) {
             tracing::debug!(%peer, %error, "cannot set the write timeout of a connection");
         }
         serve(stream, peer)
@@ -83,29 +82,4 @@ fn is_of_the_peer(error: &io::Error) -> bool {
         error.kind(),
         io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset | io::ErrorKind::Interrupted
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The kernel enforces it, on a clock that no test can advance.
-    #[tokio::test]
-    async fn an_http_connection_has_a_write_timeout() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let stop = CancellationToken::new();
-        let serve = |stream: TcpStream, _: SocketAddr| {
-            assert_eq!(
-                rustix::net::sockopt::tcp_user_timeout(&stream),
-                Ok(WRITE_STALL_MS)
-            );
-            stop.cancel();
-            std::future::ready(())
-        };
-        accept(listener, 8, stop.clone(), serve, |peer| {
-            panic!("{peer} is rejected")
-        })
-        .await;
-    }
 }

@@ -11,6 +11,7 @@ use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_io_timeout::TimeoutWriter;
 use tokio_util::sync::CancellationToken;
 
 /// The limit of a request head, which is read before any token is checked. `hyper` compares after each read,
@@ -20,6 +21,8 @@ const HEAD_BYTES: usize = 32 << 10;
 pub(crate) const HEAD_TIME: Duration = Duration::from_secs(10);
 /// How long the body of a request may take after its head.
 const BODY_TIME: Duration = Duration::from_secs(10);
+/// How long a client may leave a response unread before its connection is closed.
+pub(crate) const WRITE_STALL: Duration = Duration::from_secs(60);
 /// How long a stop waits for the request under way.
 const DRAIN_TIME: Duration = Duration::from_secs(10);
 
@@ -34,12 +37,14 @@ pub async fn serve_connection(
 ) -> io::Result<()> {
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(move |request: http::Request<Incoming>| routes.call(request.map(with_deadline)));
+    let mut stream = TimeoutWriter::new(stream);
+    stream.set_timeout(Some(WRITE_STALL));
     let mut connection = std::pin::pin!(
         http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(HEAD_TIME)
             .max_buf_size(HEAD_BYTES)
-            .serve_connection(TokioIo::new(stream), service)
+            .serve_connection(TokioIo::new(Box::pin(stream)), service)
     );
     let served = tokio::select! {
         served = connection.as_mut() => served,
@@ -64,4 +69,23 @@ fn with_deadline(body: Incoming) -> Body {
             .map_err(late)?;
         Ok::<_, axum::Error>(chunk.transpose()?.map(|chunk| (chunk, chunks)))
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt as _;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_does_not_read_is_disconnected() {
+        let (mut client, server) = tokio::io::duplex(1 << 10);
+        let routes = Router::new().fallback(async || "x".repeat(1 << 20));
+        client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
+        let mut served = std::pin::pin!(serve_connection(server, routes, CancellationToken::new()));
+        let early = tokio::time::timeout(WRITE_STALL / 2, &mut served).await;
+        assert!(early.is_err(), "{early:?}");
+        let late = tokio::time::timeout(WRITE_STALL, served).await;
+        assert!(matches!(late, Ok(Err(_))), "{late:?}");
+    }
 }

@@ -72,6 +72,17 @@ fn the_operator_reaches_kafka_only_in_its_backend() {
     }
 }
 
+/// `fsync` itself does not reach the disk on macOS; `File::sync_all` does.
+#[test]
+fn only_the_platform_knows_the_system() {
+    let calls = r#"(?m)^[^/\n]*(?:"/proc/|"/sys/|target_os = "linux"|\blibc::|\bf(?:data)?sync\()"#;
+    let calls = regex::Regex::new(calls).unwrap();
+    let mut files = shipped();
+    files.retain(|(file, code)| !file.starts_with("platform/") && calls.is_match(code));
+    let names: Vec<&String> = files.iter().map(|(file, _)| file).collect();
+    assert!(names.is_empty(), "these belong in src/platform: {names:?}");
+}
+
 #[test]
 fn no_component_uses_the_whole_engine() {
     let wiring = ["lib.rs", "start.rs", "wiring.rs", "stop.rs"];

@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use rustix::io::Errno;
-use rustix::net::SendFlags;
 use tidemark_log::fs::files::FileHandle;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
@@ -223,11 +222,9 @@ async fn write_bytes(
     more: bool,
     stall: Duration,
 ) -> Result<(), CloseReason> {
-    let mut flags = SendFlags::NOSIGNAL;
-    flags.set(SendFlags::MORE, more);
     while bytes.has_remaining() {
         let sent = stream.try_io(Interest::WRITABLE, || {
-            rustix::net::send(stream, &bytes, flags).map_err(io::Error::from)
+            tidemark_platform::send(stream.as_fd(), &bytes, more)
         });
         match sent {
             Ok(sent) => bytes.advance(sent),
@@ -244,9 +241,8 @@ async fn send_range(stream: &TcpStream, range: &mut FileRange, stall: Duration) 
     while range.length > 0 {
         let sent = stream.try_io(Interest::WRITABLE, || {
             let file = range.file.fd().ok_or(io::ErrorKind::Unsupported)?;
-            let mut position = range.position;
             let count = range.length.min(SENDFILE_SLICE);
-            rustix::fs::sendfile(stream.as_fd(), file, Some(&mut position), count).map_err(io::Error::from)
+            tidemark_platform::send_file(stream.as_fd(), file, range.position, count)
         });
         match sent {
             Ok(0) => return Err(CloseReason::ShortSegment),

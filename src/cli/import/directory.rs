@@ -6,11 +6,10 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use rustix::fs::{CWD, RenameFlags, renameat_with};
-use rustix::io::Errno;
 use tidemark_operator::resource::contents::{self, Meaning, ReadOptions};
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::scan;
+use tidemark_platform::rename_new;
 
 use super::manifest::resource_name;
 use super::source::ExistingTopic;
@@ -146,13 +145,4 @@ fn write_durably(path: &Path, text: &str) -> io::Result<()> {
     let mut file = File::create_new(path)?;
     file.write_all(text.as_bytes())?;
     file.sync_data()
-}
-
-/// Fails with [`io::ErrorKind::AlreadyExists`] rather than replace a file that has come meanwhile.
-fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
-    match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
-        // NFS, among others, lacks the flag.
-        Err(Errno::INVAL | Errno::NOSYS) => fs::hard_link(from, to),
-        renamed => Ok(renamed?),
-    }
 }

@@ -27,9 +27,6 @@ pub struct Uptime {
     pub elapsed: Duration,
 }
 
-/// Where Linux names the boot.
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
-
 /// The machine's own clocks.
 #[derive(Debug, Clone)]
 pub struct SystemClock {
@@ -74,23 +71,6 @@ impl Clock for SystemClock {
     }
 
     fn uptime(&self) -> Option<Uptime> {
-        let boot = std::fs::read_to_string(BOOT_ID).ok()?.trim().to_owned();
-        let since = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-        let elapsed = Duration::try_from(since).ok()?;
-        (!boot.is_empty()).then_some(Uptime { boot, elapsed })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_system_clock_reports_boot_id_and_uptime() {
-        let clock = SystemClock::new();
-        let (first, second) = (clock.uptime().unwrap(), SystemClock::new().uptime().unwrap());
-        assert_eq!(first.boot, second.boot);
-        assert_eq!(first.boot.split_whitespace().count(), 1);
-        assert!(Duration::ZERO < first.elapsed && first.elapsed <= second.elapsed);
+        tidemark_platform::boot_id_and_uptime().map(|(boot, elapsed)| Uptime { boot, elapsed })
     }
 }

@@ -24,13 +24,6 @@ impl Default for Process {
     }
 }
 
-/// A line of `/proc/self/status` in bytes, which Linux gives in KiB.
-fn memory(status: &str, name: &str) -> Option<i64> {
-    let line = status.lines().find_map(|line| line.strip_prefix(name))?;
-    let kib: i64 = line.split_whitespace().next()?.parse().ok()?;
-    kib.checked_mul(1024)
-}
-
 impl Collector for Process {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let used = Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
@@ -43,51 +36,26 @@ impl Collector for Process {
             .encode_descriptor("process_start_time_seconds", help, None, MetricType::Gauge)?
             .encode_gauge(&self.started.as_secs_f64())?;
 
-        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let open = std::fs::read_dir("/proc/self/fd").ok();
-        let most = getrlimit(Resource::Nofile).current;
+        let memory = tidemark_platform::memory_use();
+        let open = tidemark_platform::open_descriptors().map(|open| open as u64);
+        let limit = getrlimit(Resource::Nofile).current;
         for (name, help, value) in [
-            (
-                "process_resident_memory_bytes",
-                "Memory in use",
-                memory(&status, "VmRSS:"),
-            ),
+            ("process_resident_memory_bytes", "Memory in use", memory.resident),
             (
                 "process_virtual_memory_bytes",
                 "Address space in use",
-                memory(&status, "VmSize:"),
+                memory.address_space,
             ),
-            (
-                "process_open_fds",
-                "Open file descriptors",
-                open.and_then(|open| i64::try_from(open.count()).ok()),
-            ),
-            (
-                "process_max_fds",
-                "Limit of open file descriptors",
-                most.and_then(|most| i64::try_from(most).ok()),
-            ),
+            ("process_open_fds", "Open file descriptors", open),
+            ("process_max_fds", "Limit of open file descriptors", limit),
         ] {
             // Where the kernel does not report it, there is no series rather than a zero.
-            if let Some(value) = value {
+            if let Some(value) = value.and_then(|value| i64::try_from(value).ok()) {
                 encoder
                     .encode_descriptor(name, help, None, MetricType::Gauge)?
                     .encode_gauge(&value)?;
             }
         }
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn memory_is_read_in_bytes() {
-        let status = "Name:\tx\nVmSize:\t  2048 kB\nVmRSS:\t  12 kB\n";
-        assert_eq!(memory(status, "VmRSS:"), Some(12 << 10));
-        assert_eq!(memory(status, "VmSize:"), Some(2 << 20));
-        assert_eq!(memory("", "VmRSS:"), None);
     }
 }

@@ -104,9 +104,7 @@ impl ListenerConfig {
     pub fn advertised(&self) -> Endpoint {
         let host = match &self.advertise {
             Some(advertised) => advertised.host.clone(),
-            None if self.address.ip().is_unspecified() => {
-                rustix::system::uname().nodename().to_string_lossy().into_owned()
-            }
+            None if self.address.ip().is_unspecified() => tidemark_platform::host_name(),
             None => self.address.ip().to_string(),
         };
         let port = self.advertise.as_ref().and_then(|advertised| advertised.port);

@@ -318,8 +318,11 @@ fn lock(path: &Path, try_lock: impl Fn(&File) -> Result<(), Errno>) -> Result<Fi
         }
     }
     // A stale line of a dead holder is replaced; on a full disk the lock is as good without the line.
-    let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let line = format!("process {} on {}\n", std::process::id(), host.trim());
+    let line = format!(
+        "process {} on {}\n",
+        std::process::id(),
+        tidemark_platform::host_name()
+    );
     let _ = file
         .write_all_at(line.as_bytes(), 0)
         .and_then(|()| file.set_len(line.len() as u64));

@@ -1,26 +1,25 @@
 //! Files below one directory that are reached through no symbolic link.
 //!
-//! A link in a data directory could make the engine write to, and delete from, any other place. [`DiskFiles`]
-//! never follows the last component of a path; here no component below the root is followed. The kernel is
-//! asked to follow no link at all. Where that fails, each directory on the way is opened and the next one is
-//! opened relative to it. Either way nothing can be exchanged between a check and its use. The root itself
-//! may be a link: that is the owner's choice.
+//! A link in a data directory could make the engine write to, and delete from, any other place.
+//! [`DiskFiles`](super::files::DiskFiles) never follows the last component of a path; here no component below
+//! the root is followed. Linux is asked to follow no link at all. Where that fails, and on other systems, each
+//! directory on the way is opened and the next one is opened relative to it. Either way nothing can be
+//! exchanged between a check and its use. The root itself may be a link: that is the owner's choice.
 use std::fs::File;
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{Mode, OFlags, ResolveFlags};
-use rustix::io::Errno;
+use rustix::fs::{AtFlags, Mode, OFlags};
+use tidemark_platform::TO_TRAVERSE;
 
 use crate::fs::files::{
-    DirectoryEntry, DiskFile, DiskFiles, FileHandle, FileInfo, Files, NEW_FILE, OpenMode, TO_LIST,
-    entries_of, file_info,
+    DirectoryEntry, DiskFile, FileHandle, FileInfo, Files, NEW_FILE, OpenMode, TO_LIST, entries_of, file_info,
 };
 
-/// How a directory on the way is opened: only to open files in it.
-const PASS: OFlags = OFlags::PATH.union(OFlags::DIRECTORY).union(OFlags::CLOEXEC);
+/// The permissions of a new directory, before the umask.
+const NEW_DIRECTORY: Mode = Mode::from_raw_mode(0o777);
 
 /// The operating system's file system below one directory.
 #[derive(Debug, Clone)]
@@ -54,42 +53,31 @@ impl FilesBelow {
     }
 
     /// Opens with one system call instead of seven. `None` if that takes a [walk](Self::walk): the path has a
-    /// link, which may be the root, or the kernel lacks `openat2` (before Linux 5.6) or forbids it.
+    /// link, which may be the root, or the system has no such call.
     fn open_at_once(&self, path: &Path, flags: OFlags) -> io::Result<Option<OwnedFd>> {
         self.below(path)?;
         let mode = match flags.contains(OFlags::CREATE) {
             true => NEW_FILE,
             false => Mode::empty(),
         };
-        let open = |flags| rustix::fs::openat2(rustix::fs::CWD, path, flags, mode, ResolveFlags::NO_SYMLINKS);
-        // The first read after a write would store the time of access, through the journal. Only the owner of
-        // a file may decline that.
-        let opened = match flags.contains(OFlags::PATH) {
-            true => open(flags),
-            false => open(flags | OFlags::NOATIME).or_else(|errno| match errno {
-                Errno::PERM => open(flags),
-                errno => Err(errno),
-            }),
-        };
-        match opened {
-            Ok(opened) => Ok(Some(opened)),
-            Err(Errno::LOOP | Errno::NOSYS | Errno::PERM | Errno::INTR) => Ok(None),
-            Err(errno) => Err(errno.into()),
+        tidemark_platform::open_without_links(path, flags, mode)
+    }
+
+    /// Opens a directory to list or flush it.
+    fn readable_directory(&self, path: &Path) -> io::Result<OwnedFd> {
+        match self.open_at_once(path, TO_LIST)? {
+            Some(opened) => Ok(opened),
+            None => Ok(rustix::fs::openat(self.walk(path)?, ".", TO_LIST, Mode::empty())?),
         }
     }
 
-    fn directory(&self, path: &Path) -> io::Result<Opened> {
-        let opened = self.open_at_once(path, PASS)?;
-        opened.map(Opened).map_or_else(|| self.walk(path), Ok)
-    }
-
     /// Opens a directory by opening each one on the way.
-    fn walk(&self, path: &Path) -> io::Result<Opened> {
-        let mut directory = rustix::fs::open(&self.root, PASS, Mode::empty())?;
+    fn walk(&self, path: &Path) -> io::Result<OwnedFd> {
+        let mut directory = rustix::fs::open(&self.root, TO_TRAVERSE, Mode::empty())?;
         let mut passed = self.root.clone();
         for name in self.below(path)? {
             passed.push(name);
-            let next = rustix::fs::openat(&directory, name, PASS | OFlags::NOFOLLOW, Mode::empty());
+            let next = rustix::fs::openat(&directory, name, TO_TRAVERSE | OFlags::NOFOLLOW, Mode::empty());
             directory = next.map_err(|errno| {
                 let linked = std::fs::symlink_metadata(&passed).is_ok_and(|found| found.is_symlink());
                 if linked {
@@ -103,69 +91,70 @@ impl FilesBelow {
                 }
             })?;
         }
-        Ok(Opened(directory))
+        Ok(directory)
     }
 
-    /// Calls `call` with a path of which only the last component is unresolved.
-    fn at<T>(&self, path: &Path, call: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
+    /// The open directory that holds `path`, and the name in it. It stays the same if its own name changes.
+    fn parent_and_name<'a>(&self, path: &'a Path) -> io::Result<(OwnedFd, &'a Path)> {
         let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
             return Err(io::ErrorKind::InvalidInput.into());
         };
-        let parent = self.directory(parent)?;
-        call(&parent.path().join(name))
-    }
-}
-
-/// An open directory: it stays the same if its name changes.
-struct Opened(OwnedFd);
-
-impl Opened {
-    fn path(&self) -> PathBuf {
-        PathBuf::from(format!("/proc/self/fd/{}", self.0.as_raw_fd()))
+        let opened = self.open_at_once(parent, TO_TRAVERSE)?;
+        Ok((opened.map_or_else(|| self.walk(parent), Ok)?, Path::new(name)))
     }
 }
 
 impl Files for FilesBelow {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn FileHandle>> {
-        match self.open_at_once(path, mode.flags())? {
-            Some(file) => Ok(DiskFile::shared(file)),
-            None => self.at(path, |path| DiskFiles.open(path, mode)),
+        if let Some(file) = self.open_at_once(path, mode.flags())? {
+            return Ok(DiskFile::shared(file));
         }
+        let (parent, name) = self.parent_and_name(path)?;
+        DiskFile::open_in(parent.as_fd(), name, mode)
     }
 
     fn metadata(&self, path: &Path) -> io::Result<FileInfo> {
-        // With these flags a link in the last component is opened itself.
-        match self.open_at_once(path, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC)? {
-            Some(found) => Ok(file_info(&File::from(found).metadata()?)),
-            None => self.at(path, |path| DiskFiles.metadata(path)),
+        self.below(path)?;
+        if let Some(stat) = tidemark_platform::stat_without_links(path)? {
+            return Ok(file_info(&stat));
         }
+        if path == self.root {
+            return Ok(file_info(&rustix::fs::stat(path)?));
+        }
+        let (parent, name) = self.parent_and_name(path)?;
+        Ok(file_info(&rustix::fs::statat(
+            parent,
+            name,
+            AtFlags::SYMLINK_NOFOLLOW,
+        )?))
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<DirectoryEntry>> {
-        match self.open_at_once(directory, TO_LIST)? {
-            Some(opened) => entries_of(&opened),
-            None => DiskFiles.list(&self.walk(directory)?.path()),
-        }
+        entries_of(&self.readable_directory(directory)?)
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
-        self.at(path, |path| DiskFiles.create_dir(path))
+        let (parent, name) = self.parent_and_name(path)?;
+        Ok(rustix::fs::mkdirat(parent, name, NEW_DIRECTORY)?)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.at(from, |from| self.at(to, |to| DiskFiles.rename(from, to)))
+        let (from, to) = (self.parent_and_name(from)?, self.parent_and_name(to)?);
+        Ok(rustix::fs::renameat(from.0, from.1, to.0, to.1)?)
     }
 
     fn unlink(&self, path: &Path) -> io::Result<()> {
-        self.at(path, |path| DiskFiles.unlink(path))
+        let (parent, name) = self.parent_and_name(path)?;
+        Ok(rustix::fs::unlinkat(parent, name, AtFlags::empty())?)
     }
 
     fn remove_dir(&self, path: &Path) -> io::Result<()> {
-        self.at(path, |path| DiskFiles.remove_dir(path))
+        let (parent, name) = self.parent_and_name(path)?;
+        Ok(rustix::fs::unlinkat(parent, name, AtFlags::REMOVEDIR)?)
     }
 
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
-        DiskFiles.sync_dir(&self.directory(directory)?.path())
+        File::from(self.readable_directory(directory)?).sync_all()
     }
 }
 
@@ -196,6 +185,7 @@ mod tests {
             entries.into_iter().map(|entry| entry.name).collect()
         };
         assert_eq!(names(root), ["a", "y"]);
+        assert_eq!(files.metadata(root).unwrap().kind, FileKind::Directory);
         assert_eq!(files.metadata(&root.join("y")).unwrap().len, 4);
         files.unlink(&root.join("y")).unwrap();
         files.remove_dir(&directory).unwrap();
@@ -213,7 +203,7 @@ mod tests {
         let root = home.path();
         std::fs::create_dir(root.join("directory")).unwrap();
         std::os::unix::fs::symlink("directory", root.join("link")).unwrap();
-        rustix::fs::mkfifoat(rustix::fs::CWD, root.join("pipe"), NEW_FILE).unwrap();
+        std::os::unix::net::UnixListener::bind(root.join("socket")).unwrap();
         // More than one call of the kernel lists.
         for number in 0..2_000 {
             std::fs::write(root.join(format!("{number:020}.log")), b"").unwrap();

@@ -12,17 +12,14 @@
 use std::fmt::Debug;
 use std::fs::File;
 use std::io::{self, IoSlice};
-use std::mem::MaybeUninit;
-use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use rustix::fs::{Advice, AtFlags, FileType, Mode, OFlags, RawDir, RawMode};
-use tidemark_core::telemetry::clock::since_epoch_ms;
+use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, Stat};
 
 use crate::error::{LogError, PathContext};
 
@@ -170,9 +167,8 @@ impl dyn FileHandle {
 
     /// Has the disk begin on a range that was just written, and does not wait. Only an fsync makes it durable.
     pub(crate) fn start_writeback(&self, range: Range<u64>) {
-        // Linux writes the dirty pages of such a range, and drops only those that are clean already.
-        if let (Some(fd), Some(len)) = (self.fd(), NonZeroU64::new(range.end.saturating_sub(range.start))) {
-            let _ = rustix::fs::fadvise(fd, range.start, Some(len), Advice::DontNeed);
+        if let Some(fd) = self.fd() {
+            tidemark_platform::start_writeback(fd, range);
         }
     }
 
@@ -223,12 +219,11 @@ impl DiskFiles {
 
 impl Files for DiskFiles {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn FileHandle>> {
-        let file = rustix::io::retry_on_intr(|| rustix::fs::open(path, mode.flags(), NEW_FILE))?;
-        Ok(DiskFile::shared(file))
+        DiskFile::open_in(CWD, path, mode)
     }
 
     fn metadata(&self, path: &Path) -> io::Result<FileInfo> {
-        std::fs::symlink_metadata(path).map(|metadata| file_info(&metadata))
+        Ok(file_info(&rustix::fs::lstat(path)?))
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<DirectoryEntry>> {
@@ -261,25 +256,22 @@ pub(crate) const TO_LIST: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union
 
 /// As [`Files::list`], for a directory that was just opened.
 pub(crate) fn entries_of(directory: &OwnedFd) -> io::Result<Vec<DirectoryEntry>> {
-    let mut buffer = [MaybeUninit::uninit(); 32 << 10];
-    let mut listing = RawDir::new(directory, &mut buffer);
     let mut entries = Vec::new();
-    while let Some(entry) = listing.next() {
-        let entry = entry?;
-        let name = match entry.file_name().to_str() {
-            Ok("." | "..") | Err(_) => continue,
+    tidemark_platform::for_each_entry(directory, |name, listed| {
+        let name = match name.to_str() {
+            Ok("." | "..") | Err(_) => return Ok(()),
             Ok(name) => name.to_owned(),
         };
-        let kind = match entry.file_type() {
+        let kind = match listed {
             // Some file systems have no kinds in their listings.
             FileType::Unknown => {
-                let found = rustix::fs::statat(directory, &name, AtFlags::SYMLINK_NOFOLLOW)?;
-                file_kind(found.st_mode)
+                file_info(&rustix::fs::statat(directory, &name, AtFlags::SYMLINK_NOFOLLOW)?).kind
             }
-            kind => file_kind(kind.as_raw_mode()),
+            listed => file_kind(listed),
         };
         entries.push(DirectoryEntry { name, kind });
-    }
+        Ok(())
+    })?;
     entries.sort_unstable_by(|a, b| a.name.cmp(&b.name));
     Ok(entries)
 }
@@ -293,6 +285,16 @@ pub(crate) struct DiskFile(File);
 impl DiskFile {
     pub(crate) fn shared(file: OwnedFd) -> Arc<dyn FileHandle> {
         Arc::new(Self(file.into()))
+    }
+
+    /// As [`Files::open`], for a path relative to `directory`.
+    pub(crate) fn open_in(
+        directory: BorrowedFd<'_>,
+        path: &Path,
+        mode: OpenMode,
+    ) -> io::Result<Arc<dyn FileHandle>> {
+        let open = || rustix::fs::openat(directory, path, mode.flags(), NEW_FILE);
+        Ok(Self::shared(rustix::io::retry_on_intr(open)?))
     }
 }
 
@@ -316,7 +318,7 @@ impl FileHandle for DiskFile {
     }
 
     fn info(&self) -> io::Result<FileInfo> {
-        self.0.metadata().map(|metadata| file_info(&metadata))
+        Ok(file_info(&rustix::fs::fstat(&self.0)?))
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -342,19 +344,21 @@ impl FileHandle for DiskFile {
     }
 }
 
-fn file_kind(mode: RawMode) -> FileKind {
-    match FileType::from_raw_mode(mode) {
+fn file_kind(file_type: FileType) -> FileKind {
+    match file_type {
         FileType::RegularFile => FileKind::File,
         FileType::Directory => FileKind::Directory,
         _ => FileKind::Other,
     }
 }
 
-pub(crate) fn file_info(metadata: &std::fs::Metadata) -> FileInfo {
+pub(crate) fn file_info(stat: &Stat) -> FileInfo {
+    // The types of these fields differ between systems.
+    let modified_ms = i128::from(stat.st_mtime) * 1_000 + i128::from(stat.st_mtime_nsec) / 1_000_000;
     FileInfo {
-        kind: file_kind(metadata.mode()),
-        len: metadata.len(),
-        modified_ms: metadata.modified().map_or(0, since_epoch_ms),
+        kind: file_kind(FileType::from_raw_mode(stat.st_mode)),
+        len: u64::try_from(stat.st_size).unwrap_or(0),
+        modified_ms: modified_ms.clamp(i64::MIN.into(), i64::MAX.into()) as i64,
     }
 }
 

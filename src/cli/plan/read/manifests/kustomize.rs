@@ -222,23 +222,21 @@ fn entries(
         written.extend(entries.into_iter().map(|entry| (file.clone(), entry)));
     }
     // Never as untouched: what fails here may render where it is deployed.
-    let Some(rendered) = run(overlay).map_err(|message| failure(message, None))? else {
-        if overlay.only_lists
-            && overlay
-                .resources
-                .iter()
-                .all(|path| read.contains(&identity(path)))
+    let rendered = match run(overlay) {
+        Ok(rendered) => rendered,
+        Err(KustomizeError::CannotConfine | KustomizeError::NotInstalled)
+            if overlay.only_lists
+                && overlay
+                    .resources
+                    .iter()
+                    .all(|path| read.contains(&identity(path))) =>
         {
             for (shown, text) in &texts {
                 unjudged.extend(Unjudged::of_documents(FileNames { shown, within: "" }, text));
             }
             return Ok(written);
         }
-        let message = format!(
-            "is rendered by kustomize or kubectl, and neither is on the PATH; install one, or plan what it renders: \
-             {command}"
-        );
-        return Err(failure(message, None));
+        Err(error) => return Err(failure(error.message(&command), None)),
     };
     let mut sources = EntrySources::new();
     for (file, entry) in &written {
@@ -273,49 +271,88 @@ fn entries(
     Ok(entries)
 }
 
-/// What kustomize prints for an overlay; `None` if it is not installed.
-fn run(overlay: &Overlay) -> Result<Option<String>, String> {
-    let mut programs = PROGRAMS.iter();
-    let Some((path, name, word)) = programs.find_map(|(name, word)| Some((sandbox::find(name)?, name, word)))
-    else {
-        return Ok(None);
-    };
+/// Why kustomize has rendered nothing.
+#[derive(Debug)]
+enum KustomizeError {
+    CannotConfine,
+    NotInstalled,
+    NotStarted {
+        program: &'static str,
+        error: std::io::Error,
+    },
+    Failed {
+        command: String,
+        output: std::process::Output,
+    },
+}
+
+impl KustomizeError {
+    /// What is said of the overlay. `by_hand` is the command that plans what it renders.
+    fn message(&self, by_hand: &str) -> String {
+        match self {
+            Self::CannotConfine => format!(
+                "is rendered by kustomize, which is run only on Linux, where it can be kept from the network; \
+                 if you trust these files, plan what it renders: {by_hand}"
+            ),
+            Self::NotInstalled => format!(
+                "is rendered by kustomize or kubectl, and neither is on the PATH; install one, or plan what it \
+                 renders: {by_hand}"
+            ),
+            Self::NotStarted { program, error } => format!(
+                "{program} cannot be started: {error}; render it yourself, and pipe that into `tidemark plan -f -`"
+            ),
+            Self::Failed { command, output } => {
+                let complaint = complaint(&String::from_utf8_lossy(&output.stderr));
+                format!("`{command}` fails on it ({}): {complaint}", output.status)
+            }
+        }
+    }
+}
+
+/// What kustomize prints for an overlay.
+fn run(overlay: &Overlay) -> Result<String, KustomizeError> {
+    if !tidemark_platform::CAN_CONFINE {
+        return Err(KustomizeError::CannotConfine);
+    }
+    let installed = PROGRAMS
+        .iter()
+        .find_map(|&(name, word)| Some((sandbox::find(name)?, name, word)));
+    let (path, program, word) = installed.ok_or(KustomizeError::NotInstalled)?;
+    let not_started = |error| KustomizeError::NotStarted { program, error };
     // An absolute path is neither a flag nor a URL.
-    let folder = std::path::absolute(folder(&overlay.file)).map_err(|error| error.to_string())?;
+    let folder = std::path::absolute(folder(&overlay.file)).map_err(not_started)?;
     let mut arguments = vec![OsString::from(word), folder.into()];
     let readable = (overlay.restrictor == LoadRestrictor::None).then_some(&overlay.used);
     if readable.is_some() {
         arguments.push(LoadRestrictor::FLAG.replace(' ', "=").into());
     }
-    let output = sandbox::output(&path, &arguments, readable).map_err(|error| {
-        format!(
-            "{name} cannot be started: {error}; render it yourself, and pipe that into `tidemark plan -f -`"
-        )
-    })?;
-    if output.status.success() {
-        return Ok(Some(String::from_utf8_lossy(&output.stdout).into_owned()));
+    let output = sandbox::output(&path, &arguments, readable).map_err(not_started)?;
+    if !output.status.success() {
+        let command = format!("{program} {word}");
+        return Err(KustomizeError::Failed { command, output });
     }
-    let stderr = String::from_utf8_lossy(&output.stderr);
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// The error that kustomize has printed, with the cure where one is known.
+fn complaint(stderr: &str) -> String {
     // Warnings on deprecated fields come first.
     let lines: Vec<&str> = stderr.lines().filter(|line| !line.starts_with('#')).collect();
     let said = text::escaped(&text::truncated(
         without_values(&lines.join(" ")).trim(),
         MAX_MESSAGE,
-    ));
-    let cure = if stderr.contains("is not in or below") {
+    ))
+    .to_string();
+    if stderr.contains("is not in or below") {
         format!(
-            "; {} lets it read files elsewhere in the repository",
+            "{said}; {} lets it read files elsewhere in the repository",
             LoadRestrictor::FLAG
         )
     } else if stderr.contains("socket: operation not permitted") {
-        "; it runs without a network, so nothing is fetched".to_owned()
+        format!("{said}; it runs without a network, so nothing is fetched")
     } else {
-        String::new()
-    };
-    Err(format!(
-        "`{name} {word}` fails on it ({}): {said}{cure}",
-        output.status
-    ))
+        said
+    }
 }
 
 /// Kustomize quotes all values of a generator when it cannot read one.
