@@ -7,9 +7,12 @@ use clap::{Arg, Command, Parser};
 /// Flags by their long names.
 type Flags = &'static [&'static str];
 
+/// How the heading of flags begins that concern only Tidemark's own engine.
+pub const ENGINE_ONLY: &str = "Engine only";
+
 const KAFKA: Flags = &["kafka", "command-config"];
 const CONTROL: Flags = &["control", "control-token-file", "control-ca"];
-const ASKED: [(&str, Flags); 2] = [("Asking an engine", CONTROL), ("Asking a Kafka cluster", KAFKA)];
+const ASKED: [(&str, Flags); 2] = [("Asking a Kafka cluster", KAFKA), ("Asking an engine", CONTROL)];
 const CONTROL_API: (&str, Flags) = (
     "Control API",
     &[
@@ -50,8 +53,22 @@ const STORAGE: Flags = &[
     "memory",
     "old-metric-names",
 ];
+const AUTHENTICATION: Flags = &[
+    "tls-client-ca",
+    "tls-client-auth",
+    "tls-principal",
+    "users",
+    "oauth-jwks",
+    "oauth-jwks-ca",
+    "oauth-jwks-token-file",
+    "oauth-issuer",
+    "oauth-audience",
+    "oauth-principal-claim",
+    "sasl-max-reauth",
+];
+const AUTHORIZATION: Flags = &["authorization", "super-user", "anonymous"];
 
-/// The headings of a command beside those that its flags name themselves.
+/// The headings of a command, in their order. They follow those that its other flags name themselves.
 fn headings(command: &str) -> &'static [(&'static str, Flags)] {
     match command {
         "run" => &[
@@ -59,25 +76,27 @@ fn headings(command: &str) -> &'static [(&'static str, Flags)] {
                 "With a Kafka cluster",
                 &["kafka", "command-config", "mode", "assume-apache-kafka"],
             ),
-            ("With the engine, its clients", LISTENERS),
-            ("With the engine, its storage", STORAGE),
             CONTROL_API,
+            ("Engine only, clients", LISTENERS),
+            ("Engine only, authentication", AUTHENTICATION),
+            ("Engine only, authorization", AUTHORIZATION),
+            ("Engine only, storage", STORAGE),
         ],
         "engine" => &[("Clients", LISTENERS), ("Storage", STORAGE), CONTROL_API],
         "plan" => &[
             ("Without a manifest", &["topic", "set"]),
             READERS,
-            ("Asking an engine", CONTROL),
             ("Asking a Kafka cluster", KAFKA),
-            ("Reading a data directory", &["data", "check-interval"]),
+            ("Asking an engine", CONTROL),
+            ("Reading an engine's data directory", &["data", "check-interval"]),
         ],
         "apply" => &[
             READERS,
-            ("Changing an engine", CONTROL),
             (
                 "Changing a Kafka cluster",
                 &["kafka", "command-config", "assume-apache-kafka"],
             ),
+            ("Changing an engine", CONTROL),
         ],
         "topics" | "readers" | "import" | "console" => &ASKED,
         _ => &[],
@@ -108,13 +127,18 @@ fn essential(command: &str) -> Flags {
 pub fn command<T: Parser>() -> Command {
     T::command().mut_subcommands(|command| {
         let headings = headings(command.get_name());
-        command.mut_args(|flag| {
-            let heading = headings.iter().find(|(_, flags)| is_among(&flag, flags));
-            match heading {
-                Some((heading, _)) => flag.help_heading(*heading),
-                None => flag,
-            }
+        headings.iter().fold(command, |command, (heading, flags)| {
+            under(command, heading, flags)
         })
+    })
+}
+
+/// Moves these flags to the end of the command, under a heading.
+fn under(command: Command, heading: &'static str, flags: Flags) -> Command {
+    let named = command.get_arguments().filter(|flag| is_among(flag, flags));
+    let ids: Vec<clap::Id> = named.map(|flag| flag.get_id().clone()).collect();
+    ids.iter().fold(command, |command, id| {
+        command.mut_arg(id, |flag| flag.help_heading(heading))
     })
 }
 

@@ -21,7 +21,7 @@ pub mod events;
 pub mod explain;
 pub mod exporter;
 pub mod flags;
-mod help;
+pub mod help;
 mod import;
 pub mod inspect;
 pub mod kubectl;

@@ -285,3 +285,26 @@ fn reporter() -> Reporter {
         }
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::help;
+
+    #[test]
+    fn the_help_sets_apart_the_flags_that_kafka_ignores() {
+        let engine = EngineFlags::augment_args(clap::Command::new("engine"));
+        let tidemark = help::command::<crate::Cli>();
+        for flag in tidemark.find_subcommand("run").unwrap().get_arguments() {
+            let is_ignored = engine
+                .get_arguments()
+                .any(|other| other.get_id() == flag.get_id())
+                && !SHARED_FLAGS.contains(&flag.get_id().as_str());
+            let heading = flag.get_help_heading().unwrap_or_default();
+            assert!(
+                flag.is_hide_set() || heading.starts_with(help::ENGINE_ONLY) == is_ignored,
+                "{flag:?}"
+            );
+        }
+    }
+}

@@ -3,9 +3,9 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fmt::Write as _;
 
-use clap::CommandFactory as _;
 use kube::CustomResourceExt as _;
 use serde_json::Value;
+use tidemark_cli::help;
 use tidemark_core::keys::{TOPIC_KEYS, TopicKey, spec_range};
 use tidemark_core::reason::{Progress, Reason};
 use tidemark_operator::resource::crd;
@@ -64,15 +64,20 @@ const COMMAND_LINE_INTRODUCTION: &str = "\
 `tidemark COMMAND --help` has examples. A flag overrides its environment variable. Every command takes these:
 ";
 
+const ENGINE_PART: &str =
+    "\n## Engine only\n\nIf your topics are on a Kafka cluster, you need nothing below.\n";
+
 #[test]
 fn command_line() {
-    let mut cli = tidemark_cli::Cli::command().disable_help_subcommand(true);
+    let mut cli = help::command::<tidemark_cli::Cli>().disable_help_subcommand(true);
     cli.build();
     let mut text = COMMAND_LINE_INTRODUCTION.to_owned();
     text += &table(flags(&cli, true).map(|(_, row)| row));
     // By row, the command that has it first.
     let mut described: BTreeMap<String, &str> = BTreeMap::new();
-    for command in cli.get_subcommands().filter(|command| !command.is_hide_set()) {
+    let shown = cli.get_subcommands().filter(|command| !command.is_hide_set());
+    let (engine, general): (Vec<_>, Vec<_>) = shown.partition(|command| command.get_name() == "engine");
+    for command in general.into_iter().chain(engine) {
         let (name, about) = (command.get_name(), command.get_about().unwrap());
         let (mut own, mut shared) = (Vec::new(), BTreeMap::<&str, Vec<String>>::new());
         for (flag, row) in flags(command, false) {
@@ -81,12 +86,21 @@ fn command_line() {
                 first => shared.entry(first).or_default().push(flag),
             }
         }
+        let level = if name == "engine" {
+            text += ENGINE_PART;
+            "###"
+        } else {
+            "##"
+        };
         write!(
             text,
-            "\n## tidemark {name}\n\n{about}.\n{}",
+            "\n{level} tidemark {name}\n\n{about}.\n{}",
             table(own.into_iter())
         )
         .unwrap();
+        if command.get_arguments().any(is_engine_only) {
+            text += "\nWithout `--kafka`, it also takes the flags of [the engine](#tidemark-engine).\n";
+        }
         if !shared.is_empty() {
             text.push('\n');
         }
@@ -114,11 +128,17 @@ fn table(rows: impl Iterator<Item = String>) -> String {
     }
 }
 
-/// The name and the row of each flag.
+fn is_engine_only(flag: &clap::Arg) -> bool {
+    flag.get_help_heading()
+        .is_some_and(|heading| heading.starts_with(help::ENGINE_ONLY))
+}
+
+/// The name and the row of each flag, without those that the engine's part has.
 fn flags(command: &clap::Command, global: bool) -> impl Iterator<Item = (String, String)> {
     let is_listed = move |flag: &&clap::Arg| {
         flag.is_global_set() == global
             && !flag.is_hide_set()
+            && !is_engine_only(flag)
             && !["help", "version"].contains(&flag.get_id().as_str())
     };
     let line = |flag: &clap::Arg| {
@@ -258,20 +278,42 @@ fn values(key: &TopicKey) -> String {
     }
 }
 
+/// The reasons that no Topic on a Kafka cluster gets.
+const ENGINE_REASONS: [Reason; 13] = [
+    Reason::Corrupt,
+    Reason::DiskFull,
+    Reason::EngineUnreachable,
+    Reason::Fits,
+    Reason::InUse,
+    Reason::LockUnsupported,
+    Reason::NewerRelease,
+    Reason::PermissionDenied,
+    Reason::ReadOnly,
+    Reason::Recovering,
+    Reason::StateMissing,
+    Reason::Unauthenticated,
+    Reason::WorstCaseExceedsVolume,
+];
+
 #[test]
 fn reasons() {
-    let mut text =
-        "# Reasons\n\nEach condition has a reason, one word. `tidemark explain REASON` prints its page.\n"
-            .to_owned();
-    text += &head(&["reason", "conditions", "a Topic that is not ready needs"]);
-    for reason in Reason::ALL {
-        let needs = match reason.progress() {
-            Progress::Settled => "",
-            Progress::Reconciling => "time",
-            Progress::Stalled => "your action, or a reader's",
-        };
-        let conditions = reason.page().split("\n\n").nth(1).unwrap();
-        text += &row(&[&format!("[{reason}](../reasons/{reason}.md)"), conditions, needs]);
+    let introduction = "# Reasons\n\nEach condition has a reason, which is one word. `tidemark explain REASON` prints its page.\n";
+    let mut text = String::new();
+    for (heading, is_engine_only) in [(introduction, false), (ENGINE_PART, true)] {
+        text += heading;
+        text += &head(&["reason", "conditions", "a Topic that is not ready needs"]);
+        for reason in Reason::ALL
+            .iter()
+            .filter(|reason| ENGINE_REASONS.contains(reason) == is_engine_only)
+        {
+            let needs = match reason.progress() {
+                Progress::Settled => "",
+                Progress::Reconciling => "time",
+                Progress::Stalled => "your action, or a reader's",
+            };
+            let conditions = reason.page().split("\n\n").nth(1).unwrap();
+            text += &row(&[&format!("[{reason}](../reasons/{reason}.md)"), conditions, needs]);
+        }
     }
     page_is_current("reasons", &text);
 }
