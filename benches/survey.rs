@@ -179,7 +179,7 @@ async fn commit(wires: &mut BTreeMap<i32, Client>, topics: &[String], partitions
         .flat_map(|topic| &topic.partitions)
         .map(|partition| partition.error_code);
     let code = codes.find(|code| *code != 0);
-    // Those of a topic or a coordinator that is not ready yet.
+    // These error codes mean that a topic or a coordinator is not ready yet.
     assert!(
         matches!(code, None | Some(3 | 7 | 14..=16)),
         "a commit failed with error {code:?}"

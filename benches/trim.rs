@@ -30,7 +30,7 @@ const HOUR: i64 = 3_600_000;
 const DAY: i64 = 24 * HOUR;
 const PARTITIONS: i32 = 12;
 const GROUPS: [&str; 3] = ["billing", "audit", "search"];
-/// Of the month: records in each hour, and the days on which the reader is down.
+/// The load of the simulated month: records in each hour, and the days on which the reader is down.
 const RECORDS_PER_HOUR: i64 = 32;
 const OUTAGE: std::ops::Range<i64> = 10..16;
 

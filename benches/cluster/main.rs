@@ -344,7 +344,7 @@ async fn adopt_and_lower(other: &KafkaClient, client: KafkaClient, names: &[Stri
     }
 }
 
-/// Of this process, without the brokers.
+/// The CPU time of this process, without the brokers.
 fn cpu_seconds() -> f64 {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap();
     let fields = stat.rsplit(')').next().unwrap().split_whitespace();

@@ -44,9 +44,9 @@ impl Operation {
         Self::DescribeConfigs,
         Self::AlterConfigs,
     ];
-    /// Those that a rule can allow on its groups.
+    /// The operations that a rule can allow on its groups.
     pub const OF_GROUPS: [Self; 3] = [Self::Read, Self::Delete, Self::Describe];
-    /// Those that a rule can allow on its transactional ids.
+    /// The operations that a rule can allow on its transactional ids.
     pub const OF_TRANSACTIONAL_IDS: [Self; 2] = [Self::Write, Self::Describe];
 
     pub const fn as_str(self) -> &'static str {

@@ -47,7 +47,7 @@ pub struct AgeSettings {
 }
 
 impl AgeSettings {
-    /// Those of a partition of the engine.
+    /// The age settings of a partition of the engine.
     pub fn new(settings: &TopicSettings, check_interval_ms: i64) -> Self {
         Self {
             cleanup_policy: settings.cleanup_policy,
@@ -243,7 +243,7 @@ pub fn show_max_age(ms: i64) -> String {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionTimestamps {
     pub partition: i32,
-    /// Of its first record.
+    /// The timestamp of the partition's first record.
     pub first_ms: Option<i64>,
     pub largest_ms: Option<i64>,
 }

@@ -43,7 +43,7 @@ pub struct KnownSpec<'a> {
 }
 
 impl<'a> KnownSpec<'a> {
-    /// Of a topic as Tidemark has stored it.
+    /// The spec of a topic as Tidemark has stored it.
     pub fn of(managed: &'a ManagedTopic) -> Self {
         Self {
             managed,

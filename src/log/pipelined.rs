@@ -82,7 +82,8 @@ impl LogWriter {
         outcomes
     }
 
-    /// Those from the front of `batches` that need nothing but a write at the end of the active segment.
+    /// Stamps the batches at the front of `batches` that need nothing but a write at the end of the active
+    /// segment.
     fn stamp_for_one_write<'a>(
         &self,
         log: &LocalLog,

@@ -26,10 +26,10 @@ pub(crate) const WRITE_STALL: Duration = Duration::from_secs(60);
 /// How long a stop waits for the request under way.
 const DRAIN_TIME: Duration = Duration::from_secs(10);
 
-/// Serves it to its end; after `stop` only the request under way.
+/// Serves a connection to its end; after `stop` only the request under way.
 ///
 /// # Errors
-/// Those of the connection.
+/// When the connection fails.
 pub async fn serve_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     routes: Router,

@@ -43,7 +43,7 @@ impl FigureWrites {
             return None;
         }
         if self.last.is_some_and(|last| now < last + FIGURE_WRITES_INTERVAL) {
-            // Those that change together come back one by one.
+            // Topics whose figures change together are retried one by one.
             return Some(FIGURE_WRITES_INTERVAL + round.mul_f64(fastrand::f64()));
         }
         self.last = Some(now);

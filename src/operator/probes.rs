@@ -52,7 +52,7 @@ impl Readiness {
 /// Serves until `stop`.
 ///
 /// # Errors
-/// Those of the listener.
+/// When the listener fails.
 pub async fn serve(
     listener: TcpListener,
     readiness: Readiness,
@@ -77,7 +77,7 @@ pub async fn serve(
 /// Serves until `stop`, without `/engine/metrics`.
 ///
 /// # Errors
-/// Those of the listener.
+/// When the listener fails.
 pub async fn serve_without_engine(
     listener: TcpListener,
     readiness: Readiness,

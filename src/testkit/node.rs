@@ -222,7 +222,8 @@ impl Drop for Node {
     }
 }
 
-/// Those of this node's containers only: control groups have no namespace here, and other nodes run beside it.
+/// Removes the control groups of this node's containers only: control groups have no namespace here, and
+/// other nodes run beside it.
 fn remove_control_groups(home: &Path) {
     let list = |folder: &Path| std::fs::read_dir(folder).into_iter().flatten().flatten();
     let containers = home.join("containerd/io.containerd.runtime.v2.task/k8s.io");

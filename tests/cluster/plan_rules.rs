@@ -125,7 +125,7 @@ fn bounds_and_flags(home: &TempDir, bootstrap: &str, blocked: &Value) {
     assert_eq!(blocked["asked"], format!("the Kafka cluster at {bootstrap}"));
     assert_eq!(blocked["lowestSafe"][0]["key"], "retention.ms");
 
-    // Of three records only the first is older than ten days.
+    // Only the first of the three records is older than ten days.
     let verdict: Value = serde_json::from_slice(&set("10d -o json").output().stdout).unwrap();
     let (partition, reader) = (&verdict[0]["partitions"][0], &verdict[0]["readersAtRisk"][0]);
     assert!(

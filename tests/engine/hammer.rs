@@ -16,7 +16,8 @@ use crate::support::tidemark::{Tidemark, request};
 use crate::support::wait::TIMEOUT;
 
 const HOUR: i64 = 3_600_000;
-/// Of ten records each; the last one is an hour and a half old, each before it an hour older.
+/// The number of segments, of ten records each. The last one is an hour and a half old, and each before it an
+/// hour older.
 const SEGMENTS: i64 = 60;
 const OLD_RECORDS: i64 = SEGMENTS * 10;
 /// At least so many; as many more, up to [`MOST_ROUNDS`], until everything was observed that can be.

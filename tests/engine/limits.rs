@@ -361,7 +361,7 @@ async fn one_address_leaves_partitions_for_the_others() {
         }
         made += 1;
     };
-    // Of 60 for all clients.
+    // One address gets 45 of the 60 partitions that all clients share.
     assert_eq!(made, 45);
     assert!(refusal.contains("127.0.0.1, which created 45"), "{refusal}");
     scene.restart(|_| {}).await;

@@ -85,8 +85,9 @@ fn lines(now: i64) -> Vec<Value> {
 
 /// Error, high watermark, last stable offset, log start, aborted transactions, records.
 ///
-/// Of the aborted transactions those that begin within the records: both name some that begin later and that
-/// no consumer comes to, Kafka as far as its offset index is coarse, we to the end of the segment.
+/// Only the aborted transactions that begin within the records are kept. Both brokers also name some that
+/// begin later and that no consumer comes to: Kafka as far as its offset index is coarse, we to the end of
+/// the segment.
 type Answer = (i16, i64, i64, i64, Option<Vec<(i64, i64)>>, Vec<u8>);
 
 async fn fetch(

@@ -152,7 +152,7 @@ pub enum Step {
         replicas: i16,
         settings: Settings,
     },
-    /// Of the topic itself, validated only.
+    /// Adds partitions to the script's own topic; the request is only validated.
     AddPartitions {
         version: i16,
         count: i32,

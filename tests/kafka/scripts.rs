@@ -23,7 +23,8 @@ const SCRIPTS: usize = 100;
 const PHASES: usize = 4;
 /// Phases that a restart comes after.
 const RESTARTS: [usize; 2] = [0, 2];
-/// Of a phase: one for the limits to be in force, one for a whole pass under them, one for them to be off.
+/// The canaries of a phase: one for the limits to be in force, one for a whole pass under them, one for them
+/// to be off.
 const CANARIES: usize = 3;
 /// Differences that are printed.
 const PRINTED: usize = 12;

@@ -347,7 +347,7 @@ fn numbers_with_an_exponent(kube: &KubeApi) {
                 "J1: {written}: {value}"
             );
         } else {
-            // Of a number with a fraction the API server reports the field and the type only.
+            // For a number with a fraction, the API server reports the field and the type only.
             let reported = String::from_utf8_lossy(&output.stderr);
             let as_written = exact.map_or("config.retention.ms", |_| written.trim_matches('\''));
             assert!(reported.contains(as_written), "J1: {written}: {reported}");

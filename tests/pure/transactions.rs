@@ -34,7 +34,7 @@ fn adding<'a>(
     }
 }
 
-/// Of producer 7 at epoch 0; an open transaction has partition 0 and began at 10.
+/// The metadata of producer 7 at epoch 0; an open transaction has partition 0 and began at 10.
 fn in_state(state: TransactionState) -> TransactionMetadata {
     let (empty, own) = (TransactionMetadata::new(7, TIMEOUT_MS, 0), producer(7, 0));
     let ongoing = empty.add(&adding(own, &partition(0), None), 10).unwrap().unwrap();

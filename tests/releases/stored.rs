@@ -116,7 +116,7 @@ impl Opened {
         self.engine.control_address().unwrap().to_string()
     }
 
-    /// Of partition 0 after a retention pass: `retention.ms` in whole days, and the log start.
+    /// Runs a retention pass, and returns `retention.ms` in whole days and the log start of partition 0.
     pub fn retained(&self, topic: &str) -> (i64, i64) {
         let pass = request(&self.control(), "POST", "/v1/retention/pass", None, None).unwrap();
         assert_eq!(pass.json(200)["held"], Value::Null);

@@ -37,7 +37,7 @@ pub struct Permissions {
     api: &'static str,
 }
 
-/// Those of an anonymous client without authorization.
+/// The default permissions are those of an anonymous client without authorization.
 impl Default for Permissions {
     fn default() -> Self {
         Self::new(None, &Principal::anonymous(), "")

@@ -137,14 +137,14 @@ fn epoch_after(epoch: i32) -> i32 {
 /// The partitions that a request asks for.
 #[derive(Debug)]
 pub(crate) enum FetchContext {
-    /// Those it names.
+    /// The partitions that the request names.
     Sessionless,
-    /// Those of a session. `full` for the first response, which has all of them.
+    /// The partitions of a session. `full` is set for the first response, which has all of them.
     Session {
         session: Arc<Mutex<Session>>,
         full: bool,
     },
-    /// None: the response is an error.
+    /// No partitions: the response is an error.
     Rejected(ErrorCode),
 }
 

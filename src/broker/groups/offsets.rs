@@ -440,7 +440,7 @@ impl CommittedOffsets {
 
     /// Records that remove former positions: those on deleted topics after `retention_ms`, and beyond
     /// `max` the oldest of the topics that have most, so that no topic displaces the positions of another.
-    /// Those of a group that a topic requires stay (`required` holds topic and group).
+    /// The positions of a group that a topic requires stay (`required` holds topic and group).
     pub fn expire_former(
         &self,
         now_ms: i64,

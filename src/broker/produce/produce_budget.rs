@@ -44,7 +44,7 @@ impl<'a> ProduceBudget<'a> {
     /// Appends `records`, which are a part of `body`.
     ///
     /// # Errors
-    /// Those of the log; [`AppendError::Costly`] if the budget is used up.
+    /// When the log rejects or fails the append; [`AppendError::Costly`] if the budget is used up.
     pub async fn append(
         &mut self,
         log: &Arc<PartitionLog>,

@@ -122,7 +122,7 @@ impl ClusterFlags {
             .collect())
     }
 
-    /// Those in the statuses of the KafkaClusters; none for who may not list these.
+    /// The overdue deletions in the statuses of the KafkaClusters; none if the user may not list these.
     pub(super) async fn overdue_deletions(&self) -> Vec<OverdueDeletion> {
         let Ok(Ok(client)) = self.config().await.map(Client::try_from) else {
             return Vec::new();

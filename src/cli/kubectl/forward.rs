@@ -86,7 +86,7 @@ pub(super) async fn find(client: &Client, namespace: &str, name: Option<&str>) -
     if found.is_empty() {
         bail!("there is no engine of Tidemark in this cluster, and no operator without one");
     }
-    // Those that run first.
+    // Running pods come first.
     found.sort_by_key(|pod| {
         let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
         phase != Some("Running") || pod.metadata.deletion_timestamp.is_some()

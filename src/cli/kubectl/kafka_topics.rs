@@ -22,7 +22,7 @@ struct KafkaTopicRow {
     topic: String,
     /// `managed`, `held`, `paused` or `unmanaged`.
     state: &'static str,
-    /// Of a hold.
+    /// The reason for a hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

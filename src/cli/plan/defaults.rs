@@ -174,7 +174,7 @@ impl DefaultsChange {
     }
 }
 
-/// Of the values of a broker, the one that is the default of `key`; `None` where that is Kafka's own.
+/// The value among a broker's `values` that is the default of `key`; `None` where that is Kafka's own.
 pub fn deciding<'a>(key: &TopicKey, values: &'a [ConfigSynonym]) -> Option<&'a ConfigSynonym> {
     use ConfigSource::{DynamicBroker, DynamicDefaultBroker, StaticBroker};
     let sources = [

@@ -255,7 +255,7 @@ impl PlanCommand {
         })
     }
 
-    /// Those that `--topic` names, or all that may inherit a default.
+    /// The topics that `--topic` names, or all topics that may inherit a default.
     async fn topics(
         &self,
         subject: &Subject,

@@ -266,7 +266,7 @@ pub fn unchanged(planned: &[Planned]) -> Option<String> {
     (!named.is_empty()).then(|| format!("unchanged: {}{more}", named.join(", ")))
 }
 
-/// Those with something to say, the gravest first.
+/// The planned topics that have something to report, the gravest first.
 pub fn listed(planned: &[Planned]) -> Vec<&Planned> {
     let mut listed: Vec<&Planned> = planned.iter().filter(|one| !one.is_plainly_unchanged()).collect();
     listed.sort_by_cached_key(|one| one.attention());

@@ -134,7 +134,7 @@ impl ReadersView {
     /// Prints the readers that `poll` returns, once or until there is a reason to end.
     ///
     /// # Errors
-    /// Those of `poll`.
+    /// When `poll` fails.
     pub async fn show(
         &self,
         poll: impl AsyncFn() -> anyhow::Result<Vec<ReaderRow>>,
@@ -151,7 +151,7 @@ impl ReadersView {
     /// The same for a poll that may not have read everything.
     ///
     /// # Errors
-    /// Those of `poll`, and where no reader is below `--below` but one may be.
+    /// When `poll` fails, and when no reader is known to be below `--below` but one may be.
     pub async fn show_sources(
         &self,
         poll: impl AsyncFn() -> anyhow::Result<PolledRows>,

@@ -83,7 +83,7 @@ pub struct PolledRows {
 }
 
 impl PolledRows {
-    /// Those of a survey, by topic and reader.
+    /// The rows of a survey, by topic and reader.
     pub fn of(survey: &Survey) -> Self {
         let mut rows = Vec::new();
         for topic in &survey.topics {

@@ -82,7 +82,7 @@ pub(super) struct KafkaRun<'a> {
     pub rules: ReaderRules,
     /// The file of the rules, if its edits are followed.
     pub rules_file: Option<PathBuf>,
-    /// Of which the data directory and the headroom alert count.
+    /// The engine's configuration, of which the data directory and the headroom alert are used.
     pub config: &'a EngineConfig,
     pub api: ApiListener,
     pub console: Option<BoundConsole>,

@@ -21,7 +21,8 @@ pub(crate) async fn from_engine(client: &ControlClient) -> anyhow::Result<Vec<To
     Ok(list.topics.into_iter().map(storage_view::topic).collect())
 }
 
-/// Those of an engine, each with its last verdict. An engine that does not answer is reported with the Topics.
+/// The overdue deletions of an engine, each with its last verdict. An engine that does not answer is reported
+/// with the Topics.
 pub(super) async fn overdue_deletions(client: &ControlClient) -> Vec<OverdueDeletion> {
     let mut overdue = Vec::new();
     for OwnedTopic { topic, owner } in client

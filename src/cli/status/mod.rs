@@ -115,7 +115,7 @@ impl StatusView {
     /// Prints the Topics that `read` returns; while watching, those that change.
     ///
     /// # Errors
-    /// Those of `read`, or a name matches no Topic.
+    /// When `read` fails, or a name matches no Topic.
     pub async fn show(&self, read: impl AsyncFn() -> anyhow::Result<Vec<Topic>>) -> anyhow::Result<()> {
         self.show_beside(&[], read).await
     }

@@ -45,7 +45,7 @@ pub fn json_list<'a>(topics: impl Iterator<Item = &'a Topic>) -> serde_json::Val
     json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": ""}, "items": topics})
 }
 
-/// Those that are new or differ from what was shown `before`.
+/// The Topics that are new or differ from what was shown `before`.
 pub fn changed(before: &Shown, now: &Shown) -> Shown {
     let changed = now.iter().filter(|(key, topic)| before.get(*key) != Some(*topic));
     changed.map(|(key, topic)| (key.clone(), topic.clone())).collect()
@@ -114,7 +114,8 @@ impl Screen {
         })
     }
 
-    /// Those that have changed: rows under the same headers, further documents of the same stream.
+    /// The text for Topics that have changed: rows under the same headers, or further documents of the same
+    /// stream.
     ///
     /// # Errors
     /// As [`Self::first`].

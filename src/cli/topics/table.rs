@@ -31,7 +31,7 @@ const HEADERS: [&str; 10] = [
 /// The columns of a terminal, by their place in [`HEADERS`].
 const ON_A_TERMINAL: [usize; 8] = [0, 1, 2, 3, 4, 8, 9, 7];
 
-/// Those that a narrow terminal does without, the least important first.
+/// The columns that a narrow terminal does without, the least important first.
 const DISPENSABLE: [&str; 5] = ["TRIM SAVES", "SIZE", "SLOWEST READER", "FREES", "RETENTION"];
 
 /// What follows a value that a topic inherits.

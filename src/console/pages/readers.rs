@@ -140,7 +140,7 @@ pub(super) fn ignored(reader: &ObservedReader) -> Option<String> {
     })
 }
 
-/// Of a group. A Kafka cluster is not asked whether it rebalances.
+/// The state of a group, in words. A Kafka cluster is not asked whether the group rebalances.
 pub(super) fn group_state(reader: &ObservedReader, is_exact: bool) -> Option<String> {
     let members = figures::plural(reader.members, "member");
     Some(match reader.state.as_deref()? {

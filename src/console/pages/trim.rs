@@ -80,7 +80,7 @@ fn mark(trim: &ObservedTrim) -> Markup {
     tone.mark(trim.reason.as_str())
 }
 
-/// Those for which anything is kept.
+/// Shows the readers for which trim keeps anything.
 fn readers(trim: &ObservedTrim, address: &PageAddress) -> Markup {
     let keeping: Vec<_> = trim.readers.iter().filter(|reader| reader.bytes > 0).collect();
     let all = trim

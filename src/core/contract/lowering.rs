@@ -12,7 +12,7 @@ use crate::units::about_bytes;
 pub struct LoweringEffect {
     /// The records, as a span of offsets.
     pub records: i64,
-    /// Those that the topic has.
+    /// The records that the topic has.
     pub of_records: i64,
     /// Bytes of one replica; 0 where sizes are unknown.
     pub bytes: i64,

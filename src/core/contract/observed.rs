@@ -65,8 +65,8 @@ pub struct SlowestReader {
 #[serde(rename_all = "camelCase", default)]
 pub struct ReadersSummary {
     pub checked: u32,
-    /// Of those with a known position, the one whose next record is oldest; absent where all keep up with what
-    /// is written.
+    /// The reader with a known position whose next record is oldest; absent where all keep up with what is
+    /// written.
     pub slowest: Option<SlowestReader>,
     /// How long the reader with least headroom may stop before it loses a record under the settings in force,
     /// ms; absent = for ever. Only lists of topics have it.

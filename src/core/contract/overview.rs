@@ -16,7 +16,7 @@ const SIMILAR_ABOVE: f64 = 0.7;
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum TopicOrder {
-    /// Those with a pending change first, then by least headroom.
+    /// Topics with a pending change first, then by least headroom.
     #[default]
     Headroom,
     /// Largest lag first.
@@ -24,7 +24,7 @@ pub enum TopicOrder {
     /// Largest first.
     Size,
     Name,
-    /// Those whose name is most similar to the search text first; the name need not contain it.
+    /// Topics whose name is most similar to the search text first; the name need not contain it.
     Similarity,
 }
 

@@ -98,7 +98,7 @@ pub struct EventQuery {
 }
 
 impl EventQuery {
-    /// Those of `events` that match; both are sorted oldest first.
+    /// The `events` that match the query. Both they and the result are sorted oldest first.
     pub fn select<'a>(&self, events: impl DoubleEndedIterator<Item = &'a EngineEvent>) -> EventList {
         let matching = events.rev().filter(|event| {
             self.topic.as_ref().is_none_or(|topic| *topic == event.topic)

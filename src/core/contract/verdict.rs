@@ -329,7 +329,7 @@ pub struct Verdict {
     /// Readers left out by name, with the reason given for it.
     #[serde(default)]
     pub ignored: Vec<IgnoredReader>,
-    /// Those of them that would lose records, with most to lose first, at most [`MOST_READERS_LISTED`].
+    /// The ignored readers that would lose records, with most to lose first, at most [`MOST_READERS_LISTED`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ignored_losses: Vec<ReaderTotal>,
     /// What is in force after this call.
@@ -361,7 +361,7 @@ pub struct Verdict {
     /// What the check left out or had to assume, one sentence each; the message has them too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_checked: Vec<String>,
-    /// Of a lowering that no reader blocks: the reader with least time left; the message has it too.
+    /// The reader with least time left after a lowering that no reader blocks; the message has it too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub closest_reader: Option<ClosestReader>,
     /// In the answer to a plan with `trim`: the first trim, by the present positions of the readers.
@@ -370,7 +370,7 @@ pub struct Verdict {
     /// In the answer to a plan with `maxAge`: whether the settings keep it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_age: Option<Box<ObservedMaxAge>>,
-    /// Of a change that lowers a limit by age or size: what it deletes.
+    /// What the change deletes, if it lowers a limit by age or size.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lowering: Option<Box<LoweringEffect>>,
 }

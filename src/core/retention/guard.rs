@@ -88,7 +88,7 @@ pub struct GuardVerdict {
     /// The readers at risk with most to lose, most first: as many as are listed.
     pub at_risk: Vec<AtRisk>,
     pub losses: Losses,
-    /// Those of the readers that are left out by name.
+    /// The losses of the readers that are left out by name.
     pub ignored_losses: Losses,
     pub any_unknown: bool,
     /// What readers had lost before.

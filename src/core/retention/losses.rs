@@ -134,7 +134,7 @@ impl Losses {
         (self.readers.len(), self.partitions.len())
     }
 
-    /// Those that follow are on this partition.
+    /// Begins a partition: the losses that are pushed next are on it.
     pub(super) fn on(&mut self, partition: i32) {
         self.partitions.push(partition);
     }

@@ -221,7 +221,7 @@ pub(super) struct DeletionBounds {
     pub limit: usize,
     /// Segments wholly below the log start offset.
     pub by_start: usize,
-    /// Those and the ones the size rule takes.
+    /// The segments of `by_start`, and the ones that the size rule takes.
     pub by_size: usize,
 }
 

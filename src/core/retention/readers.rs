@@ -357,8 +357,8 @@ fn is_uuid(name: &str) -> bool {
         && name.chars().all(|one| one == '-' || one.is_ascii_hexdigit())
 }
 
-/// Those of `readers` that `policy` counts, each at the next offset it will read, and required groups that are
-/// not among them.
+/// The `readers` that `policy` counts, each at the next offset it will read, and required groups that are not
+/// among them.
 pub fn counted_readers(readers: Vec<Reader>, policy: &ReadersPolicy) -> Vec<CountedReader> {
     let missing = missing(&readers, policy);
     let known = readers.into_iter().filter_map(|reader| {

@@ -11,7 +11,7 @@ pub fn stateful_streams_warning<'a>(
     topics: impl Iterator<Item = &'a str>,
     is_group: impl Fn(&str) -> bool,
 ) -> Option<String> {
-    // Of the groups `shop` and `shop-eu`, `shop-eu-totals-changelog` belongs to the second.
+    // With the groups `shop` and `shop-eu`, the topic `shop-eu-totals-changelog` belongs to the second.
     let application = |topic: &'a str| {
         let name = topic
             .strip_suffix("-changelog")

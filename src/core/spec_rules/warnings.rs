@@ -218,7 +218,8 @@ pub fn has_gaps(verdict: &Verdict) -> bool {
         .any(|policy| policy.value.contains("compact"))
 }
 
-/// Of the offsets that a reader loses on a compacted log, only one is known to be a record.
+/// Marks losses on a compacted log as upper bounds: only one of the offsets that a reader loses there is
+/// known to be a record.
 pub(super) fn bound_losses(verdict: &mut Verdict) {
     if !has_gaps(verdict) || verdict.readers_at_risk.is_empty() {
         return;

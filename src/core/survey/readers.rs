@@ -213,7 +213,7 @@ pub struct Urgency {
 }
 
 impl Urgency {
-    /// Of a reader with these figures.
+    /// The urgency of a reader with these figures.
     pub fn new(lost: i64, headroom_ms: Option<i64>, is_headroom_unknown: bool, unread: i64) -> Self {
         Self {
             lost_nothing: lost == 0,
@@ -224,7 +224,7 @@ impl Urgency {
 }
 
 impl Default for Urgency {
-    /// Of a reader that has read everything.
+    /// The urgency of a reader that has read everything.
     fn default() -> Self {
         Self::new(0, None, false, 0)
     }

@@ -52,7 +52,7 @@ const RENAMED: &[(&str, &str)] = &[
     ("tidemark_volume_size_bytes", "volume_size_bytes"),
 ];
 
-/// Those that had a label `group` where there is `reader` now.
+/// The metrics that had a label `group` where there is `reader` now.
 const BY_GROUP: &[&str] = &[
     "group_committed_offset",
     "group_lag",

@@ -60,7 +60,7 @@ pub(super) fn translate(filter: &str) -> String {
         .map(|(target, rest)| (target.trim(), rest))
         .filter(|(target, _)| target.starts_with("tidemark:"))
         .collect();
-    // Of two directives for one target the later wins, so the more specific comes later.
+    // The later of two directives for one target wins, so the more specific comes later.
     old.sort_by_key(|(target, _)| target.len());
     let mut directives = Vec::new();
     for (target, rest) in old {

@@ -93,10 +93,10 @@ impl Series<GaugeValue> {
 }
 
 impl<T: EncodeGaugeValue> Series<T> {
-    /// Writes them as gauges.
+    /// Writes the values as gauges.
     ///
     /// # Errors
-    /// Those of the writer.
+    /// When the writer fails.
     pub fn write(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let mut metric = encoder.encode_descriptor(self.name, self.help, None, MetricType::Gauge)?;
         for (labels, value) in &self.values {
@@ -111,10 +111,10 @@ impl<T: EncodeGaugeValue> Series<T> {
 }
 
 impl Series<u64> {
-    /// Writes them as counters, whose names get `_total` appended.
+    /// Writes the values as counters, whose names get `_total` appended.
     ///
     /// # Errors
-    /// Those of the writer.
+    /// When the writer fails.
     pub fn write_counters(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let mut metric = encoder.encode_descriptor(self.name, self.help, None, MetricType::Counter)?;
         for (labels, value) in &self.values {

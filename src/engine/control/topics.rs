@@ -117,7 +117,7 @@ pub(super) async fn readers(
     .await
 }
 
-/// Those of all topics.
+/// Lists the readers of all topics.
 pub(super) async fn all_readers(
     State(control): State<Control>,
     query: Asked<ReaderQuery>,

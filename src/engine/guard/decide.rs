@@ -79,7 +79,7 @@ pub(crate) enum DeletedBy {
 pub(crate) struct ChangeFacts<'a> {
     pub record: &'a TopicRecord,
     pub evaluation: &'a Evaluation,
-    /// Of a paused topic with part of a change in force: the check of that part against the settings from
+    /// For a paused topic with part of a change in force, the check of that part against the settings from
     /// before it.
     pub part_in_force: Option<&'a Evaluation>,
     pub pending: Option<PendingFacts<'a>>,

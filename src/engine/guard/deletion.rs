@@ -52,7 +52,7 @@ impl Guard {
             match (effect, record.deletion_due_ms) {
                 (DeletionEffect::Release, _) => return self.commit_unchecked(&lock, &topic, release(record)),
                 (DeletionEffect::Delay(delay_ms), None) => {
-                    // Of two times that may be right, the later one shortens no delay.
+                    // When two times may be right, the later one is used, because it shortens no delay.
                     let now_ms = times.now_ms.max(times.or_ms.unwrap_or(i64::MIN));
                     return self.commit_unchecked(&lock, &topic, delay(record, delay_ms, now_ms));
                 }

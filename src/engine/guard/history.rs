@@ -7,7 +7,8 @@ use tidemark_core::storage::DRIFT_REQUEST;
 use super::decide::{Change, PendingUpdate, Transition};
 use super::pending::{PendingRecord, PendingTarget};
 
-/// Only a declaration of other settings starts afresh: a Kafka client must not get what its Topic waits for.
+/// The history is reset only when the Topic declares new settings. Otherwise a Kafka client could apply the
+/// change that is blocked for the Topic.
 pub(super) fn of(change: &Change, pending: Option<&PendingRecord>) -> ChangeHistory {
     let is_repair = |request_id: &str| request_id.starts_with(DRIFT_REQUEST);
     let awaits_reader = pending.is_some_and(|pending| match change {

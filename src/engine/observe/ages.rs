@@ -21,7 +21,8 @@ pub(crate) fn age_settings(layers: &Layers, partitions: i32, check_interval: Dur
     plain.into_iter().chain(overridden).filter_map(of).collect()
 }
 
-/// Those in force. While a change is clamped, unread records stay as long as the settings before it allow.
+/// The age settings in force. While a change is clamped, unread records stay as long as the settings before
+/// it allow.
 pub(crate) fn settings_in_force(record: &TopicRecord, check_interval: Duration) -> Vec<AgeSettings> {
     let layers = std::iter::once(&record.layers).chain(&record.before);
     layers

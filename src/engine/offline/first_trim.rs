@@ -13,8 +13,8 @@ use crate::observe::trim::TrimSurvey;
 use crate::topics::promises;
 use crate::topics::record::Layers;
 
-/// Of a topic that has these partitions and readers, and gets the `proposed` settings. Open transactions are not
-/// known at rest, so a running engine may trim less.
+/// The first trim of a topic that has these partitions and readers, and gets the `proposed` settings. Open
+/// transactions are not known at rest, so a running engine may trim less.
 pub(super) fn of(
     desired: &DesiredTopic,
     proposed: &Layers,
@@ -46,7 +46,7 @@ pub(super) fn of(
     }))
 }
 
-/// Of a topic that does not exist yet.
+/// The first trim of a topic that does not exist yet.
 pub(super) fn of_new_topic(desired: &DesiredTopic, now_ms: i64) -> Option<Box<ObservedTrim>> {
     let declared = desired.readers.declared.iter();
     let readers = declared.map(|reader| Reader::declared(&reader.name, [PositionState::Assigned]));

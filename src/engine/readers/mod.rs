@@ -66,7 +66,7 @@ impl TopicReaders {
         readers
     }
 
-    /// Those that are known by their commits, subscriptions and fetches.
+    /// The readers that are known by their commits, subscriptions and fetches.
     pub fn observed(&self, topic: &TopicState) -> Vec<Reader> {
         let record = &topic.record;
         self.groups.readers(&record.name, record.id, record.partitions)

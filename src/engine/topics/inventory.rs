@@ -209,7 +209,7 @@ fn open(mut record: TopicRecord, adopted: bool, directories: &[LiveDirectory<'_>
     // Directories of this very topic beyond the recorded count: the record is older than the disk, and data
     // wins.
     record.partitions = record.partitions.max(last.saturating_add(1));
-    // Of two directories of one partition the first stays.
+    // If a partition has two directories, the first stays.
     let by_partition: BTreeMap<i32, &LiveDirectory<'_>> = directories
         .iter()
         .rev()

@@ -101,7 +101,7 @@ impl PassState {
 struct Found {
     report: PassReport,
     blocked: BTreeSet<(String, i32)>,
-    /// Of the current topic.
+    /// The log starts that have moved in the current topic.
     moved: Vec<MovedStart>,
 }
 

@@ -38,7 +38,8 @@ pub struct LifetimeSettings {
 }
 
 impl LifetimeSettings {
-    /// Those of one topic after `edits`, read now. A topic that does not exist has the defaults of all brokers.
+    /// Reads the settings of one topic now, and applies `edits` to the result. A topic that does not exist
+    /// has the defaults of all brokers.
     ///
     /// # Errors
     /// When no broker returns them.
@@ -51,7 +52,7 @@ impl LifetimeSettings {
         Self::of(&ClusterSettings::read_one(client, state, topic).await?, edits)
     }
 
-    /// Those of a topic in a poll.
+    /// The settings of a topic as a poll found them.
     ///
     /// # Errors
     /// When no broker has returned them.

@@ -278,8 +278,8 @@ impl ObservedChange<'_> {
         all
     }
 
-    /// Of the first stopped group that blocks the change until its offsets expire. A cluster does not say when a
-    /// group has stopped.
+    /// A warning about the first stopped group that blocks the change until its offsets expire. A cluster
+    /// does not say when a group has stopped.
     fn expiry_warning(&self, losses: &GuardVerdict) -> Option<String> {
         let group = losses.at_risk.iter().find(|reader| {
             reader.kind == ReaderKind::Group
@@ -347,7 +347,7 @@ impl ObservedChange<'_> {
 
     fn projection(&self, prover: &Prover, checked: &CheckedPartition) -> ProjectedPartition {
         let (bounds, outcome) = (checked.log.bounds, checked.outcome);
-        // Of the broker on which the change does most.
+        // The projection uses the rules of the broker on which the change does most.
         let rules = self.rules().max_by_key(|(before, after)| {
             (
                 before.is_first_limited_by(after),

@@ -41,7 +41,7 @@ pub struct PartitionOutcome {
 pub struct PartitionCheck<'a, C> {
     pub probe: PartitionProbe<'a, C>,
     pub prover: &'a Prover,
-    /// Of the readers that count; none is below the log start.
+    /// The positions of the readers that count; none is below the log start.
     pub positions: BTreeSet<i64>,
     /// Bytes that may be fetched for the figures, after the proof.
     pub figures_bytes: i64,

@@ -70,7 +70,7 @@ pub fn can_clamp(verdict: &Verdict) -> bool {
         }
         _ => false,
     });
-    // Of declared readers, only those from the start have a detail.
+    // A declared reader has a detail only if it reads from the start.
     let mut at_risk = verdict.readers_at_risk.iter();
     let from_start = at_risk.any(|reader| reader.kind == ReaderKind::Declared && reader.detail.is_some());
     verdict.reason == Reason::SlowReader && !is_beyond_limits && !from_start

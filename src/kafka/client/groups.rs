@@ -46,7 +46,7 @@ pub struct GroupDescription {
     pub state: String,
     /// Who reads in it.
     pub members: Vec<GroupMember>,
-    /// Of a streams group: the topics that its stores are restored from. The source of a table can be one.
+    /// The topics that the stores of a streams group are restored from. The source of a table can be one.
     pub changelogs: BTreeSet<Arc<str>>,
 }
 

@@ -80,9 +80,9 @@ pub struct PartitionMetadata {
     pub leader_epoch: i32,
     /// All replicas, the preferred leader first.
     pub replicas: Vec<i32>,
-    /// Those in sync.
+    /// The replicas that are in sync.
     pub in_sync: Vec<i32>,
-    /// Those on brokers or disks that are down.
+    /// The replicas on brokers or disks that are down.
     pub offline: Vec<i32>,
 }
 

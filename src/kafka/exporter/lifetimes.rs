@@ -29,7 +29,7 @@ pub struct LifetimeFigures {
 }
 
 impl LifetimeFigures {
-    /// Those of a topic that declares nothing.
+    /// The figures of a topic that declares nothing.
     pub fn new(topic: &Arc<str>, ages: &AgeWatch) -> Self {
         Self {
             topic: Arc::clone(topic),

@@ -231,7 +231,7 @@ impl ClusterMetrics {
             fetched,
         ] = counters;
         let polled = self.polled.lock();
-        // Those that have lost records come first: there may be more than fit.
+        // Readers that have lost records come first: there may be more than fit.
         let mut readers: Vec<_> = polled.lost.iter().collect();
         readers.sort_by_key(|(_, records)| records.certain == 0 && records.possible == 0);
         for ((topic, kind, reader), records) in readers {

@@ -33,9 +33,9 @@ pub struct Declarations {
 /// their settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct WatchedTopics {
-    /// Who counts as a reader of each.
+    /// Who counts as a reader of each topic.
     pub readers: BTreeMap<String, ReadersPolicy>,
-    /// Those with `trim` or `maxAge`.
+    /// The topics with `trim` or `maxAge`.
     pub annotated: BTreeMap<String, AnnotatedTopic>,
     /// The settings that the other operator is to apply to each, unless it is kept from that.
     pub admitted: BTreeMap<String, Overrides>,

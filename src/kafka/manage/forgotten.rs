@@ -30,9 +30,9 @@ pub(super) struct PositionMemory {
 /// Losses that no survey shows, because their reader or their topic is gone.
 #[derive(Debug, Default)]
 pub(super) struct UnsurveyedLosses {
-    /// Those of groups that have vanished.
+    /// The losses of groups that have vanished.
     pub of_vanished: Vec<ReaderLoss>,
-    /// Those that went with their topic. They have had their event.
+    /// The losses that went with their topic. Their event has been emitted.
     pub with_topics: Vec<ReaderLoss>,
     /// By topic and name, the groups that may lose more.
     pub vanished: BTreeSet<(String, String)>,

@@ -87,9 +87,9 @@ pub(super) struct LifetimeMemory {
     /// By uid, the Topics that were valid at their last reconciliation. What is stored of a topic is not enough to
     /// delete records, because its Topic may be gone or edited since.
     confirmed: Mutex<HashMap<String, ConfirmedTopic>>,
-    /// The uids of those that their last reconciliation found paused, invalid or missing.
+    /// The uids of the Topics that their last reconciliation found paused, invalid or missing.
     withdrawn: Mutex<HashSet<String>>,
-    /// Those of the last poll.
+    /// The settings that the last poll read.
     settings: Mutex<Arc<ClusterSettings>>,
     /// What the last poll found, and whether a status may have something else.
     reported: Mutex<BTreeMap<String, (LifetimeReport, bool)>>,

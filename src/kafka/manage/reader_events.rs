@@ -68,7 +68,7 @@ pub(super) struct ReaderEvents {
     pub headroom_alert: Duration,
     losses: Mutex<LossTracker>,
     purges: Purges,
-    /// Those that were reported as close to a loss, until they are not.
+    /// The readers that were reported as close to a loss, until they no longer are.
     close: Mutex<BTreeSet<Warning>>,
     /// The topics whose limits were reported to cut into `minAge`, until they do not.
     cut: Mutex<BTreeSet<String>>,

@@ -61,7 +61,7 @@ pub struct ManagedTopic {
     /// Why the pending change was last reported as blocked.
     #[serde(skip)]
     pub reported: Option<Reason>,
-    /// Of the change that is being checked.
+    /// The history of the change that is being checked.
     #[serde(skip)]
     pub history: ChangeHistory,
     /// What the cluster may forget.

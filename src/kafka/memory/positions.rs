@@ -42,12 +42,12 @@ pub struct PolledPositions<'a> {
 pub struct PositionNews {
     /// The groups whose commits are gone although they had records to read.
     pub vanished: BTreeMap<(Arc<str>, VanishCause), Vec<LastPosition>>,
-    /// Those among them of which only bounds of the positions were stored.
+    /// The vanished groups of which only bounds of the positions were stored.
     pub bounded: BTreeSet<Arc<str>>,
-    /// The offsets that such groups have lost.
+    /// The offsets that vanished groups have lost.
     pub lost: Vec<(GroupPartition, Range<i64>)>,
-    /// Those that went between the same two polls as their commit, or whose commit went while no process ran.
-    /// They may have read on before that.
+    /// The offsets that went between the same two polls as their group's commit, or whose group's commit went
+    /// while no process ran. The group may have read on before that.
     pub possibly_lost: Vec<(GroupPartition, Range<i64>)>,
 }
 

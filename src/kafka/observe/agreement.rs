@@ -127,8 +127,8 @@ impl Reported<'_> {
     }
 }
 
-/// Those of these topics that do not exist, by the word of all brokers of a poll. A list of all topics comes from
-/// one broker, and leaves out what this client may not see.
+/// The `topics` that do not exist, by the word of all brokers of a poll. A list of all topics comes from one
+/// broker, and leaves out what this client may not see.
 pub(crate) async fn confirm_missing(
     client: &impl ClusterClient,
     state: &ClusterState,

@@ -415,7 +415,7 @@ impl ClusterGroups {
                     .any(ReadersIncomplete::denies_offsets_topic))
     }
 
-    /// Those with a position or an assignment on a topic that has `partitions` partitions.
+    /// The groups with a position or an assignment on a topic that has `partitions` partitions.
     pub fn readers(&self, topic: &Arc<str>, partitions: usize) -> Vec<Reader> {
         let groups = self.by_topic.get(topic).into_iter().flatten();
         groups.map(|group| group.reader(partitions)).collect()

@@ -23,7 +23,7 @@ const LATELY_S: i64 = 60;
 pub struct Stamped([Option<i64>; 2]);
 
 impl Stamped {
-    /// Those of `partitions`. A record that is stamped in the future shows no rate.
+    /// Reads these offsets for `partitions`. A record that is stamped in the future shows no rate.
     pub async fn read(
         client: &impl ClusterClient,
         partitions: &[TopicPartition],

@@ -113,9 +113,9 @@ struct Mirror {
     alias: Arc<str>,
     /// Whether its last sync is older than `offsets.retention.minutes`.
     has_expired: bool,
-    /// Of the topics of the poll.
+    /// The mirror's syncs on the topics of the poll.
     syncs: BTreeMap<Arc<str>, SyncsOfTopic>,
-    /// Their partitions that have got a sync since the poll before.
+    /// The partitions of these topics that have got a sync since the poll before.
     advancing: BTreeSet<TopicPartition>,
 }
 
@@ -214,7 +214,7 @@ impl ClusterMirrors {
         }
     }
 
-    /// Those with a sync on a topic that has `partitions` partitions. A mirror copies all of them.
+    /// The mirrors with a sync on a topic that has `partitions` partitions. A mirror copies all of them.
     pub fn readers(&self, topic: &str, partitions: usize) -> impl Iterator<Item = Reader> {
         self.mirrors.iter().filter_map(move |mirror| {
             let syncs = mirror.syncs.get(topic)?;

@@ -67,7 +67,7 @@ pub(crate) struct Observer<C, S> {
     /// What each poll is completed with.
     noted: Arc<NotedTopics>,
     last: tokio::sync::Mutex<Option<TimedPoll>>,
-    /// Of the last poll that was answered.
+    /// The settings from the last poll that was answered.
     settings: Mutex<Arc<ClusterSettings>>,
     /// When topics were last changed.
     changed: Mutex<HashMap<Arc<str>, Instant>>,

@@ -17,7 +17,7 @@ impl ClusterState {
     /// where a group is.
     ///
     /// # Errors
-    /// Those of `poll`.
+    /// When `poll` fails.
     pub async fn settled<F>(poll: impl Fn() -> F) -> Result<Self, ClusterError>
     where
         F: Future<Output = Result<Self, ClusterError>>,

@@ -181,9 +181,9 @@ impl ClusterState {
 #[derive(Debug, Clone, Copy)]
 enum Polled<'a> {
     Named(&'a BTreeSet<Arc<str>>),
-    /// All that this client may see.
+    /// All topics that this client may see.
     Listed,
-    /// Those without the internal ones, and these.
+    /// All visible topics that are not internal, and the named ones.
     ExternalAnd(&'a BTreeSet<Arc<str>>),
 }
 
@@ -191,7 +191,7 @@ enum Polled<'a> {
 struct PolledMetadata {
     topics: Answers<Arc<str>, TopicMetadata>,
     coordinators: CoordinatorsOrError,
-    /// Those with the offset syncs of a mirror.
+    /// The topics that hold the offset syncs of a mirror.
     sync_topics: Answers<Arc<str>, TopicMetadata>,
 }
 

@@ -36,7 +36,7 @@ pub(crate) type Wanted = BTreeMap<TopicPartition, (BTreeSet<i64>, i64)>;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Timelines {
     logs: BTreeMap<TopicPartition, Timeline>,
-    /// Those of the last search.
+    /// The time and the precision of the last search.
     now_ms: i64,
     precision: Precision,
 }

@@ -72,11 +72,11 @@ pub struct NextRecords {
     compacted: BTreeMap<Arc<str>, i64>,
     /// Known positions that are to be fetched from again.
     doubted: BTreeSet<(TopicPartition, i64)>,
-    /// Of the partitions with an undecided next record, at the last fetch.
+    /// The last stable offsets of the partitions with an undecided next record, at the last fetch.
     stable_offsets: BTreeMap<TopicPartition, i64>,
     /// What bounds the ages at the positions that were not fetched from.
     timelines: Timelines,
-    /// Those positions, at the last search.
+    /// The positions that were not fetched from, at the last search.
     searched: Wanted,
     /// The topics that have batches which a first fetch does not bring.
     large: BTreeSet<Arc<str>>,
@@ -442,7 +442,7 @@ impl NextRecords {
         }
     }
 
-    /// Of the `surveyed` topics, keeps the entries that apply to a wanted position.
+    /// Drops the entries of the `surveyed` topics that apply to no wanted position.
     fn keep(&mut self, surveyed: &BTreeSet<&str>, wanted: &[UnreadFrom]) {
         let is_surveyed = |key: &TopicPartition| surveyed.contains(&*key.topic);
         let (known, others): (BTreeMap<_, _>, _) = std::mem::take(&mut self.known)

@@ -381,7 +381,7 @@ impl Permit {
         &self.write
     }
 
-    /// Those of an alteration.
+    /// The edits of an alteration; none for any other write.
     pub fn edits(&self) -> &[ConfigEdit] {
         match &self.write {
             Write::Alter(_, edits) => edits,

@@ -20,7 +20,7 @@ pub struct CleaningTraces {
 }
 
 impl CleaningTraces {
-    /// Those of one batch, if it has any.
+    /// The traces of cleaning in one batch, if it has any.
     pub(super) fn of(header: &BatchHeader) -> Option<Self> {
         let (horizon_ms, is_empty) = (header.delete_horizon_ms(), header.record_count == 0);
         (header.lacks_records() || horizon_ms.is_some()).then(|| Self {

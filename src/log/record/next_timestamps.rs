@@ -5,12 +5,12 @@ use super::records::find_record;
 /// How far a batch is decompressed in search of a record.
 const MAX_DECOMPRESSED_BYTES: usize = 32 << 20;
 
-/// Of the first record at or after an offset, ms; negative where there is no timestamp.
+/// The timestamps of the first record at or after an offset, ms; negative where there is no timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NextTimestamps {
-    /// Its own.
+    /// The record's own timestamp.
     pub record_ms: i64,
-    /// The largest one of its batch: retention by time deletes the batch no sooner.
+    /// The largest timestamp of its batch: retention by time deletes the batch no sooner.
     pub batch_ms: i64,
 }
 

@@ -23,11 +23,11 @@ pub struct RecoveryProgress {
 pub struct RecoveryFigures {
     /// Segments to read.
     pub segments: i64,
-    /// Those that were read.
+    /// Segments that were read.
     pub segments_read: i64,
     /// Bytes of the segments to read.
     pub bytes: i64,
-    /// Bytes of those that were read.
+    /// Bytes of the segments that were read.
     pub bytes_read: i64,
 }
 

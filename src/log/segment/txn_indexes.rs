@@ -43,7 +43,7 @@ impl TxnIndexes {
             .retain(|base, index| *base >= first_base || matches!(index, TxnIndex::InMemory(_)));
     }
 
-    /// Those of the segment with this base offset and of all later ones, rising.
+    /// The indexes of the segment with this base offset and of all later ones, rising.
     pub fn starting_at(&self, base_offset: i64) -> Vec<(i64, TxnIndex)> {
         let indexes = self.0.range(base_offset..);
         indexes.map(|(base, index)| (*base, index.clone())).collect()

@@ -483,7 +483,7 @@ fn merged(written: Vec<MapEntry>) -> Result<Vec<MapEntry>, InvalidDocument> {
             Value::List(sources) => sources,
             _ => vec![field.node],
         };
-        // Of a list of maps the first that has a field counts.
+        // In a list of maps, the first map that has a field counts.
         let mut taken = HashSet::new();
         for source in sources {
             let Value::Map(entries) = source.value else {

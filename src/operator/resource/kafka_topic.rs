@@ -50,7 +50,7 @@ pub struct StrimziHandling {
 }
 
 impl StrimziHandling {
-    /// Of an object as the API server sends it.
+    /// Reads how Strimzi handles a KafkaTopic from the object as the API server sends it.
     pub fn of(object: &Json) -> Self {
         Self::of_node(&Node::from_json(object))
     }

@@ -45,7 +45,7 @@ pub struct Skipped {
 /// The Topics that something may be meant to declare.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Mentions {
-    /// Those with one of these names, as a resource or as a topic.
+    /// The Topics with one of these names, as a resource or as a topic.
     Names(BTreeSet<String>),
     /// A template: its names are known only when it is rendered.
     Any,
@@ -146,7 +146,7 @@ fn name_of(node: &Node) -> Option<String> {
         .map(str::to_owned)
 }
 
-/// Those of a Kafka of Strimzi, as text.
+/// The defaults in a Kafka of Strimzi that decide what is deleted, as text.
 fn deleting_defaults(kafka: &Node) -> Option<String> {
     let settings = kafka.at(&["spec", "kafka", "config"])?.fields().iter();
     let deleting = settings.filter(|setting| is_deleting_default(&setting.name));

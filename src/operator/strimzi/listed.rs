@@ -17,15 +17,15 @@ use crate::resource::strimzi::is_managed;
 /// The KafkaTopics that a KafkaCluster guards.
 #[derive(Default)]
 pub(crate) struct ListedKafkaTopics {
-    /// The topics of the valid ones.
+    /// The topics of the valid KafkaTopics.
     pub watched: WatchedTopics,
-    /// Those that Strimzi manages, valid or not.
+    /// The KafkaTopics that Strimzi manages, valid or not.
     pub managed: Vec<Arc<DynamicObject>>,
-    /// Those that are held, or are duplicates and have to be.
+    /// The KafkaTopics that are held, or are duplicates and have to be.
     pub held: Vec<Hold>,
-    /// Those whose spec Strimzi is about to apply, each as it was read, or with its errors.
+    /// The KafkaTopics whose spec Strimzi is about to apply, each as it was read, or with its errors.
     pub unapplied: Vec<(Arc<DynamicObject>, Result<StrimziTopic, String>)>,
-    /// Each with its topic, if its state is to be written on it.
+    /// Each KafkaTopic with its topic, if its state is to be written on it.
     pub reported: Vec<(Arc<DynamicObject>, Option<String>)>,
 }
 
@@ -49,7 +49,7 @@ impl ListedKafkaTopics {
     }
 
     pub(crate) fn of(mut objects: Vec<Arc<DynamicObject>>, cluster: &KafkaCluster) -> Self {
-        // Of duplicates Strimzi applies the oldest.
+        // Strimzi applies the oldest of duplicate KafkaTopics.
         objects.sort_by_key(|object| std::cmp::Reverse(object.creation_timestamp()));
         let mut listed = Self::default();
         let mut namesakes: HashMap<&str, Vec<&DynamicObject>> = HashMap::new();

@@ -85,7 +85,7 @@ struct Team<I> {
     installation: I,
     random: Random,
     ledger: Ledger,
-    /// Of the last valid manifest.
+    /// The spec of the last valid manifest.
     spec: Spec,
     namespace: &'static str,
     marker_days: i64,

@@ -160,7 +160,7 @@ impl Strimzi {
             .run_with(secret.to_string().as_bytes());
     }
 
-    /// Of the KafkaUser `tidemark`, on the broker and in its Secret.
+    /// Sets the password of the KafkaUser `tidemark`, on the broker and in its Secret.
     pub fn set_password(&self, password: &str) {
         let user = format!("SCRAM-SHA-512=[iterations=4096,password={password}]");
         self.kafka.configs([

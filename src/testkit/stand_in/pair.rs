@@ -9,7 +9,7 @@ use tidemark_protocol::error_code::ErrorCode;
 use super::edited;
 use crate::kafka::NODE_ID;
 
-/// Those of `__consumer_offsets`, as in Redpanda.
+/// The number of partitions of `__consumer_offsets`, as in Redpanda.
 const PARTITIONS: i32 = 16;
 
 pub(super) struct Pair {

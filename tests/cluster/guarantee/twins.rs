@@ -152,7 +152,7 @@ impl Case {
         self.batches.iter().map(|batch| batch.len() as i64).sum()
     }
 
-    /// Those of the records that were `unread` at the check which its reader gets from the twin only.
+    /// The records that were `unread` at the check and that the reader gets from the twin only.
     async fn missed(&self, lab: &Lab, unread: &BTreeSet<i64>) -> BTreeSet<i64> {
         let end = self.end();
         // In this order: what the settings from before delete meanwhile is then gone from the twin.

@@ -11,7 +11,7 @@ use crate::scene::{DAY, Desired, MINUTE, Scene, eventually};
 
 const LOST: &str = r#"tidemark_reader_lost_records_total{topic="t",reader="billing""#;
 
-/// Those of earlier runs too.
+/// The messages of the events of one kind, including those of earlier runs.
 async fn history(scene: &Scene, kind: EventKind) -> Vec<String> {
     let all: EventList = scene.control.get("/v1/events/history").await.unwrap();
     let events = all.events.into_iter().filter(|event| event.kind == kind);

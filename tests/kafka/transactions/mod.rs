@@ -25,7 +25,7 @@ use crate::support::random::{Random, rounds};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 
-/// Of a random script; the restart comes after half of them.
+/// The number of steps of a random script; the restart comes after half of them.
 const STEPS: usize = 120;
 /// The script that is run first, of [`script::left_open`].
 const OPEN: &str = "open";

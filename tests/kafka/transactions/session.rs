@@ -28,7 +28,7 @@ const UNKNOWN_ID: i64 = 1 << 40;
 /// up to the high watermark of its checkpoint, which is not that of a partition whose files were replaced.
 const FETCH_FROM_LEADER: i16 = 10;
 const RECORDS_PER_BATCH: i32 = 2;
-/// Of every record. It is recent, because a producer expires a day after its last timestamp.
+/// The timestamp of every record. It is recent, because a producer expires a day after its last timestamp.
 static TIMESTAMP: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_millisecond());
 
 /// Kafka verifies concurrent writes in one request, and chooses between INVALID_TXN_STATE and
@@ -63,7 +63,7 @@ impl Producer {
 #[derive(Debug)]
 pub struct Session {
     client: Client,
-    /// Of the topic and the group, and the start of the transactional ids.
+    /// The name of the topic and of the group, and the start of the transactional ids.
     pub name: String,
     producers: [Producer; PRODUCERS],
     /// By producer and partition: epoch and sequence of the batches for [`AFTER_UNWRITTEN`].

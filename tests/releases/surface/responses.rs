@@ -175,8 +175,8 @@ fn requests(site: &Site) -> Facts {
     facts
 }
 
-/// Those of a scrape with default flags, and those of the reference, which has the ones that need a fault or
-/// Kubernetes to appear; another test holds it to the code.
+/// The metrics of a scrape with default flags, and those of the reference, which has the ones that need a
+/// fault or Kubernetes to appear; another test holds the reference to the code.
 pub fn metrics(build: &Build) -> Facts {
     let site = Site::start(build);
     let mut facts = releases::metrics(&site.run.http("GET", "/metrics", None).body);

@@ -236,7 +236,7 @@ impl Coordinator {
         members.collect()
     }
 
-    /// Those of the ids that are members, with their clients.
+    /// The ids among `member_ids` that are members of `group`, each with its client.
     pub fn clients(&self, group: &str, member_ids: &BTreeSet<&str>) -> Vec<(Arc<str>, Arc<ClientIdentity>)> {
         let members = self.groups.get(group).into_iter().flat_map(Group::members);
         let members = members.filter(|(id, _)| member_ids.contains(&***id));

@@ -150,7 +150,7 @@ async fn one_address_leaves_stored_positions_for_the_others() {
         PositionState::At(250),
         PositionState::Absent
     )));
-    // Those beyond their share still count, from the log start.
+    // Consumers beyond the share of their address still count, from the log start.
     assert!(readers.contains(&(
         UNKNOWN_CONSUMERS.to_owned(),
         PositionState::Assigned,

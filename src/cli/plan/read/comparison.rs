@@ -351,7 +351,7 @@ fn located(invalid: &InvalidManifest) -> impl Iterator<Item = ManifestError> {
 fn is_same(before: &ValidManifest, after: &ValidManifest) -> bool {
     let was = &before.declared.topic;
     let is = &after.declared.topic;
-    // Of two declarations either may have been applied last.
+    // If the base has two declarations, either may have been applied last.
     let was_ambiguous = before.fingerprints.len() > 1 && before.fingerprints != after.fingerprints;
     was.spec == is.spec
         && was.metadata.labels == is.metadata.labels

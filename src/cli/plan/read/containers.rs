@@ -24,7 +24,7 @@ pub struct Container {
     kind: String,
     namespace: String,
     name: String,
-    /// Of its document.
+    /// A hash of the document that declares this resource.
     fingerprint: u64,
     /// Whether a change of it deletes it first.
     is_forced: bool,
@@ -72,7 +72,7 @@ impl Container {
     }
 }
 
-/// Those of Strimzi's `storage`, and the claims of a StatefulSet.
+/// The fingerprints of the volumes in Strimzi's `storage`, and of the claims of a StatefulSet.
 fn volumes(resource: &Node) -> BTreeSet<u64> {
     let items = |path: &[&str]| resource.at(path).map(Node::items).unwrap_or_default();
     let storage = resource

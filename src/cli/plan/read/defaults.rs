@@ -52,7 +52,7 @@ impl StrimziKafka {
     }
 }
 
-/// Of all settings of a broker. A null is no value.
+/// Picks the defaults that decide what is deleted from all settings of a broker. A null is no value.
 pub fn broker_config(settings: impl Iterator<Item = (String, serde_json::Value)>) -> BrokerConfig {
     let deleting = settings.filter(|(name, value)| is_deleting_default(name) && !value.is_null());
     deleting
@@ -77,7 +77,7 @@ pub struct ClusterDefaults {
     pub is_whole: bool,
 }
 
-/// Those of the Kafkas that the base has too; without a base, all that they set.
+/// The changes of defaults in the Kafkas that the base has too; without a base, all defaults that they set.
 pub fn of_manifests(now: &Read, base: Option<&Read>) -> Vec<ClusterDefaults> {
     let changed = |(deployment, kafka): &(DeploymentId, StrimziKafka)| {
         let before = match base {

@@ -169,7 +169,7 @@ pub fn select(
         };
         let other = own.and_then(|own| clusters.iter().find(|other| *other != own));
         match selector {
-            // Those of a provider have no labels, and were selected by their cluster.
+            // The topics of a Terraform provider have no labels, and were selected by their cluster.
             _ if matches!(question.manifest().origin, Origin::Terraform(_)) => selected.push(question),
             Some(selector) if !selector.selects(question.manifest()) => {
                 let note = format!("{name} ({file}) is not planned: its labels do not match {selector}");

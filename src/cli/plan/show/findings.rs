@@ -5,7 +5,7 @@ use crate::plan::declared::ManifestError;
 use crate::plan::planned::{self, Planned};
 use crate::plan::question::{PlanNote, Subject};
 
-/// Of what is not checked, the names in a heading.
+/// The most names of unchecked things that a heading lists.
 const MAX_NAMED: usize = 3;
 
 /// The verdicts of one run, and what has none.

@@ -14,7 +14,8 @@ const MIN_SHARING: usize = 3;
 
 #[derive(Debug, Default)]
 pub struct SharedSentences {
-    /// Those that more than one verdict has, or the only one.
+    /// The caveats that are shown once for all verdicts: the standing ones, those that more than one verdict
+    /// has, and all of a single verdict.
     pub caveats: Vec<String>,
     /// Warnings and notes on trims, each with the resources that have it.
     of_trims: Vec<(String, Vec<String>)>,

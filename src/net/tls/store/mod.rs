@@ -38,9 +38,9 @@ struct Contents {
 /// The passwords of a store.
 #[derive(Clone, Copy, Default)]
 pub struct Passwords<'a> {
-    /// Of the store as a whole.
+    /// The password of the store as a whole.
     pub store: Option<&'a str>,
-    /// Of the private key, if that is another one.
+    /// The password of the private key, if that is another one.
     pub key: Option<&'a str>,
 }
 

@@ -33,8 +33,8 @@ pub fn disagreement(files: &Declarations) -> Option<String> {
     ))
 }
 
-/// Those of the Topics that are declared differently whose topic storage does not have: it has no record to
-/// lose.
+/// The Topics that are declared differently in several files, and whose topic the storage does not have: such
+/// a topic has no record to lose.
 pub async fn uncreated(storage: &impl Storage, declared: Vec<(&Key, &Declarations)>) -> BTreeSet<Key> {
     let mut uncreated = BTreeSet::new();
     for (key, files) in declared {

@@ -99,7 +99,8 @@ pub struct DirectorySource<S> {
     reachable: Option<bool>,
     /// When the deletions that were due are requested again.
     deletions_at: Option<Instant>,
-    /// Those that had to wait; `None` before the first request, when the list in the data directory is of another run.
+    /// The deletions that had to wait; `None` before the first request, when the list in the data directory
+    /// is of another run.
     overdue: Option<Vec<OverdueDeletion>>,
     delayed: delayed::DelayedTopics,
 }

@@ -81,7 +81,7 @@ pub struct Grace {
 pub struct OldestPresent(Option<Instant>);
 
 impl OldestPresent {
-    /// Of the Topics that a directory declares.
+    /// Finds the oldest among the Topics that a directory declares.
     pub fn of<'a>(present: impl Iterator<Item = &'a Presence>) -> Self {
         Self(present.filter_map(|presence| presence.since).min())
     }

@@ -119,10 +119,11 @@ pub struct DirectoryReader {
 
 #[derive(Debug)]
 struct ParsedFile {
-    /// Of what the rest depends on. Times of files would miss two edits within one tick of their clock.
+    /// A hash of what the other fields depend on. Times of files would miss two edits within one tick of
+    /// their clock.
     hash: u64,
     entries: Vec<ManifestEntry>,
-    /// Whether it holds nothing but valid manifests.
+    /// Whether the file holds nothing but valid manifests.
     is_sound: bool,
     /// Its text; only the comments where all of it are valid Topics, whose topics are known.
     text: Arc<str>,

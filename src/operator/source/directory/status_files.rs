@@ -91,7 +91,7 @@ impl StatusFiles {
     /// Replaces a record.
     ///
     /// # Errors
-    /// Those of the file system; the old record stays.
+    /// When the file system fails; the old record stays.
     pub fn write(&self, key: &Key, topic: &Topic) -> io::Result<()> {
         let text = serde_yaml::to_string(topic).map_err(io::Error::other)?;
         self.replace(&self.path(key), text.as_bytes())?;
@@ -137,7 +137,7 @@ impl StatusFiles {
     /// Replaces the list of validation errors; without errors there is no file.
     ///
     /// # Errors
-    /// Those of the file system; the old list stays.
+    /// When the file system fails; the old list stays.
     pub fn write_errors(&self, errors: &BTreeMap<String, Vec<ValidationError>>) -> io::Result<()> {
         let path = self.root.join(VALIDATION_ERRORS);
         if errors.is_empty() {
@@ -164,7 +164,7 @@ impl StatusFiles {
     /// Writes the URL of the process that writes these records.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// When the file system fails.
     pub fn write_control(&self, client: &ControlClient) -> io::Result<()> {
         self.replace(&self.root.join(CONTROL), client.url().as_bytes())
     }
@@ -172,7 +172,7 @@ impl StatusFiles {
     /// Removes a record; one that is not there is removed.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// When the file system fails.
     pub fn remove(&self, key: &Key) -> io::Result<()> {
         let path = self.path(key);
         for folder in [Some(self.root.as_path()), path.parent()].into_iter().flatten() {

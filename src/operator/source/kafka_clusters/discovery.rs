@@ -24,7 +24,7 @@ pub(super) struct Discovered {
 struct Listener {
     /// Addresses, TLS and login.
     connection: KafkaClusterSpec,
-    /// Those that the listener presents or is signed by, as PEM.
+    /// The certificates that the listener presents or is signed by, as PEM.
     certificates: Vec<String>,
 }
 

@@ -62,7 +62,7 @@ pub(crate) struct HoldReleaser {
     passed: Mutex<HashMap<String, Option<i64>>>,
     /// By topic, the `minAge` that it had when a KafkaTopic last declared it, ms.
     min_ages: Mutex<HashMap<String, i64>>,
-    /// Those of the namespace that is guarded, once they have been listed.
+    /// The KafkaTopics of the namespace that is guarded, once they have been listed.
     kafka_topics: Mutex<Option<KafkaTopics>>,
 }
 
@@ -70,7 +70,7 @@ struct ReportedHold {
     generation: Option<i64>,
     reason: Option<String>,
     written_ms: i64,
-    /// Of the last check that blocked it.
+    /// The verdict of the last check that blocked the change.
     verdict: Option<Verdict>,
 }
 

@@ -25,7 +25,7 @@ struct Holder<'a> {
     is_deletion_pending: bool,
 }
 
-/// Of two Topics that declare one topic, the lesser has it. `false` comes first.
+/// The order of Topics that declare one topic: the least owns it. `false` comes first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Precedence {
     has_never_owned: bool,

@@ -76,7 +76,7 @@ pub struct Worker {
     holds: Arc<HoldReleaser>,
     /// The Kafka that `spec.strimzi` names, as of this poll.
     kafka: Option<KafkaOrError>,
-    /// Those of the cluster that is served.
+    /// The metrics of the cluster that is served.
     metrics: Option<Arc<ClusterMetrics>>,
     /// The value of [`CLOCK_ANNOTATION`] that was last seen.
     clock_confirmation: Option<String>,

@@ -16,7 +16,7 @@ use crate::plan::declared::ManifestError;
 
 /// The programs that render, with the word for it. The first that is installed is run.
 const PROGRAMS: [(&str, &str); 2] = [("kustomize", "build"), ("kubectl", "kustomize")];
-/// Of what such a program says when it fails, characters.
+/// The most characters that are kept of the error message of such a program.
 const MAX_MESSAGE: usize = 600;
 
 /// What the kustomizations mean for a file.
@@ -64,7 +64,7 @@ impl Rendering {
 #[derive(Debug)]
 struct FoundOverlay {
     overlay: Overlay,
-    /// Of its file.
+    /// The path that identifies its file.
     identity: PathBuf,
     input: usize,
     /// Its folder within the path that was named.
@@ -87,7 +87,7 @@ impl FoundOverlay {
 /// The kustomizations among some files.
 #[derive(Debug)]
 pub struct Kustomizations {
-    /// Those that are deployed: each that was named, and each that is no part of another.
+    /// The kustomizations that are deployed: each that was named, and each that is no part of another.
     deployed: Vec<FoundOverlay>,
     all: BTreeSet<DeploymentId>,
     folders: BTreeSet<PathBuf>,
@@ -96,7 +96,7 @@ pub struct Kustomizations {
 }
 
 impl Kustomizations {
-    /// Of the files that were read at `paths`.
+    /// Finds the kustomizations among the files that were read at `paths`.
     pub fn of(files: &[SourceFile], paths: &[PathBuf], restrictor: LoadRestrictor) -> Self {
         let kustomizations = files
             .iter()

@@ -133,7 +133,7 @@ pub struct Read {
     pub unrendered: Vec<ManifestError>,
     /// Every kustomization, also those that are only a part of another.
     pub kustomizations: BTreeSet<DeploymentId>,
-    /// Those that are deployed, and the files if they declare a topic.
+    /// The kustomizations that are deployed, and the plain files if they declare a topic.
     pub deployments: BTreeSet<DeploymentId>,
     /// Paths that are not there.
     pub absent: Vec<PathBuf>,

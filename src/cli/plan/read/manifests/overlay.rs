@@ -59,12 +59,12 @@ pub struct Overlay {
     pub only_lists: bool,
     /// The first reason not to render it.
     pub obstacle: Option<RenderObstacle>,
-    /// Of all that it leads to; `None` if a part of that was not read.
+    /// A hash of all that the kustomization leads to; `None` if a part of that was not read.
     pub fingerprint: Option<u64>,
     pub restrictor: LoadRestrictor,
     /// The git repository around it, else the working directory.
     repository: PathBuf,
-    /// Those that are in the fingerprint as a whole.
+    /// The folders that are in the fingerprint as a whole.
     folders: BTreeSet<PathBuf>,
 }
 

@@ -34,7 +34,7 @@ const FLUX_TRANSFORMATIONS: [&str; 8] = [
     "nameSuffix",
     "commonMetadata",
 ];
-/// Those that decide what it applies and deletes.
+/// Fields that decide what a Kustomization of Flux applies and deletes.
 const FLUX_SOURCE: [&str; 4] = ["path", "sourceRef", "prune", "targetNamespace"];
 
 /// A document or a file that is not checked.

@@ -51,7 +51,7 @@ impl Unjudged {
         self.kafkas.extend(other.kafkas);
     }
 
-    /// Of YAML or JSON. What cannot be parsed as a manifest is searched as text.
+    /// Searches a file of YAML or JSON. What cannot be parsed as a manifest is searched as text.
     pub fn of_documents(file: FileNames<'_>, text: &str) -> Self {
         let documents = document::documents(text);
         let mut found = Self::default();
@@ -76,7 +76,7 @@ impl Unjudged {
         found
     }
 
-    /// Of a file that is no manifest by its name: a script, or properties.
+    /// Searches a file that is no manifest by its name: a script, or properties.
     pub fn of_other(file: FileNames<'_>, path: &Path) -> Self {
         let extension = path.extension().unwrap_or_default();
         if DOCUMENTATION.iter().any(|known| extension == *known) || !is_text(path) {

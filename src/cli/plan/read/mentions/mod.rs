@@ -10,7 +10,7 @@ use self::keys::{KeyContext, words};
 
 pub mod keys;
 
-/// Of one document; further ones count as a part of the last.
+/// The most mentions that are kept of one document; further ones count as a part of the last.
 const MAX_MENTIONS: usize = 1_000;
 /// Fields whose text is for people, or a copy of the resource.
 const PROSE: [&str; 7] = [
@@ -73,7 +73,7 @@ impl Mention {
     }
 }
 
-/// Those of a document. `names` are those of its file, its kind and itself.
+/// The mentions in a document. `names` has the names of its file, its kind and the document itself.
 pub fn in_document(names: &str, document: &Node) -> Vec<Mention> {
     let mut text = String::new();
     flatten(document, &mut text);
@@ -84,7 +84,7 @@ pub fn in_document(names: &str, document: &Node) -> Vec<Mention> {
     search.found
 }
 
-/// Those of a script, a template or any other text.
+/// The mentions in a script, a template or any other text.
 pub fn in_text(names: &str, text: &str) -> Vec<Mention> {
     let code: Vec<&str> = code_lines(text).map(|(_, line)| line).collect();
     let code = code.join(" ");
@@ -131,7 +131,7 @@ fn is_unset(node: &Node) -> bool {
 /// Where a value stands in its document.
 struct Place {
     context: KeyContext,
-    /// Of the keys and names that lead to it.
+    /// A hash of the keys and names that lead to the value.
     path: u64,
     /// The words of the last two keys.
     above: [String; 2],

@@ -74,7 +74,8 @@ fn is_marked(marks: &Value, pointer: &str) -> bool {
     above.any(|mark| *mark == true) || marks.pointer(pointer).is_some_and(has_true)
 }
 
-/// Of a map, whose names Aiven writes with underscores, or of the text of a properties file.
+/// Reads a broker's settings from a map, whose names Aiven writes with underscores, or from the text of a
+/// properties file.
 fn config(settings: &Value) -> BrokerConfig {
     let of_map = settings.as_object().into_iter().flatten();
     let of_map = of_map.map(|(name, value)| (name.replace('_', "."), value.clone()));

@@ -242,7 +242,7 @@ impl<'a> PlanDocument<'a> {
         Ok(())
     }
 
-    /// Those of resources; a data source changes nothing.
+    /// The changes of resources; a data source changes nothing.
     pub fn changes(&self) -> impl Iterator<Item = &ResourceChange<'a>> {
         let changes = self.resource_changes.iter().flatten();
         changes.filter(|change| change.mode != "data")
