@@ -218,7 +218,7 @@ fn kafka(topics: usize) {
         });
         println!(
             "{topics} Topics on a KafkaCluster, {reason}: {}",
-            fleet::Memory::of(&operator)
+            fleet::Memory::measure(&operator)
         );
     };
     when_all_are("True", "Applied");

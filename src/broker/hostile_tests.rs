@@ -272,7 +272,7 @@ async fn what_is_parked_keeps_no_frame_waiting() {
             // As much of a fetch, for a day.
             let ask = Ask {
                 wait_ms: 86_400_000,
-                ..Ask::of(11, vec![(&*topic, 0, 0); 2_000])
+                ..Ask::new(11, vec![(&*topic, 0, 0); 2_000])
             };
             client.send(11, &ask.request()).await.unwrap();
         }

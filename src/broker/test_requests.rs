@@ -73,7 +73,7 @@ pub(crate) struct Ask<'a> {
 }
 
 impl<'a> Ask<'a> {
-    pub(crate) fn of(version: i16, partitions: Vec<(&'a ServedTopic, i32, i64)>) -> Self {
+    pub(crate) fn new(version: i16, partitions: Vec<(&'a ServedTopic, i32, i64)>) -> Self {
         Self {
             version,
             wait_ms: 0,

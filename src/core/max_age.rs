@@ -179,7 +179,7 @@ pub enum LongestStay {
 
 impl LongestStay {
     /// Over all partitions and brokers; `None` without any.
-    pub fn of(settings: &[AgeSettings]) -> Option<Self> {
+    pub fn from_settings(settings: &[AgeSettings]) -> Option<Self> {
         settings.iter().map(AgeSettings::longest_stay).max()
     }
 
@@ -289,7 +289,7 @@ impl MaxAgeCheck<'_> {
     /// settings are known and no record is overdue: what was not checked is not reported as kept.
     pub fn decide(&self, timestamps: &[PartitionTimestamps], now_ms: i64) -> Option<MaxAgeFinding> {
         let (topic, max_age) = (self.topic, show_max_age(self.max_age_ms));
-        let stay = LongestStay::of(self.settings);
+        let stay = LongestStay::from_settings(self.settings);
         let too_long = stay.filter(|stay| stay.exceeds(self.max_age_ms));
         let (reason, message) = match (self.overdue(timestamps, now_ms), too_long) {
             (Some((overdue, _)), Some(stay)) => (
@@ -320,7 +320,7 @@ impl MaxAgeCheck<'_> {
             max_age_ms: self.max_age_ms,
             reason,
             message,
-            worst_case_ms: LongestStay::of(self.settings).and_then(LongestStay::ms),
+            worst_case_ms: LongestStay::from_settings(self.settings).and_then(LongestStay::ms),
             oldest_record_ms: firsts.filter(|ms| *ms >= 0).min(),
         })
     }
@@ -356,7 +356,8 @@ impl MaxAgeCheck<'_> {
     /// What to do about settings that allow too much.
     fn cure(&self) -> String {
         let declared = self.blocked.map_or(self.settings, |blocked| blocked.settings);
-        let keeps_promise = LongestStay::of(declared).is_some_and(|stay| !stay.exceeds(self.max_age_ms));
+        let keeps_promise =
+            LongestStay::from_settings(declared).is_some_and(|stay| !stay.exceeds(self.max_age_ms));
         match self.blocked {
             Some(blocked) if keeps_promise => {
                 let by = blocked

@@ -62,7 +62,7 @@ pub enum MinAgeCut {
 impl MinAgeCut {
     /// On a partition of `size_bytes` whose oldest record is `age_ms` old, where those are known. The size rule
     /// leaves a log that has at least its limit, so a smaller one has lost nothing to it.
-    pub fn of(
+    pub fn find(
         min_age_ms: i64,
         limits: RetentionLimits,
         size_bytes: Option<i64>,
@@ -137,7 +137,7 @@ mod tests {
             age_ms: None,
             size_bytes: Some(1_000),
         };
-        let cuts = |size, age| MinAgeCut::of(100, limits, Some(size), Some(age)).is_some();
+        let cuts = |size, age| MinAgeCut::find(100, limits, Some(size), Some(age)).is_some();
         assert!(cuts(1_000, 99) && !cuts(999, 99) && !cuts(1_000, 100));
     }
 }

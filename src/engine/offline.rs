@@ -186,7 +186,7 @@ impl AtRest {
             None => {
                 let record = TopicRecord::new(topic, Uuid::nil(), review.partitions, proposed.clone(), 0);
                 let mut verdict = declare::would_be_created(&record);
-                verdict.trim = first_trim::of_new_topic(desired, self.clock.wall_ms());
+                verdict.trim = first_trim::for_new_topic(desired, self.clock.wall_ms());
                 verdict
             }
         };
@@ -236,7 +236,7 @@ impl AtRest {
         let mut verdict = decide(check.facts()?).verdict();
         record.describe(&mut verdict);
         verdict.changes = record.layers.changes_to(proposed);
-        verdict.trim = first_trim::of(desired, proposed, &reports, &readers, period);
+        verdict.trim = first_trim::for_existing_topic(desired, proposed, &reports, &readers, period);
         let log_end = |partition| Some(reports.get(&partition)?.log_end);
         trim_spec::warn_of_trim(
             &mut verdict,

@@ -45,7 +45,7 @@ impl Resources {
             .or_else(tidemark_platform::memory_limit)
             .unwrap_or(ASSUMED_MEMORY);
         let files = raise_open_files();
-        let mut shared = Self::of(memory, files, config.max_open_files);
+        let mut shared = Self::within_limits(memory, files, config.max_open_files);
         shared.clients.authentication = config.authentication.deadline;
         if config
             .listeners
@@ -66,7 +66,7 @@ impl Resources {
         shared
     }
 
-    fn of(memory: u64, files: usize, most_open: usize) -> Self {
+    fn within_limits(memory: u64, files: usize, most_open: usize) -> Self {
         let most = GroupConfig::default();
         // A fifth is for what is not budgeted: partitions, indexes, the state store's cache, the allocator,
         // and for a while the cleaner's key map.
@@ -134,7 +134,7 @@ mod tests {
             (1 << 30, 1 << 20),
             (64 << 30, 4_096),
         ] {
-            let shared = Resources::of(memory, files, 1_024);
+            let shared = Resources::within_limits(memory, files, 1_024);
             let bytes = shared.total_bytes();
             assert!(bytes as u64 <= memory * 4 / 5, "{memory}: {bytes} in {shared:?}");
             let open = shared.clients.max_connections + shared.open_files + FILES_RESERVE;

@@ -67,7 +67,7 @@ pub struct LogStarts {
 
 impl LogStarts {
     /// `None` where one of them is unknown.
-    pub fn of(state: &ClusterState, topic: &Arc<str>, policy: &ReadersPolicy) -> Option<Self> {
+    pub fn for_topic(state: &ClusterState, topic: &Arc<str>, policy: &ReadersPolicy) -> Option<Self> {
         let logs = state.logs_of(topic);
         let mut groups = state.groups.readers(topic, logs.len());
         groups.retain(|group| state.groups.is_live(&group.name) == Some(true));

@@ -44,7 +44,7 @@ pub struct KnownSpec<'a> {
 
 impl<'a> KnownSpec<'a> {
     /// The spec of a topic as Tidemark has stored it.
-    pub fn of(managed: &'a ManagedTopic) -> Self {
+    pub fn from_managed(managed: &'a ManagedTopic) -> Self {
         Self {
             managed,
             has_policies: true,
@@ -112,7 +112,9 @@ pub fn review(
     managed: &ManagedTopic,
     desired: &DesiredTopic,
 ) -> Result<Review, NotApplied> {
-    Ok(KnownSpec::of(managed).facts(state, topic).review(desired)?)
+    Ok(KnownSpec::from_managed(managed)
+        .facts(state, topic)
+        .review(desired)?)
 }
 
 /// Plans on one poll of a cluster, and changes nothing.
@@ -136,7 +138,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         managed: &ManagedTopic,
         desired: &DesiredTopic,
     ) -> Result<Verdict, PlanError> {
-        self.plan_known(topic, KnownSpec::of(managed), desired).await
+        self.plan_known(topic, KnownSpec::from_managed(managed), desired)
+            .await
     }
 
     /// The same for a topic that is known otherwise, such as from an earlier manifest.

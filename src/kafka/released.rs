@@ -159,8 +159,8 @@ impl LagPoller {
 }
 
 fn lowered(topic: &Arc<str>, before: &ClusterSettings, now: &ClusterSettings) -> Option<Lowered> {
-    let before = before.of(topic).ok()?;
-    let now = now.of(topic).ok()?;
+    let before = before.for_topic(topic).ok()?;
+    let now = now.for_topic(topic).ok()?;
     Tightening::between(before, now).ok()??;
     let mut former = lowered_defaults(before, now).unwrap_or_default().former;
     former.extend(Overrides::clone(&before.overrides()));

@@ -14,7 +14,7 @@ const BEGIN: &str = ". Note: ";
 /// Notes to append to a message; empty where there are none.
 pub fn appended(storage: StorageKind, desired: &DesiredTopic) -> String {
     let single_copy = spec_rules::single_copy(desired).filter(|_| storage == StorageKind::Engine);
-    let notes = of(storage, desired).into_iter().chain(single_copy);
+    let notes = for_topic(storage, desired).into_iter().chain(single_copy);
     notes.map(|note| format!("{BEGIN}{note}")).collect()
 }
 
@@ -60,7 +60,7 @@ pub fn storage_of(topic: &Topic, found: Option<&ObservedTopic>) -> StorageKind {
 }
 
 /// The notes on a Topic that asks for `desired`.
-pub fn of(storage: StorageKind, desired: &DesiredTopic) -> Vec<String> {
+pub fn for_topic(storage: StorageKind, desired: &DesiredTopic) -> Vec<String> {
     let mut notes = Vec::new();
     let all_groups = |group: &str| !group.is_empty() && group.bytes().all(|byte| byte == b'*');
     let policy = &desired.readers;

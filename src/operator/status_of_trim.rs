@@ -40,7 +40,7 @@ pub(crate) fn max_age(found: &ObservedMaxAge) -> StatusMaxAge {
 /// Why a Topic whose settings are in force is not ready: its `retention.ms` is below its `minAge`.
 pub(crate) fn below_min_age(found: &ObservedTopic) -> Option<NotApplied> {
     let value = |key: &str| found.in_force.config.get(key).map(|one| one.value.as_str());
-    let limits = RetentionLimits::of(
+    let limits = RetentionLimits::from_settings(
         value("cleanup.policy").unwrap_or("delete"),
         value("retention.ms")?.parse().ok()?,
         -1,

@@ -181,7 +181,9 @@ impl Host {
                 }
                 world.ledgers[topic].rules_of_deletion = Some(Spec::days(0).under(world.rule, topic));
                 let rules = Vec::from_iter(world.rule.map(Rule::written));
-                ready(Ok(TopicDefaults::of(&rules, None, &due.topic).policy().unwrap()))
+                ready(Ok(TopicDefaults::for_topic(&rules, None, &due.topic)
+                    .policy()
+                    .unwrap()))
             };
             delete_due(storage, check_undeclared).await;
         }
@@ -226,9 +228,8 @@ impl Host {
                 *terms = resource.last_valid.under(world.rule, topic);
             }
             match world.rule {
-                Some(rule) => {
-                    TopicDefaults::of(&[rule.written()], None, TOPICS[topic]).under(resource.topic.clone())
-                }
+                Some(rule) => TopicDefaults::for_topic(&[rule.written()], None, TOPICS[topic])
+                    .under(resource.topic.clone()),
                 None => resource.topic.clone(),
             }
         };

@@ -34,7 +34,7 @@ impl TroubledCluster {
             ("broker.session.timeout.ms", "6000"),
         ];
         let (relay, brokers) = Kafka::start_behind_relay(&[&of_all, properties].concat());
-        let mut peers = Peers::of(&brokers.each_ref());
+        let mut peers = Peers::for_brokers(&brokers.each_ref());
         peers.client = KafkaClient::new(ConnectOptions::new([brokers[0].bootstrap()]));
         peers.days("busy", &[], 10).await;
         let addresses = peers.addresses.clone();

@@ -44,7 +44,7 @@ struct Replica {
 }
 
 impl Replica {
-    fn of(random: &mut Random, batches: &[Batch], log_start: i64, rules: Rules) -> Self {
+    fn random(random: &mut Random, batches: &[Batch], log_start: i64, rules: Rules) -> Self {
         let mut replica = Self {
             segments: vec![Vec::new()],
             log_start,
@@ -201,7 +201,7 @@ impl Case {
                     retention_bytes: looser(tightest.retention_bytes, random.pick(&[0, 0, 70])),
                     ..tightest
                 };
-                Replica::of(random, &batches, log_start, rules)
+                Replica::random(random, &batches, log_start, rules)
             })
             .collect();
         let settings = |rules| ReplicaSettings {

@@ -12,7 +12,7 @@ use crate::log::{DAY, HOUR, Log, MINUTE, T, WEEK, at, at_risk, fetcher, keep_byt
 /// Ten closed segments or nine and an active one: 100 offsets each, segment `k` as old as `10 - k` days.
 fn ten_days() -> Log {
     let segments: Vec<_> = (0..10).map(|k| (k * 100, 100, T - (10 - k) * DAY)).collect();
-    Log::of(1000, &segments)
+    Log::from_segments(1000, &segments)
 }
 
 /// Takes 0 to 599 of [`ten_days`].
@@ -22,12 +22,15 @@ fn four_and_a_half_days() -> Rules {
 
 #[test]
 fn a1_an_idle_topic_whose_only_segment_is_active_expires() {
-    let mut log = Log::of(10, &[(0, 1_000, T - 3 * HOUR)]);
+    let mut log = Log::from_segments(10, &[(0, 1_000, T - 3 * HOUR)]);
     let planned = log.plan(T, &keep_ms(HOUR));
     log.pass(T, &keep_ms(HOUR));
     assert_eq!((log.start(), log.naive.end, planned.new_log_start), (10, 10, 10));
-    let checked =
-        Log::of(10, &[(0, 1_000, T - 3 * HOUR)]).check_readers(keep_ms(WEEK), keep_ms(HOUR), &[at("g", 0)]);
+    let checked = Log::from_segments(10, &[(0, 1_000, T - 3 * HOUR)]).check_readers(
+        keep_ms(WEEK),
+        keep_ms(HOUR),
+        &[at("g", 0)],
+    );
     assert_eq!(
         checked.partitions[0].would_be_start, planned.new_log_start,
         "the guard foresees what the pass does"
@@ -37,7 +40,7 @@ fn a1_an_idle_topic_whose_only_segment_is_active_expires() {
 #[test]
 fn a2_a_segment_lives_as_long_as_its_youngest_record() {
     let t0 = T;
-    let mut log = Log::of(3, &[(0, 200, t0 + 50 * MINUTE), (2, 100, t0 + 105 * MINUTE)]);
+    let mut log = Log::from_segments(3, &[(0, 200, t0 + 50 * MINUTE), (2, 100, t0 + 105 * MINUTE)]);
     log.pass(t0 + 110 * MINUTE, &keep_ms(HOUR));
     assert_eq!(log.start(), 0, "an hour is not more than an hour");
     log.pass(t0 + 110 * MINUTE + 1, &keep_ms(HOUR));
@@ -46,7 +49,8 @@ fn a2_a_segment_lives_as_long_as_its_youngest_record() {
 
 #[test]
 fn a4_microseconds_block_and_are_named() {
-    let mut log = Log::of(200, &[(0, 1_000, T * 1_000), (100, 1_000, T)]).modified(&[T - 5 * DAY, T]);
+    let mut log =
+        Log::from_segments(200, &[(0, 1_000, T * 1_000), (100, 1_000, T)]).modified(&[T - 5 * DAY, T]);
     let blocked = log.plan(T, &keep_ms(2 * DAY)).blocked.unwrap();
     assert_eq!(
         (blocked.base_offset, blocked.time),
@@ -58,14 +62,14 @@ fn a4_microseconds_block_and_are_named() {
 
 #[test]
 fn a9_one_second_acts_on_the_first_pass() {
-    let mut log = Log::of(50, &[(0, 5_000, T - HOUR)]);
+    let mut log = Log::from_segments(50, &[(0, 5_000, T - HOUR)]);
     log.pass(T, &keep_ms(1_000));
     assert_eq!(log.start(), 50);
 }
 
 #[test]
 fn b1_seconds_are_january_1970_and_the_deletion_says_so() {
-    let log = Log::of(100, &[(0, 1_000, 1_700_000_000), (100, 0, -1)]);
+    let log = Log::from_segments(100, &[(0, 1_000, 1_700_000_000), (100, 0, -1)]);
     let plan = log.plan(T, &keep_ms(WEEK));
     let deletion = plan.deletions(&log.profile()).next().unwrap();
     assert_eq!((plan.new_log_start, deletion.reason), (100, DeletionReason::Time));
@@ -82,7 +86,7 @@ fn b1_seconds_are_january_1970_and_the_deletion_says_so() {
 
 #[test]
 fn b3_late_events_are_counted_before_they_go() {
-    let log = Log::of(10, &[(0, 1_000, T - 10 * DAY), (10, 0, -1)]);
+    let log = Log::from_segments(10, &[(0, 1_000, T - 10 * DAY), (10, 0, -1)]);
     let checked = log.check_readers(keep_ms(30 * DAY), keep_ms(WEEK), &[at("sink", 0)]);
     assert_eq!(checked.partitions[0].would_be_start, 10);
     assert_eq!(
@@ -94,7 +98,7 @@ fn b3_late_events_are_counted_before_they_go() {
 
 #[test]
 fn b5_a_newer_segment_never_goes_before_an_older_one() {
-    let mut log = Log::of(
+    let mut log = Log::from_segments(
         300,
         &[(0, 1_000, T - DAY), (100, 1_000, T - 30 * DAY), (200, 1_000, T)],
     );
@@ -104,7 +108,7 @@ fn b5_a_newer_segment_never_goes_before_an_older_one() {
 
 #[test]
 fn b10_minus_one_is_for_ever_and_a_number_after_it_is_a_lowering() {
-    let mut log = Log::of(100, &[(0, 1_000, T - 3_650 * DAY), (100, 0, -1)]);
+    let mut log = Log::from_segments(100, &[(0, 1_000, T - 3_650 * DAY), (100, 0, -1)]);
     log.pass(T, &Rules::unlimited());
     assert_eq!(log.start(), 0);
     let reader = [at("g", 0)];
@@ -121,7 +125,7 @@ fn b10_minus_one_is_for_ever_and_a_number_after_it_is_a_lowering() {
 fn b12_seconds_typed_into_milliseconds_are_refused_and_pointed_out() {
     let mut segments: Vec<_> = (0..10).map(|k| (k * 100, 100, T - (10 - k) * DAY)).collect();
     segments.push((1000, 100, T - 20 * MINUTE));
-    let log = Log::of(1010, &segments);
+    let log = Log::from_segments(1010, &segments);
     let checked = log.check_readers(keep_ms(604_800_000), keep_ms(604_800), &[at("g", 950)]);
     assert_eq!(checked.partitions[0].would_be_start, 1010);
     assert_eq!(
@@ -138,7 +142,7 @@ fn b12_seconds_typed_into_milliseconds_are_refused_and_pointed_out() {
 
 #[test]
 fn b14_a_purge_with_readers_at_the_end_is_no_loss() {
-    let mut log = Log::of(
+    let mut log = Log::from_segments(
         500,
         &[(0, 100, T - HOUR), (250, 100, T - HOUR), (400, 100, T - MINUTE)],
     );
@@ -161,10 +165,10 @@ fn b14_a_purge_with_readers_at_the_end_is_no_loss() {
 fn c1_the_size_limit_is_for_each_partition() {
     let mib = 1_i64 << 20;
     let full = [(0, 4 * mib, T), (10, 4 * mib, T), (20, 4 * mib, T)];
-    let mut same = Log::of(30, &full);
+    let mut same = Log::from_segments(30, &full);
     same.pass(T, &keep_bytes(12 * mib));
     assert_eq!(same.start(), 0);
-    let mut grown = Log::of(40, &[&full[..], &[(30, 4 * mib, T)]].concat());
+    let mut grown = Log::from_segments(40, &[&full[..], &[(30, 4 * mib, T)]].concat());
     grown.pass(T, &keep_bytes(12 * mib));
     assert_eq!(grown.start(), 10);
 }
@@ -172,7 +176,7 @@ fn c1_the_size_limit_is_for_each_partition() {
 #[test]
 fn c5_one_limit_up_and_one_down_is_checked_by_where_the_log_starts() {
     let segments: Vec<_> = (0..10).map(|k| (k * 10, 100, T)).collect();
-    let log = Log::of(100, &segments);
+    let log = Log::from_segments(100, &segments);
     let in_force = keep_ms(DAY);
     let edit = Rules {
         retention_ms: WEEK,
@@ -189,7 +193,7 @@ fn c5_one_limit_up_and_one_down_is_checked_by_where_the_log_starts() {
 
 #[test]
 fn c8_an_early_close_of_the_active_segment_is_a_lowering_where_it_takes_what_growth_would_keep() {
-    let log = Log::of(100, &[(0, 1_000, T - 30 * MINUTE)]);
+    let log = Log::from_segments(100, &[(0, 1_000, T - 30 * MINUTE)]);
     let profile = log.profile();
     let in_force = keep_ms(HOUR);
     let hourly = Rules {
@@ -265,7 +269,7 @@ fn d1_the_plain_case() {
 
 #[test]
 fn d4_lag_is_not_the_test_and_an_open_transaction_is_named() {
-    let log = Log::of(1663, &[(0, 200_000, T - 10 * DAY), (200, 1_000_000, T - HOUR)]);
+    let log = Log::from_segments(1663, &[(0, 200_000, T - 10 * DAY), (200, 1_000_000, T - HOUR)]);
     let profile = log.profile();
     let checked = |proposed| {
         let view = tidemark_core::retention::PartitionView {
@@ -306,7 +310,7 @@ fn d4_lag_is_not_the_test_and_an_open_transaction_is_named() {
 
 #[test]
 fn d5_a_commit_from_before_the_topic_was_made_anew_is_unknown() {
-    let log = Log::of(5, &[(0, 500, T - DAY)]);
+    let log = Log::from_segments(5, &[(0, 500, T - DAY)]);
     for known in [
         PositionState::EarlierTopic(10),
         PositionState::At(10),
@@ -441,7 +445,7 @@ fn d20_a_group_counts_by_its_commits_not_by_its_fetches() {
 
 #[test]
 fn deleting_a_young_segment_out_of_the_way_counts_what_the_next_pass_takes_behind_it() {
-    let log = Log::of(300, &[(0, 100, T), (100, 100, T - 10 * DAY), (200, 100, T)]);
+    let log = Log::from_segments(300, &[(0, 100, T), (100, 100, T - 10 * DAY), (200, 100, T)]);
     let checked = |position, offset| {
         let proposed = Proposed::DeleteRecords(offset);
         let checked = log.check_with_policy(

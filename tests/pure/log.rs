@@ -35,7 +35,7 @@ pub struct Log {
 
 impl Log {
     /// Segments as (base offset, bytes, largest timestamp), ending at `end`, which is the high watermark too.
-    pub fn of(end: i64, segments: &[(i64, i64, i64)]) -> Self {
+    pub fn from_segments(end: i64, segments: &[(i64, i64, i64)]) -> Self {
         let segments: Vec<Segment> = segments
             .iter()
             .map(|&(base, size, timestamp)| Segment {
@@ -65,7 +65,7 @@ impl Log {
                 (base, size, held.map(&timestamp).max().unwrap_or(-1))
             })
             .collect();
-        Self::of(count, &segments)
+        Self::from_segments(count, &segments)
     }
 
     pub fn starting_at(mut self, start: i64) -> Self {

@@ -98,7 +98,7 @@ fn s011_one_expired_batch_leaves_an_empty_segment_behind_it() {
 
 #[test]
 fn s012_an_empty_active_segment_is_enough_to_go_on_with() {
-    let mut log = Log::of(
+    let mut log = Log::from_segments(
         15,
         &[
             (0, 500, old(0)),
@@ -114,7 +114,7 @@ fn s012_an_empty_active_segment_is_enough_to_go_on_with() {
 #[test]
 fn s013_one_pass_does_what_two_would() {
     let a = T;
-    let mut log = Log::of(3, &[(0, 100, a + 100), (1, 100, a), (2, 100, a + 100)]).starting_at(1);
+    let mut log = Log::from_segments(3, &[(0, 100, a + 100), (1, 100, a), (2, 100, a + 100)]).starting_at(1);
     assert_eq!(log.pass(a + 901, &keep_ms(900)), 2);
     assert_eq!(log.pass(a + 901, &keep_ms(900)), 0);
 }
@@ -122,7 +122,7 @@ fn s013_one_pass_does_what_two_would() {
 #[test]
 fn s014_the_timestamp_of_a_transaction_marker_counts() {
     // The segment's largest timestamp is the marker's.
-    let mut log = Log::of(10, &[(0, 500, T), (5, 500, T)]);
+    let mut log = Log::from_segments(10, &[(0, 500, T), (5, 500, T)]);
     assert_eq!(log.pass(T, &keep_ms(10_000)), 0);
 }
 
@@ -191,7 +191,7 @@ fn s025_to_s030_what_stays_is_at_least_the_size_limit() {
 
 #[test]
 fn s031_a_size_limit_of_zero_spares_the_empty_active_segment() {
-    let mut log = Log::of(3, &[(0, 100, T), (1, 100, T), (2, 100, T), (3, 0, -1)]);
+    let mut log = Log::from_segments(3, &[(0, 100, T), (1, 100, T), (2, 100, T), (3, 0, -1)]);
     assert_eq!(run(&mut log, T, &keep_bytes(0)), (3, vec![3], 3));
 }
 
@@ -205,7 +205,7 @@ fn s032_a_short_active_segment_counts_with_the_bytes_it_has() {
 #[test]
 fn s033_six_segments_stay_of_twenty() {
     let segments: Vec<_> = (0..20).map(|k| (k * 10, 1_000, T)).collect();
-    let mut log = Log::of(200, &segments);
+    let mut log = Log::from_segments(200, &segments);
     log.pass(T, &keep_bytes(5_010));
     assert_eq!((log.bases().len(), log.size()), (6, 6_000));
 }
@@ -233,7 +233,7 @@ fn s035_size_goes_first_then_time() {
 #[test]
 fn s036_gibibytes_as_published() {
     let gib = 1_i64 << 30;
-    let mut log = Log::of(35, &[(0, gib, T), (10, gib, T), (20, gib, T), (30, gib / 2, T)]);
+    let mut log = Log::from_segments(35, &[(0, gib, T), (10, gib, T), (20, gib, T), (30, gib / 2, T)]);
     assert_eq!(log.pass(T, &keep_bytes(2 * gib)), 1);
     assert_eq!(log.size(), 2 * gib + gib / 2);
 }

@@ -27,13 +27,13 @@ struct RuleCounts {
 }
 
 impl RuleTable {
-    pub fn of(&self, topic: &str) -> &[AccessRule] {
+    pub fn rules_for(&self, topic: &str) -> &[AccessRule] {
         self.by_topic.get(topic).map_or(&[], |rules| rules)
     }
 
     /// Replaces the rules of a topic.
     pub fn set(&mut self, topic: &str, rules: &[AccessRule]) {
-        if self.of(topic) == rules {
+        if self.rules_for(topic) == rules {
             return;
         }
         if let Some(before) = self.by_topic.remove(topic) {
@@ -71,7 +71,7 @@ impl RuleTable {
     }
 
     pub fn allows_on_topic(&self, principal: &str, operation: Operation, topic: &str) -> bool {
-        let mut rules = self.of(topic).iter();
+        let mut rules = self.rules_for(topic).iter();
         rules.any(|rule| rule.is_for(principal) && rule.allows(operation))
     }
 
@@ -83,7 +83,7 @@ impl RuleTable {
         group: &str,
         TopicRef(topic): TopicRef<'_>,
     ) -> bool {
-        let mut rules = self.of(topic).iter();
+        let mut rules = self.rules_for(topic).iter();
         rules
             .any(|rule| rule.is_for(principal) && rule.allows_on_groups(operation) && rule.names_group(group))
     }
@@ -104,7 +104,7 @@ impl RuleTable {
         id: &str,
         TopicRef(topic): TopicRef<'_>,
     ) -> bool {
-        self.of(topic).iter().any(|rule| {
+        self.rules_for(topic).iter().any(|rule| {
             rule.is_for(principal)
                 && rule.allows_on_transactional_ids(operation)
                 && rule.names_transactional_id(id)
@@ -121,7 +121,9 @@ impl RuleTable {
 
     /// Whether the topic names the transactional id, for any principal.
     pub fn names_transactional_id(&self, TopicRef(topic): TopicRef<'_>, id: &str) -> bool {
-        self.of(topic).iter().any(|rule| rule.names_transactional_id(id))
+        self.rules_for(topic)
+            .iter()
+            .any(|rule| rule.names_transactional_id(id))
     }
 
     pub fn allows_any_write(&self, principal: &str) -> bool {
@@ -132,7 +134,7 @@ impl RuleTable {
 
     /// Whether the topic names the group, for any principal.
     pub fn names_group(&self, TopicRef(topic): TopicRef<'_>, group: &str) -> bool {
-        self.of(topic).iter().any(|rule| rule.names_group(group))
+        self.rules_for(topic).iter().any(|rule| rule.names_group(group))
     }
 }
 

@@ -121,7 +121,7 @@ mod tests {
                 produce(&mut producer, &topic, 9, vec![(partition, batch.clone())]).await;
             }
         }
-        let mut ask = Ask::of(12, (0..6).map(|partition| (&*topic, partition, 0)).collect());
+        let mut ask = Ask::new(12, (0..6).map(|partition| (&*topic, partition, 0)).collect());
         ask.max_bytes = 50 << 20;
         let lengths = async |ask: &Ask<'_>, client: &mut Client| -> Vec<usize> {
             let sizes = sizes(&ask.send(client).await);

@@ -13,7 +13,7 @@ async fn a_parked_fetch_is_woken_by_the_append_it_waits_for() {
     let (address, _stop) = broker.serve(Limits::default()).await;
     let mut consumer = Client::connect(address, "consumer").await.unwrap();
     let mut producer = Client::connect(address, "producer").await.unwrap();
-    let mut ask = Ask::of(12, vec![(&topic, 0, 0), (&topic, 1, 0)]);
+    let mut ask = Ask::new(12, vec![(&topic, 0, 0), (&topic, 1, 0)]);
     ask.wait_ms = 600_000;
     let small = batch(1, 10);
     ask.min_bytes = i32::try_from(small.len() * 2).unwrap();
@@ -34,7 +34,7 @@ async fn a_parked_fetch_is_woken_by_deletion_and_by_a_move_of_the_log_start() {
     let mut producer = Client::connect(address, "producer").await.unwrap();
     produce(&mut producer, &topic, 9, vec![(0, batch(5, 10))]).await;
     let log = topic.partition(0).unwrap().log().unwrap();
-    let mut ask = Ask::of(12, vec![(&topic, 0, 5)]);
+    let mut ask = Ask::new(12, vec![(&topic, 0, 5)]);
     ask.wait_ms = 600_000;
     let fetched = broker.groups.fetched.lock().len();
     let (answer, ()) = tokio::join!(ask.send(&mut consumer), async {
@@ -50,7 +50,7 @@ async fn a_stop_answers_parked_fetches_and_closes() {
     let topic = broker.add("events", 1);
     let (address, stop) = broker.serve(Limits::default()).await;
     let mut consumer = Client::connect(address, "consumer").await.unwrap();
-    let mut ask = Ask::of(12, vec![(&topic, 0, 0)]);
+    let mut ask = Ask::new(12, vec![(&topic, 0, 0)]);
     ask.wait_ms = 600_000;
     let (answer, ()) = tokio::join!(ask.send(&mut consumer), async {
         until(|| !broker.groups.fetched.lock().is_empty()).await;
@@ -71,7 +71,7 @@ async fn the_first_batch_comes_whatever_the_limits_and_only_that_one() {
         produce(&mut client, &topic, 9, vec![(partition, big.clone())]).await;
         produce(&mut client, &topic, 9, vec![(partition, big.clone())]).await;
     }
-    let mut ask = Ask::of(12, vec![(&topic, 0, 0), (&topic, 1, 0), (&topic, 2, 0)]);
+    let mut ask = Ask::new(12, vec![(&topic, 0, 0), (&topic, 1, 0), (&topic, 2, 0)]);
     ask.max_bytes = 10;
     assert_eq!(
         sizes(&ask.send(&mut client).await),
@@ -92,7 +92,7 @@ async fn offsets_out_of_range_and_old_epochs_are_errors_at_once() {
     let mut client = Client::connect(address, "tests").await.unwrap();
     produce(&mut client, &topic, 9, vec![(0, batch(5, 10))]).await;
     for (offset, code) in [(-1, 1), (6, 1), (5, 0)] {
-        let response = Ask::of(11, vec![(&topic, 0, offset)]).send(&mut client).await;
+        let response = Ask::new(11, vec![(&topic, 0, offset)]).send(&mut client).await;
         assert_eq!(sizes(&response)[0].1, code, "offset {offset}");
         let partition = &response.responses[0].partitions[0];
         // An out-of-range response includes the log start too.
@@ -105,13 +105,13 @@ async fn offsets_out_of_range_and_old_epochs_are_errors_at_once() {
         assert_eq!(reported, expected, "offset {offset}");
     }
     for (epoch, code) in [(4, 74), (6, 75), (5, 0), (-1, 0)] {
-        let mut request = Ask::of(11, vec![(&topic, 0, 0)]).request();
+        let mut request = Ask::new(11, vec![(&topic, 0, 0)]).request();
         request.topics[0].partitions[0].current_leader_epoch = epoch;
         request.max_wait_ms = 600_000;
         let response = client.call(11, &request).await.unwrap();
         assert_eq!(sizes(&response)[0].1, code, "epoch {epoch}");
     }
-    let mut request = Ask::of(12, vec![(&topic, 0, 5)]).request();
+    let mut request = Ask::new(12, vec![(&topic, 0, 5)]).request();
     request.topics[0].partitions[0].last_fetched_epoch = 4;
     let response = client.call(12, &request).await.unwrap();
     let diverging = &response.responses[0].partitions[0].diverging_epoch;
@@ -125,12 +125,12 @@ async fn a_session_is_answered_with_news_only_and_takes_turns() {
     let (address, _stop) = broker.serve(Limits::default()).await;
     let mut client = Client::connect(address, "tests").await.unwrap();
     let all = vec![(&*topic, 0, 0), (&*topic, 1, 0), (&*topic, 2, 0)];
-    let mut ask = Ask::of(12, all);
+    let mut ask = Ask::new(12, all);
     ask.session = (0, 0);
     let opened = ask.send(&mut client).await;
     assert_ne!(opened.session_id, 0);
     assert_eq!(sizes(&opened), [(0, 0, 0), (1, 0, 0), (2, 0, 0)]);
-    let mut next = Ask::of(12, Vec::new());
+    let mut next = Ask::new(12, Vec::new());
     next.session = (opened.session_id, 1);
     assert_eq!(sizes(&next.send(&mut client).await), []);
     let big = batch(1, 5_000);
@@ -173,7 +173,7 @@ async fn fetchers_are_reported_with_where_they_read_and_when_they_leave() {
     let topic = broker.add("events", 2);
     let (address, _stop) = broker.serve(Limits::default()).await;
     let mut client = Client::connect(address, "reader-1").await.unwrap();
-    Ask::of(13, vec![(&topic, 1, 0), (&topic, 9, 0)])
+    Ask::new(13, vec![(&topic, 1, 0), (&topic, 9, 0)])
         .send(&mut client)
         .await;
     let (who, positions) = broker.groups.fetched.lock()[0].clone();

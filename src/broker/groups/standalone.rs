@@ -65,7 +65,12 @@ impl StandaloneConsumer {
     /// connections than members of that client id and address explain, the lowest position counts: a fetch
     /// does not show which is whose. A restored position counts until the client fetches from the partition
     /// again.
-    fn of(coordinator: &Coordinator, topic: &str, topic_id: Uuid, fetcher: Fetcher) -> Option<Self> {
+    fn from_fetcher(
+        coordinator: &Coordinator,
+        topic: &str,
+        topic_id: Uuid,
+        fetcher: Fetcher,
+    ) -> Option<Self> {
         let mut members =
             coordinator.members_at(topic, &fetcher.client_id, &fetcher.host, &fetcher.principal);
         let count_groups = |members: &BTreeSet<MemberKey>| {
@@ -249,8 +254,8 @@ impl StandaloneConsumers {
         let coordinator = self.runtime.coordinator();
         let groups = coordinator.readers_of(topic);
         let consumers = fetchers.into_iter();
-        let consumers =
-            consumers.filter_map(|fetcher| StandaloneConsumer::of(&coordinator, topic, id, fetcher));
+        let consumers = consumers
+            .filter_map(|fetcher| StandaloneConsumer::from_fetcher(&coordinator, topic, id, fetcher));
         let consumers: Vec<_> = consumers.collect();
         // A caller that reads many topics lets commits in between two of them.
         MutexGuard::unlock_fair(coordinator);
@@ -266,7 +271,7 @@ impl StandaloneConsumers {
 
     pub fn fetched_by_groups(&self, topic: &str, id: Uuid) -> FetchedByGroups {
         let fetchers = self.fetchers.on(topic, id, self.runtime.now().monotonic_ms);
-        FetchedByGroups::of(&self.runtime.coordinator(), topic, &fetchers)
+        FetchedByGroups::from_fetchers(&self.runtime.coordinator(), topic, &fetchers)
     }
 
     /// Removes consumers that stopped fetching.
@@ -296,7 +301,7 @@ impl StandaloneConsumers {
         let fetchers = self.fetchers.on(topic, id, now_ms).into_iter();
         let coordinator = self.runtime.coordinator();
         let consumers =
-            fetchers.filter_map(|fetcher| StandaloneConsumer::of(&coordinator, topic, id, fetcher));
+            fetchers.filter_map(|fetcher| StandaloneConsumer::from_fetcher(&coordinator, topic, id, fetcher));
         consumers.collect()
     }
 

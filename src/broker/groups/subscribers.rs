@@ -15,7 +15,7 @@ use crate::groups::fetchers::Fetcher;
 pub struct FetchedByGroups(HashMap<Arc<str>, BTreeMap<i32, i64>>);
 
 impl FetchedByGroups {
-    pub(super) fn of(coordinator: &Coordinator, topic: &str, fetchers: &[Fetcher]) -> Self {
+    pub(super) fn from_fetchers(coordinator: &Coordinator, topic: &str, fetchers: &[Fetcher]) -> Self {
         let mut fetched = Self::default();
         for fetcher in fetchers {
             let members =

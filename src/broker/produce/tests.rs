@@ -43,7 +43,7 @@ async fn every_version_of_produce_and_fetch_carries_the_same_bytes() {
     }
     let rounds = i64::try_from(PRODUCE_VERSIONS.len()).unwrap();
     for version in FETCH_VERSIONS {
-        let ask = Ask::of(version, vec![(&topic, 0, 4), (&topic, 1, 10)]);
+        let ask = Ask::new(version, vec![(&topic, 0, 4), (&topic, 1, 10)]);
         let response = ask.send(&mut client).await;
         let bytes = (
             small.len() * (PRODUCE_VERSIONS.len() - 1),
@@ -166,7 +166,7 @@ async fn errors_are_reported_per_partition_and_the_rest_is_appended() {
         [(0, 56, -1)]
     );
     assert_eq!(
-        sizes(&Ask::of(12, vec![(&topic, 0, 0)]).send(&mut client).await),
+        sizes(&Ask::new(12, vec![(&topic, 0, 0)]).send(&mut client).await),
         [(0, 0, good.len())]
     );
 }

@@ -30,9 +30,9 @@ struct KafkaTopicRow {
 }
 
 impl KafkaTopicRow {
-    fn of(object: &DynamicObject) -> Self {
-        let handling = StrimziHandling::of(&api::json(object));
-        let state = match Pause::of(object.annotations()) {
+    fn from_object(object: &DynamicObject) -> Self {
+        let handling = StrimziHandling::from_object(&api::json(object));
+        let state = match Pause::from_annotations(object.annotations()) {
             _ if !handling.is_managed => "unmanaged",
             Pause::Hold => "held",
             Pause::User => "paused",
@@ -64,7 +64,7 @@ pub(super) async fn show_status(view: &StatusView, cluster: &ClusterFlags) -> an
         objects = cluster.kafka_topics().await?;
         objects.retain(|object| view.wants(&object.metadata));
     }
-    let rows: Vec<KafkaTopicRow> = objects.iter().map(KafkaTopicRow::of).collect();
+    let rows: Vec<KafkaTopicRow> = objects.iter().map(KafkaTopicRow::from_object).collect();
     let named: Vec<ObjectMeta> = objects.into_iter().map(|object| object.metadata).collect();
     if !rows.is_empty() {
         let topics = cluster.topics().await?.into_iter();

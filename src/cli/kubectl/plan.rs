@@ -64,7 +64,7 @@ impl SelectedStorages {
         match &cluster.problem {
             Some(problem) => Err(format!("KafkaCluster {namespace}/{name}: {problem}")),
             None => {
-                let defaults = TopicDefaults::of(
+                let defaults = TopicDefaults::for_topic(
                     &cluster.rules,
                     cluster.readers.as_ref(),
                     declared.topic.topic_name(),

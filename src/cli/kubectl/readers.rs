@@ -57,7 +57,7 @@ async fn poll_named(installation: &Installation, topics: &[String]) -> anyhow::R
         let problems = match surveyed {
             Ok(ClusterSurvey { mut survey, .. }) => {
                 survey.topics.retain(|topic| is_wanted(&topic.name));
-                for mut row in PolledRows::of(&survey).rows {
+                for mut row in PolledRows::from_survey(&survey).rows {
                     row.cluster = Some(name.clone());
                     polled.rows.push(row);
                 }

@@ -54,7 +54,7 @@ pub fn shortened(rows: &[Vec<String>], names: &[&str], room: usize) -> Vec<Vec<S
         // A cell with colours is no name.
         let short = ShortNames::new(cells.filter(|cell| !cell.contains('\u{1b}')), room);
         for cell in below.iter_mut().filter_map(|row| row.get_mut(place)) {
-            *cell = short.of(cell);
+            *cell = short.shorten(cell);
         }
     }
     rows

@@ -219,7 +219,7 @@ impl PlanCommand {
         self.given.note_ignored::<BackendFlags>(&[], "with --data");
         let subject = self.subject(Kinds::Topic)?;
         if subject.has_only_errors() {
-            return Ok(PlanOutput::of(&subject));
+            return Ok(PlanOutput::for_subject(&subject));
         }
         let asked = format!("the data directory {}", data.display());
         let at_rest = ask::engine::at_rest(data, self.check_interval)?;
@@ -234,7 +234,7 @@ impl PlanCommand {
         // KafkaTopics are about topics of a Kafka cluster.
         let subject = self.subject(Kinds::TopicAndKafkaTopic)?;
         if subject.has_only_errors() {
-            return Ok(PlanOutput::of(&subject));
+            return Ok(PlanOutput::for_subject(&subject));
         }
         let client = BatchingClient::new(cluster.client()?);
         let named = self.topics(&subject, listed_topics(&client)).await?;
@@ -354,7 +354,7 @@ async fn report(
     asked: &str,
     subject: &Subject,
 ) -> anyhow::Result<PlanOutput> {
-    let mut report = PlanOutput::of(subject);
+    let mut report = PlanOutput::for_subject(subject);
     if !subject.has_only_errors() {
         let planner = WithReaderFlags { planner, given };
         report.planned = planner.ask(&subject.questions, &mut report.errors).await?;

@@ -22,5 +22,5 @@ pub async fn poll_rows(client: &ControlClient, topics: &[String]) -> anyhow::Res
         topics: topics.to_vec(),
         ..SurveyQuery::default()
     };
-    Ok(PolledRows::of(&survey(client, &query).await?.survey))
+    Ok(PolledRows::from_survey(&survey(client, &query).await?.survey))
 }

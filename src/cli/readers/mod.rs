@@ -114,7 +114,7 @@ impl ReadersCommand {
                 .await?;
             let poll = async || {
                 let survey = source.survey(&view.topics).await?;
-                let mut polled = PolledRows::of(&survey);
+                let mut polled = PolledRows::from_survey(&survey);
                 if survey.topics.is_empty() {
                     note(&source.without_topics());
                 }

@@ -84,7 +84,7 @@ pub struct PolledRows {
 
 impl PolledRows {
     /// The rows of a survey, by topic and reader.
-    pub fn of(survey: &Survey) -> Self {
+    pub fn from_survey(survey: &Survey) -> Self {
         let mut rows = Vec::new();
         for topic in &survey.topics {
             for reader in &topic.readers {

@@ -43,7 +43,7 @@ impl ApiListener {
     pub async fn bind(address: SocketAddr, chosen: bool, config: &EngineConfig) -> anyhow::Result<Self> {
         let tls = config.authentication.tls.clone().map(ServerTls::load).transpose();
         let tls = tls.map_err(|error| anyhow!(error))?.map(Arc::new);
-        let bind = |address| ControlServer::bind(address, ControlAccess::of(config), tls.clone());
+        let bind = |address| ControlServer::bind(address, ControlAccess::from_config(config), tls.clone());
         let bound = match bind(address).await {
             Err(EngineError::Listen { cause, .. }) if cause.kind() == ErrorKind::AddrInUse && !chosen => {
                 output::note(&format!(

@@ -80,8 +80,8 @@ impl Screen {
     /// `each` shows Topics one by one, where a format differs by that.
     pub fn new(format: StatusFormat, each: bool) -> Self {
         match format {
-            StatusFormat::Table => Self::Table(StatusTable::of(|column| !column.wide)),
-            StatusFormat::Wide => Self::Wide(StatusTable::of(|_| true)),
+            StatusFormat::Table => Self::Table(StatusTable::with_columns(|column| !column.wide)),
+            StatusFormat::Wide => Self::Wide(StatusTable::with_columns(|_| true)),
             StatusFormat::Yaml => Self::Yaml,
             StatusFormat::Json if each => Self::JsonObjects,
             StatusFormat::Json => Self::Json,
@@ -129,7 +129,7 @@ impl Screen {
 }
 
 impl StatusTable {
-    fn of(shown: impl Fn(&Column) -> bool) -> Self {
+    fn with_columns(shown: impl Fn(&Column) -> bool) -> Self {
         let columns = columns::printed().into_iter().filter(shown).collect();
         Self {
             columns,

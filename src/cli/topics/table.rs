@@ -337,7 +337,7 @@ fn slowest(topic: &TopicSurvey, readers: &ShortNames) -> String {
             Some(_) => "none behind".to_owned(),
         };
     };
-    let name = text::name(&readers.of(&reader.name));
+    let name = text::name(&readers.shorten(&reader.name));
     match (reader.behind_ms(), reader.lag()) {
         (Some(ms), Some(_)) if !reader.is_age_bound() => format!("{name}, {} behind", about_duration_ms(ms)),
         (Some(ms), lag) if lag.is_some() || !reader.is_headroom_unknown() => {

@@ -256,7 +256,7 @@ fn marks(view: &TopicView, timeline: &Timeline<'_>) -> Vec<(f64, &'static str, S
             || at_risk
                 .iter()
                 .any(|one| one.name == reader.name && one.partition == view.partition.partition);
-        let name = text::name(&names.of(&reader.name));
+        let name = text::name(&names.shorten(&reader.name));
         marks.push((
             timeline.place(offset),
             if loses { "loses" } else { "reads" },

@@ -99,7 +99,7 @@ impl Findings {
         self.is_blocked() && self.decided_by() != Some(Rule::Readers)
     }
 
-    pub fn of(&self, rule: Rule) -> Option<&Finding> {
+    pub fn for_rule(&self, rule: Rule) -> Option<&Finding> {
         let (_, finding) = self.0.iter().find(|(by, _)| *by == rule)?;
         Some(finding)
     }

@@ -63,7 +63,7 @@ impl Decision {
 
     /// Whether this rule has a warning about the action.
     pub fn is_warned_by(&self, rule: Rule) -> bool {
-        self.findings.of(rule).is_some_and(finding::Finding::warns)
+        self.findings.for_rule(rule).is_some_and(finding::Finding::warns)
     }
 
     pub fn facts(&self) -> &Facts {

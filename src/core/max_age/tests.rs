@@ -94,7 +94,10 @@ fn some_settings_have_no_bound() {
         (ahead, forever, NoBound::Unlimited(ahead)),
     ] {
         let both = [good(), settings(&[(key, value)])];
-        assert_eq!(LongestStay::of(&both), Some(LongestStay::Unbounded(cause)));
+        assert_eq!(
+            LongestStay::from_settings(&both),
+            Some(LongestStay::Unbounded(cause))
+        );
     }
     let stamped = settings(&[(ahead, forever), ("message.timestamp.type", "LogAppendTime")]);
     assert_eq!(stamped.longest_stay().to_string(), "14d 6m");

@@ -117,7 +117,7 @@ pub fn check_readers(
     policy: &ReadersPolicy,
     last_data: &mut LastData<'_>,
 ) -> GuardVerdict {
-    let mut counted = Counted::of(readers, policy);
+    let mut counted = Counted::select(readers, policy);
     add_readers_from_start(&mut counted, projections, policy);
     let (slowest, already_lost) = slowest_positions(projections, &counted);
     let Blockers {
@@ -273,7 +273,7 @@ fn find_blockers(
         .map(|(reader, _)| Reading::named(reader.kind, &reader.name, policy))
         .collect();
     let names = counted.all().map(|(reader, _)| Arc::clone(&reader.name));
-    let mut losses = Losses::of(names.zip(readings.iter().copied()).collect());
+    let mut losses = Losses::for_readers(names.zip(readings.iter().copied()).collect());
     let mut worst = Worst::default();
     let mut any_unknown = false;
     for (projection, slowest) in projections.iter().zip(slowest) {
@@ -399,7 +399,7 @@ fn ignored_losses(
         ..ReadersPolicy::default()
     };
     let readers = Vec::from_iter(counted.ignored.iter().map(|(reader, _)| Reader::clone(reader)));
-    let counted = Counted::of(&readers, &policy);
+    let counted = Counted::select(&readers, &policy);
     let (slowest, _) = slowest_positions(projections, &counted);
     find_blockers(projections, &slowest, &counted, &policy, last_data).losses
 }

@@ -83,7 +83,7 @@ struct Pair {
 }
 
 impl Losses {
-    pub(super) fn of(readers: Vec<(Arc<str>, Reading)>) -> Self {
+    pub(super) fn for_readers(readers: Vec<(Arc<str>, Reading)>) -> Self {
         Self {
             readers,
             ..Self::default()

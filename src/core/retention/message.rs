@@ -365,7 +365,7 @@ pub(crate) fn totals_in_words(totals: &[&ReaderTotal], lead: &str) -> String {
 }
 
 fn total_sentence(total: &ReaderTotal, names: &ShortNames) -> String {
-    let name = text::name(&names.of(&total.name));
+    let name = text::name(&names.shorten(&total.name));
     let detail = total.detail.as_ref().map(|detail| format!(" ({detail})"));
     format!(
         "{} {name} {}{}",

@@ -234,7 +234,7 @@ impl SegmentProfile {
             bytes_before,
         });
         if self.slots.len() > self.latest.capacity() {
-            self.latest = MaxTree::of(self.slots.iter().map(|slot| slot.facts.time_ms()));
+            self.latest = MaxTree::new(self.slots.iter().map(|slot| slot.facts.time_ms()));
         } else {
             self.latest.set(self.slots.len() - 1, facts.time_ms());
         }
@@ -281,7 +281,7 @@ impl SegmentProfile {
             })
             .collect();
         self.popped = 0;
-        self.latest = MaxTree::of(self.slots.iter().map(|slot| slot.facts.time_ms()));
+        self.latest = MaxTree::new(self.slots.iter().map(|slot| slot.facts.time_ms()));
     }
 }
 
@@ -311,7 +311,7 @@ struct MaxTree {
 }
 
 impl MaxTree {
-    fn of(values: impl ExactSizeIterator<Item = i64>) -> Self {
+    fn new(values: impl ExactSizeIterator<Item = i64>) -> Self {
         let capacity = (values.len() + 1).next_power_of_two();
         let mut nodes = vec![i64::MIN; capacity];
         nodes.extend(values);

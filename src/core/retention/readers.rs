@@ -72,21 +72,21 @@ pub struct Reader {
 impl Reader {
     /// A consumer group. `positions` are by partition number.
     pub fn group(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
-        Self::of(ReaderKind::Group, name, positions)
+        Self::with_kind(ReaderKind::Group, name, positions)
     }
 
     /// A reader that a resource declares. `positions` are by partition number.
     pub fn declared(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
-        Self::of(ReaderKind::Declared, name, positions)
+        Self::with_kind(ReaderKind::Declared, name, positions)
     }
 
     /// A consumer without a group, at its last fetch offsets by partition number.
     #[cfg(any(test, feature = "test-support"))]
     pub fn fetcher(name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
-        Self::of(ReaderKind::Fetcher, name, positions)
+        Self::with_kind(ReaderKind::Fetcher, name, positions)
     }
 
-    fn of(kind: ReaderKind, name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
+    fn with_kind(kind: ReaderKind, name: &str, positions: impl IntoIterator<Item = PositionState>) -> Self {
         Self {
             kind,
             name: name.into(),
@@ -387,7 +387,7 @@ fn missing(readers: &[Reader], policy: &ReadersPolicy) -> Vec<Reader> {
             .chain(&missing)
             .any(|reader| *reader.name == **group);
         if !known {
-            missing.push(Reader::of(ReaderKind::Required, group, []));
+            missing.push(Reader::with_kind(ReaderKind::Required, group, []));
         }
     }
     missing
@@ -405,7 +405,7 @@ pub(super) struct Counted<'a> {
 }
 
 impl<'a> Counted<'a> {
-    pub fn of(readers: &'a [Reader], policy: &ReadersPolicy) -> Self {
+    pub fn select(readers: &'a [Reader], policy: &ReadersPolicy) -> Self {
         let mut counted = Self {
             readers: Vec::with_capacity(readers.len()),
             ignored: Vec::new(),

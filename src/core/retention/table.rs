@@ -28,7 +28,7 @@ pub enum TableChange {
 
 impl TableChange {
     /// `trims` is whether the topic has `spec.trim` after the change, which never acts beside `compact`.
-    pub fn of(before: KeyRetention, was_compacted: bool, after: KeyRetention, trims: bool) -> Self {
+    pub fn between(before: KeyRetention, was_compacted: bool, after: KeyRetention, trims: bool) -> Self {
         let keeps_all = is_for_ever(before.rules.age_limit_ms()) && before.rules.size_limit_bytes().is_none();
         let is_table = (before.compact || was_compacted) && keeps_all;
         if !is_table {

@@ -31,7 +31,10 @@ pub fn is_policy_field(key: &str) -> bool {
 }
 
 /// The changes by their path below `spec`. `current` is `None` for a new topic.
-pub(super) fn of(current: Option<&CurrentTopic<'_>>, desired: &DesiredTopic) -> Vec<SettingChange> {
+pub(super) fn setting_changes(
+    current: Option<&CurrentTopic<'_>>,
+    desired: &DesiredTopic,
+) -> Vec<SettingChange> {
     let mut changes = SpecChanges::default();
     let policies = current.and_then(|current| current.policies);
     // Without an owner the question is about settings only.

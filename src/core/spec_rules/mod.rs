@@ -186,7 +186,7 @@ impl SpecFacts<'_> {
             ceiling,
             min_age_ms: desired.readers.min_age_ms,
             has_owner: desired.owner.is_some(),
-            changes: changes::of(self.current.as_ref(), desired),
+            changes: changes::setting_changes(self.current.as_ref(), desired),
             not_applied: not_applied.collect(),
             warnings: warnings.into_iter().chain(brief_min_age).chain(state).collect(),
         })
@@ -215,7 +215,7 @@ impl SpecFacts<'_> {
             requested.takes_over = former.map(|former| former.uid.clone());
         }
         let review = Review {
-            changes: changes::of(self.current.as_ref(), desired),
+            changes: changes::setting_changes(self.current.as_ref(), desired),
             has_owner: desired.owner.is_some(),
             ..self.review(&requested)?
         };

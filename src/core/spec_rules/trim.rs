@@ -77,7 +77,7 @@ pub(super) fn check_new(desired: &DesiredTopic) -> Result<(), SpecRejection> {
     let below = layers.find_map(|config| {
         let value = |key: &str| config.get(key).or(desired.config.get(key));
         let policy = value("cleanup.policy").map_or("delete", String::as_str);
-        let limits = RetentionLimits::of(policy, value("retention.ms")?.trim().parse().ok()?, -1);
+        let limits = RetentionLimits::from_settings(policy, value("retention.ms")?.trim().parse().ok()?, -1);
         below_min_age(desired.readers.min_age_ms, limits.age_ms)
     });
     below.map_or(Ok(()), |below| {

@@ -118,8 +118,13 @@ pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
     let floor = show_duration_ms(trim.older_than_ms);
     let shown = trim.readers.iter().take(MAX_NAMED).chain(trim.slowest());
     let short = ShortNames::new(shown.map(|reader| reader.name.as_str()), MAX_NAME);
-    let named =
-        |reader: &KeptBytes| format!("{} {}", reader.kind.noun(), text::name(&short.of(&reader.name)));
+    let named = |reader: &KeptBytes| {
+        format!(
+            "{} {}",
+            reader.kind.noun(),
+            text::name(&short.shorten(&reader.name))
+        )
+    };
     let size = match bytes == 0 || trim.sizes_unknown {
         true => String::new(),
         false => format!(" ({})", trim.amount(bytes)),
@@ -196,7 +201,7 @@ pub(super) fn unkept_min_age(min_age_ms: Option<i64>, verdict: &Verdict) -> Opti
     };
     // The engine leaves Kafka's default out of what is in force.
     let policy = value("cleanup.policy").map_or("delete", String::as_str);
-    let limits = RetentionLimits::of(policy, value("retention.ms")?.parse().ok()?, -1);
+    let limits = RetentionLimits::from_settings(policy, value("retention.ms")?.parse().ok()?, -1);
     below_min_age(min_age_ms, limits.age_ms)
 }
 

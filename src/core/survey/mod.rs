@@ -47,7 +47,7 @@ pub struct RetentionLimits {
 
 impl RetentionLimits {
     /// The limits that these values of `cleanup.policy`, `retention.ms` and `retention.bytes` make.
-    pub fn of(policy: &str, retention_ms: i64, retention_bytes: i64) -> Self {
+    pub fn from_settings(policy: &str, retention_ms: i64, retention_bytes: i64) -> Self {
         let limit = |value: i64| (policy.contains("delete") && value >= 0).then_some(value);
         Self {
             age_ms: limit(retention_ms),
@@ -250,7 +250,7 @@ impl TopicSurvey {
         let (min_age_ms, limits) = self.min_age_ms.zip(self.limits)?;
         self.partitions.iter().find_map(|one| {
             let age_ms = one.oldest_ms.map(|oldest_ms| now_ms.saturating_sub(oldest_ms));
-            MinAgeCut::of(min_age_ms, limits, one.size_bytes, age_ms)
+            MinAgeCut::find(min_age_ms, limits, one.size_bytes, age_ms)
         })
     }
 

@@ -27,7 +27,7 @@ impl TopicSurvey {
         Self {
             partitions,
             readers,
-            limits: limits.map(|(age_ms, bytes)| RetentionLimits::of(cleanup, age_ms, bytes)),
+            limits: limits.map(|(age_ms, bytes)| RetentionLimits::from_settings(cleanup, age_ms, bytes)),
             compacted: cleanup.contains("compact"),
             min_age_ms: policy.min_age_ms,
             trim_older_than_ms: observed.trim.as_ref().map(|trim| trim.older_than_ms),

@@ -21,7 +21,7 @@ fn topic(readers: Vec<ReaderSurvey>) -> TopicSurvey {
             newest_ms: Some(NOW),
             ..PartitionSurvey::new(0, Ok(offsets))
         }],
-        limits: Some(RetentionLimits::of("delete", 30 * DAY, -1)),
+        limits: Some(RetentionLimits::from_settings("delete", 30 * DAY, -1)),
         readers,
         ..TopicSurvey::new("orders")
     }
@@ -133,7 +133,7 @@ fn each_finding_has_its_cause_and_the_most_bytes_come_first() {
     assert_eq!(incomplete.findings(""), []);
 
     let mut overdue = topic(vec![group("a", 100, 0)]);
-    overdue.limits = Some(RetentionLimits::of("delete", 4 * DAY, -1));
+    overdue.limits = Some(RetentionLimits::from_settings("delete", 4 * DAY, -1));
     assert_eq!(kinds(overdue), [(FindingKind::PastRetention, 180_000)]);
     let mut idle = topic(vec![group("a", 100, 0)]);
     (idle.partitions[0].oldest_ms, idle.partitions[0].newest_ms) =
@@ -205,7 +205,7 @@ fn a_size_that_one_poll_cannot_read_explains_no_deletion() {
         let found = polls.flat_map(|((position, log_start), size_bytes)| {
             let mut topic = topic(vec![group("a", position, 0)]);
             (topic.name, topic.readers[0].live) = (name.to_owned(), Some(true));
-            topic.limits = Some(RetentionLimits::of("delete", -1, 1 << 30));
+            topic.limits = Some(RetentionLimits::from_settings("delete", -1, 1 << 30));
             topic.partitions[0].size_bytes = size_bytes;
             topic.partitions[0].offsets = Ok(OffsetSpan {
                 log_start,
@@ -282,7 +282,7 @@ fn nothing_that_deletes_is_advised_for_state() {
     let idle = |name: &str, policy: &str, retention_ms| {
         let mut topic = topic(vec![group("a", 100, 0)]);
         topic.name = name.to_owned();
-        topic.limits = Some(RetentionLimits::of(policy, retention_ms, -1));
+        topic.limits = Some(RetentionLimits::from_settings(policy, retention_ms, -1));
         topic.compacted = policy.contains("compact");
         topic.lowest_safe_ms = Ok(15 * MINUTE);
         topic.partitions[0].newest_ms = Some(NOW - 40 * DAY);

@@ -24,7 +24,7 @@ impl ShortNames {
     }
 
     /// The short form of one of them; any other name stays whole.
-    pub fn of(&self, name: &str) -> String {
+    pub fn shorten(&self, name: &str) -> String {
         self.0.get(name).map_or(name, String::as_str).to_owned()
     }
 }
@@ -84,7 +84,7 @@ mod tests {
 
     fn short<const COUNT: usize>(names: [&str; COUNT], room: usize) -> [String; COUNT] {
         let short = ShortNames::new(names, room);
-        names.map(|name| short.of(name))
+        names.map(|name| short.shorten(name))
     }
 
     #[test]

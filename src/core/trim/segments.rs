@@ -26,7 +26,7 @@ pub struct SegmentTrim {
 }
 
 impl SegmentTrim {
-    fn of(view: &PassView<'_>, plan: &Plan) -> Self {
+    fn from_plan(view: &PassView<'_>, plan: &Plan) -> Self {
         Self {
             segments: plan.deleted(),
             bytes: plan.bytes_freed(view.profile),
@@ -63,7 +63,7 @@ impl TrimRule {
         };
         match self.old_and_read(view, read_to) {
             Some(plan) if !self.exposes_unread(view, plan.new_log_start, read_to) => {
-                SegmentTrim::of(view, &plan)
+                SegmentTrim::from_plan(view, &plan)
             }
             _ => SegmentTrim::nothing(view),
         }
@@ -153,7 +153,7 @@ impl TrimRule {
         if !found.iter().any(|reader| reader.starts_trim) {
             least = None;
         }
-        let old = SegmentTrim::of(view, &view.plan(&self.floor()));
+        let old = SegmentTrim::from_plan(view, &view.plan(&self.floor()));
         let trim = self.plan(view, least);
         PartitionFinding {
             trim: PartitionTrim {

@@ -73,7 +73,7 @@ impl Control {
             recovery: Arc::default(),
             metrics: Metrics::new(),
             old_metric_names: config.old_metric_names,
-            access: ControlAccess::of(config),
+            access: ControlAccess::from_config(config),
             credentials: credentials.clone(),
             stop,
         });

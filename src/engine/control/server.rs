@@ -34,7 +34,7 @@ pub struct ControlAccess {
 }
 
 impl ControlAccess {
-    pub fn of(config: &EngineConfig) -> Self {
+    pub fn from_config(config: &EngineConfig) -> Self {
         Self {
             token: config.control_token.clone(),
             allows_plaintext: config.control_plaintext,

@@ -14,7 +14,7 @@ pub(crate) struct AcceptedLosses(BTreeMap<TopicReader, u64>);
 
 impl AcceptedLosses {
     /// The sum of each reader.
-    pub fn of(topic: &str, losses: &Losses) -> Self {
+    pub fn from_losses(topic: &str, losses: &Losses) -> Self {
         let mut readers = BTreeMap::new();
         for loss in losses.iter() {
             let label = TopicReader::new(topic, loss.name, loss.kind.label());

@@ -25,7 +25,7 @@ pub(crate) struct CompactionChange {
 }
 
 impl CompactionChange {
-    pub fn of(before: &TopicSettings, after: &TopicSettings) -> Self {
+    pub fn from_settings(before: &TopicSettings, after: &TopicSettings) -> Self {
         let (old, new) = (before.cleanup_policy, after.cleanup_policy);
         let adds_compact = new.compact && !old.compact;
         let (lag_ms, tombstones_ms) = (after.min_compaction_lag_ms, after.delete_retention_ms);
@@ -40,7 +40,7 @@ impl CompactionChange {
     /// `None` where the settings of the partition cannot be read.
     pub fn between(before: &Layers, after: &Layers, partition: i32) -> Option<Self> {
         let (before, after) = (before.settings(partition).ok()?, after.settings(partition).ok()?);
-        Some(Self::of(&before, &after))
+        Some(Self::from_settings(&before, &after))
     }
 
     /// The age from which the cleaner may remove an unread record that it would have kept. `keeps_tombstones` is
@@ -99,7 +99,7 @@ impl CompactionCheck {
             else {
                 continue;
             };
-            let change = CompactionChange::of(&before, &after);
+            let change = CompactionChange::from_settings(&before, &after);
             let (logs, policy) = (&mut check.logs, after.cleanup_policy);
             logs.is_compacted |= before.cleanup_policy.compact;
             logs.adds_compaction |= change.adds_compact;
@@ -109,7 +109,7 @@ impl CompactionCheck {
             );
             let all = projection.log_start..projection.log_end;
             let has_data = || !all.is_empty() && facts.data.last_data(partition, all).is_some();
-            match TableChange::of(
+            match TableChange::between(
                 keys_of(&before),
                 facts.was_compacted,
                 keys_of(&after),

@@ -54,7 +54,7 @@ impl Evaluation {
     /// What readers lose if the change is applied because the loss is accepted.
     pub fn accepted(&self, topic: &str) -> AcceptedLosses {
         if self.decision.reason() == Reason::LossAccepted {
-            AcceptedLosses::of(topic, &self.losses().losses)
+            AcceptedLosses::from_losses(topic, &self.losses().losses)
         } else {
             AcceptedLosses::default()
         }

@@ -9,7 +9,7 @@ use super::pending::{PendingRecord, PendingTarget};
 
 /// The history is reset only when the Topic declares new settings. Otherwise a Kafka client could apply the
 /// change that is blocked for the Topic.
-pub(super) fn of(change: &Change, pending: Option<&PendingRecord>) -> ChangeHistory {
+pub(super) fn change_history(change: &Change, pending: Option<&PendingRecord>) -> ChangeHistory {
     let is_repair = |request_id: &str| request_id.starts_with(DRIFT_REQUEST);
     let awaits_reader = pending.is_some_and(|pending| match change {
         Change::Declare(declared) => {

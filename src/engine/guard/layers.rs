@@ -125,7 +125,9 @@ pub fn might_lower_on(old: &Layers, new: &Layers, partition: i32) -> bool {
         return true;
     };
     might_lower(&Rules::from(&old), &Rules::from(&new))
-        || CompactionChange::of(&old, &new).age_limit_ms(false).is_some()
+        || CompactionChange::from_settings(&old, &new)
+            .age_limit_ms(false)
+            .is_some()
 }
 
 #[cfg(test)]

@@ -132,9 +132,9 @@ impl Guard {
         let commit_lock = self.commit_lock.exclusive();
         let pending = self.pending.get(&topic.record.name);
         let pending_record = pending.as_ref().map(|pending| &pending.record);
-        let history = history::of(&change, pending_record);
+        let history = history::change_history(&change, pending_record);
         let policy = &policy.with_history(history);
-        let before = BeforeCheck::of(topic, self.checker.clock_guard.now_for_verdict());
+        let before = BeforeCheck::capture(topic, self.checker.clock_guard.now_for_verdict());
         let evaluation = self.checker.check_from(at_ms, topic, proposal(&change), policy);
         fail_point("guard::checked");
         let part_in_force = topic.record.before.as_ref().filter(|_| is_paused).map(|_| {

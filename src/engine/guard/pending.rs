@@ -160,7 +160,7 @@ pub(crate) struct BeforeCheck {
 }
 
 impl BeforeCheck {
-    pub fn of(topic: &TopicState, now_ms: i64) -> Self {
+    pub fn capture(topic: &TopicState, now_ms: i64) -> Self {
         let partitions = PartitionState::of(topic);
         Self { now_ms, partitions }
     }

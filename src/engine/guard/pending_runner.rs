@@ -175,7 +175,7 @@ impl PendingRunner {
             PendingTarget::Deletion => Proposal::DeleteTopic,
             PendingTarget::Settings { .. } => Proposal::Settings(&layers),
         };
-        let before = BeforeCheck::of(&topic, self.guard.checker.clock_guard.now_for_verdict());
+        let before = BeforeCheck::capture(&topic, self.guard.checker.clock_guard.now_for_verdict());
         let evaluation = self.guard.checker.check(&topic, proposal, &topic.record.readers);
         let mut verdict = evaluation.verdict(&topic.record);
         verdict.pending = true;

@@ -113,7 +113,9 @@ impl Guard {
                 now_ms,
             };
             verdict.trim = Some(Box::new(match &topic {
-                Some(topic) => survey.of(topic, |partition, _| promises::rules(&layers, partition)),
+                Some(topic) => {
+                    survey.observe_topic(topic, |partition, _| promises::rules(&layers, partition))
+                }
                 None => survey.of_new_topic(),
             }));
             if let Some(topic) = &topic {

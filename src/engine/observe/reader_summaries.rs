@@ -156,14 +156,14 @@ impl ReaderSummaries {
         due
     }
 
-    fn of(&self, topic: &TopicState) -> Option<Arc<Summary>> {
+    fn cached(&self, topic: &TopicState) -> Option<Arc<Summary>> {
         let summary = self.0.lock().by_topic.get(&topic.record.name).cloned();
         summary.filter(|summary| summary.topic_id == topic.record.id)
     }
 
     /// The last summary of a topic that is being observed with these readers.
     fn observed(&self, topic: &TopicState, readers: &[CountedReader]) -> Option<Arc<Summary>> {
-        let summary = self.of(topic);
+        let summary = self.cached(topic);
         if topic.record.owner.is_some() && !has_readers(summary.as_deref(), &names_of(readers)) {
             let mut state = self.0.lock();
             state.observed_between.insert(topic.record.name.clone());
@@ -175,7 +175,7 @@ impl ReaderSummaries {
     /// Notes the readers of a topic; answers whether there are others than before, or another is the
     /// slowest.
     fn note(&self, topic: &TopicState, readers: &[CountedReader], is_pending: bool, now: Duration) -> bool {
-        let before = self.of(topic);
+        let before = self.cached(topic);
         let names = names_of(readers);
         let was_observed = self.0.lock().observed_between.remove(&topic.record.name);
         let same_readers = !was_observed && has_readers(before.as_deref(), &names);

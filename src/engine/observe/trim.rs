@@ -97,7 +97,11 @@ pub(crate) struct TrimSurvey<'a> {
 
 impl TrimSurvey<'_> {
     /// The answer for a topic whose partitions have the settings that `ceiling` gives. No file is read.
-    pub fn of(&self, topic: &TopicState, ceiling: impl Fn(i32, &PartitionLog) -> Rules) -> ObservedTrim {
+    pub fn observe_topic(
+        &self,
+        topic: &TopicState,
+        ceiling: impl Fn(i32, &PartitionLog) -> Rules,
+    ) -> ObservedTrim {
         let mut findings = Vec::new();
         let mut stalled = None;
         for (partition, log) in (0..).zip(&topic.partitions) {

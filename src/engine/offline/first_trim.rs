@@ -15,7 +15,7 @@ use crate::topics::record::Layers;
 
 /// The first trim of a topic that has these partitions and readers, and gets the `proposed` settings. Open
 /// transactions are not known at rest, so a running engine may trim less.
-pub(super) fn of(
+pub(super) fn for_existing_topic(
     desired: &DesiredTopic,
     proposed: &Layers,
     reports: &BTreeMap<i32, PartitionReport>,
@@ -47,7 +47,7 @@ pub(super) fn of(
 }
 
 /// The first trim of a topic that does not exist yet.
-pub(super) fn of_new_topic(desired: &DesiredTopic, now_ms: i64) -> Option<Box<ObservedTrim>> {
+pub(super) fn for_new_topic(desired: &DesiredTopic, now_ms: i64) -> Option<Box<ObservedTrim>> {
     let declared = desired.readers.declared.iter();
     let readers = declared.map(|reader| Reader::declared(&reader.name, [PositionState::Assigned]));
     let survey = TrimSurvey {

@@ -142,7 +142,7 @@ fn synonym(name: &str, value: &str, source: ConfigSource) -> ConfigSynonym {
 mod tests {
     use super::*;
 
-    fn of<'a>(entries: &'a [ConfigEntry], name: &str) -> &'a ConfigEntry {
+    fn entry_named<'a>(entries: &'a [ConfigEntry], name: &str) -> &'a ConfigEntry {
         entries.iter().find(|entry| entry.name == name).unwrap()
     }
 
@@ -164,16 +164,16 @@ mod tests {
     fn sources_and_synonyms_are_those_of_a_broker() {
         let mut layers = Layers::default();
         let entries = topic(&layers);
-        let retention = of(&entries, "retention.ms");
+        let retention = entry_named(&entries, "retention.ms");
         assert_eq!(retention.source, ConfigSource::Default);
         assert_eq!(sources(retention), []);
-        let segment = of(&entries, "segment.bytes");
+        let segment = entry_named(&entries, "segment.bytes");
         assert_eq!(segment.source, ConfigSource::Default);
         assert_eq!(
             sources(segment),
             [("log.segment.bytes", "1073741824", ConfigSource::Default)]
         );
-        let replicas = of(&entries, "min.insync.replicas");
+        let replicas = entry_named(&entries, "min.insync.replicas");
         assert_eq!(replicas.source, ConfigSource::DynamicDefaultBroker);
         assert!(!entries.iter().any(|entry| entry.name == "internal.segment.bytes"));
 
@@ -184,7 +184,7 @@ mod tests {
             .config
             .insert("segment.bytes".to_owned(), "2097152".to_owned());
         let entries = topic(&layers);
-        let retention = of(&entries, "retention.ms");
+        let retention = entry_named(&entries, "retention.ms");
         assert_eq!(retention.value.as_deref(), Some("5"));
         assert_eq!(retention.source, ConfigSource::StaticBroker);
         assert_eq!(
@@ -194,7 +194,7 @@ mod tests {
                 ("log.retention.hours", "168", ConfigSource::Default),
             ]
         );
-        let segment = of(&entries, "segment.bytes");
+        let segment = entry_named(&entries, "segment.bytes");
         assert_eq!(segment.source, ConfigSource::DynamicTopic);
         assert_eq!(
             sources(segment),
@@ -212,15 +212,18 @@ mod tests {
         let listener =
             ListenerConfig::parse("PLAINTEXT=PLAINTEXT://127.0.0.1:9092,advertise=[fd00::1]:19092");
         let entries = broker(&config, &[listener.unwrap()]);
-        let value = |name| of(&entries, name).value.as_deref().unwrap();
+        let value = |name| entry_named(&entries, name).value.as_deref().unwrap();
         assert_eq!(value("listeners"), "PLAINTEXT://127.0.0.1:9092");
         assert_eq!(value("advertised.listeners"), "PLAINTEXT://[fd00::1]:19092");
         assert!(entries.iter().all(|entry| !entry.documentation.is_empty()));
         assert_eq!(
-            of(&entries, "log.retention.ms").source,
+            entry_named(&entries, "log.retention.ms").source,
             ConfigSource::StaticBroker
         );
-        assert_eq!(of(&entries, "log.segment.bytes").source, ConfigSource::Default);
+        assert_eq!(
+            entry_named(&entries, "log.segment.bytes").source,
+            ConfigSource::Default
+        );
         assert!(entries.windows(2).all(|pair| pair[0].name < pair[1].name));
     }
 }

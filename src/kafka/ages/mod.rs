@@ -167,7 +167,7 @@ impl AgeWatch {
     pub fn worst_case(&self, topic: &str) -> Option<LongestStay> {
         let topics = self.0.lock();
         let settings = topics.get(topic)?.settings.as_ref().ok();
-        LongestStay::of(&settings.filter(|settings| settings.silent.is_none())?.brokers)
+        LongestStay::from_settings(&settings.filter(|settings| settings.silent.is_none())?.brokers)
     }
 
     /// The condition `MaxAgeOk` by the last reading.

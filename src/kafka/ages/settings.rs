@@ -49,7 +49,7 @@ impl LifetimeSettings {
         topic: &Arc<str>,
         edits: &[ConfigEdit],
     ) -> Result<Self, ClusterError> {
-        Self::of(&ClusterSettings::read_one(client, state, topic).await?, edits)
+        Self::from_settings(&ClusterSettings::read_one(client, state, topic).await?, edits)
     }
 
     /// The settings of a topic as a poll found them.
@@ -57,10 +57,10 @@ impl LifetimeSettings {
     /// # Errors
     /// When no broker has returned them.
     pub fn polled(settings: &ClusterSettings, topic: &str) -> Result<Self, ClusterError> {
-        Self::of(settings.of(topic)?, &[])
+        Self::from_settings(settings.for_topic(topic)?, &[])
     }
 
-    fn of(settings: &SettingsByBroker, edits: &[ConfigEdit]) -> Result<Self, ClusterError> {
+    fn from_settings(settings: &SettingsByBroker, edits: &[ConfigEdit]) -> Result<Self, ClusterError> {
         let mut found = Self {
             silent: settings.silent.clone(),
             headroom_ms: settings.headroom_ms(),

@@ -250,7 +250,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         }
         let ((all, up), edits) = (self.brokers().await?, edits(&change.before, &change.after));
         let settings = SettingsByBroker::read(self.client, self.topic, &(&all | &up)).await?;
-        let settings = SettingsChange::of(&settings.and_with_overrides(&change.before), &edits)?;
+        let settings = SettingsChange::from_edits(&settings.and_with_overrides(&change.before), &edits)?;
         Permit::raise_under(self.topic, change, &settings, read_at)
     }
 

@@ -396,7 +396,7 @@ impl ObservedChange<'_> {
     /// Whether a compacted topic gets its first limit by age or size.
     fn deletes_compacted_data(&self) -> bool {
         self.brokers.iter().any(|(before, after)| {
-            TableChange::of(before.key_retention(), false, after.key_retention(), false)
+            TableChange::between(before.key_retention(), false, after.key_retention(), false)
                 == TableChange::FirstLimit
         })
     }

@@ -139,7 +139,7 @@ pub(crate) async fn gather(
         CheckedChange::Proposed(_) => (settings.in_transition(), settings.tightening()?),
         CheckedChange::Made(_) => {
             let made = settings.undone();
-            let tightening = Tightening::of(&made, settings.foreign.is_some());
+            let tightening = Tightening::from_brokers(&made, settings.foreign.is_some());
             (made, tightening)
         }
         CheckedChange::Deletion => (settings.brokers.clone(), Some(Tightening::DELETION)),

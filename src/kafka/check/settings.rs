@@ -74,7 +74,7 @@ impl SettingsChange {
         brokers: &BTreeSet<i32>,
         edits: &[ConfigEdit],
     ) -> Result<Self, PlanError> {
-        Ok(Self::of(
+        Ok(Self::from_edits(
             &SettingsByBroker::read(client, topic, brokers).await?,
             edits,
         )?)
@@ -84,7 +84,7 @@ impl SettingsChange {
     ///
     /// # Errors
     /// When a deciding value is invalid.
-    pub fn of(settings: &SettingsByBroker, edits: &[ConfigEdit]) -> Result<Self, InvalidValue> {
+    pub fn from_edits(settings: &SettingsByBroker, edits: &[ConfigEdit]) -> Result<Self, InvalidValue> {
         let mut change = Self {
             headroom_ms: settings.headroom_ms(),
             offsets_retention_ms: settings
@@ -184,7 +184,7 @@ impl SettingsChange {
                 error.unwrap_or_else(|| ErrorCode::UnsupportedVersion.into()),
             ));
         }
-        let tightening = Tightening::of(&self.in_transition(), self.foreign.is_some());
+        let tightening = Tightening::from_brokers(&self.in_transition(), self.foreign.is_some());
         if tightening.is_some() || self.resets {
             self.require_all_brokers()?;
         }
@@ -207,7 +207,7 @@ impl SettingsChange {
 
     /// Whether the edits keep anything longer on a broker that answered.
     pub fn raises(&self) -> bool {
-        Tightening::of(&self.undone(), false).is_some()
+        Tightening::from_brokers(&self.undone(), false).is_some()
     }
 
     /// # Errors
@@ -250,7 +250,7 @@ pub fn with_raises(
 ) -> Result<Overrides, InvalidValue> {
     let (settings, mut raised) = (&settings.and_with_overrides(present), present.clone());
     for edit in edits.iter().filter(|edit| is_deciding(&edit.name)) {
-        let change = SettingsChange::of(settings, std::slice::from_ref(edit))?;
+        let change = SettingsChange::from_edits(settings, std::slice::from_ref(edit))?;
         if matches!(change.lowering(), Ok(None)) && change.raises() {
             match &edit.value {
                 Some(value) => raised.insert(edit.name.clone(), value.clone()),

@@ -66,11 +66,11 @@ impl Tightening {
                 DecidingSettings::parse(&now.values())?,
             ));
         }
-        Ok(Self::of(&pairs, false))
+        Ok(Self::from_brokers(&pairs, false))
     }
 
     /// Compares the settings before and after a change on each broker; `None` where it deletes nothing sooner.
-    pub fn of(brokers: &[(DecidingSettings, DecidingSettings)], foreign: bool) -> Option<Self> {
+    pub fn from_brokers(brokers: &[(DecidingSettings, DecidingSettings)], foreign: bool) -> Option<Self> {
         type Pair = (DecidingSettings, DecidingSettings);
         let any = |holds: fn(&Pair) -> bool| brokers.iter().any(holds);
         let replicas: Vec<_> = brokers

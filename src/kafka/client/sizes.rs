@@ -25,7 +25,7 @@ pub struct LogDirectory {
 }
 
 impl LogDirectory {
-    fn of(directory: DescribeLogDirsResult) -> Result<Self, ClusterError> {
+    fn from_response(directory: DescribeLogDirsResult) -> Result<Self, ClusterError> {
         let (total, free) = (directory.total_bytes, directory.usable_bytes);
         Ok(Self {
             volume: (total > 0 && free >= 0).then_some((total, free)),
@@ -80,7 +80,12 @@ impl SizeReader {
         ClusterError::check(code, None).map_err(|error| error.needing(NeededAcl::Cluster("Describe")))?;
         let directories = answer.results.into_iter();
         Ok(directories
-            .map(|directory| (directory.log_dir.to_string(), LogDirectory::of(directory)))
+            .map(|directory| {
+                (
+                    directory.log_dir.to_string(),
+                    LogDirectory::from_response(directory),
+                )
+            })
             .collect())
     }
 

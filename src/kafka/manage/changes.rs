@@ -216,7 +216,7 @@ impl<C: ClusterClient> Changes<'_, C> {
         note: &Note,
         read_at: Instant,
     ) -> Result<Option<Permit>, PlanError> {
-        if let Ok(polled) = self.cluster.observer.settings().of(topic)
+        if let Ok(polled) = self.cluster.observer.settings().for_topic(topic)
             && polled.silent.is_none()
             && !only_raises(&note.before, &note.after)
         {
@@ -340,7 +340,7 @@ impl<C: ClusterClient> Changes<'_, C> {
     /// By the defaults of the last poll, if that has the topic. `None` where they cannot be read, which stops no raise.
     async fn facts_of_raise(&self, topic: &Arc<str>, managed: &ManagedTopic, note: &Note) -> Option<Facts> {
         let before = Arc::new(note.before.clone());
-        let settings = match self.cluster.observer.settings().of(topic) {
+        let settings = match self.cluster.observer.settings().for_topic(topic) {
             Ok(polled) => polled.with_overrides(&before),
             Err(_) => self
                 .cluster
@@ -351,7 +351,7 @@ impl<C: ClusterClient> Changes<'_, C> {
                 .with_overrides(&before),
         };
         let edits = decision::edits(&note.before, &note.after);
-        let change = SettingsChange::of(&settings, &config_edits(&edits)).ok()?;
+        let change = SettingsChange::from_edits(&settings, &config_edits(&edits)).ok()?;
         Some(change.facts_of_raise(topic, edits, &managed.readers))
     }
 

@@ -70,7 +70,7 @@ impl<C: ClusterClient> Drift<'_, C> {
     /// Whether a poll shows a change by others that is to be checked. Otherwise later polls are compared with it.
     pub fn is_shown_by(&self, now: &Snapshot, topic: &Arc<str>, managed: &ManagedTopic) -> bool {
         let writers = &self.cluster.writers;
-        let Ok(settings) = now.settings.of(topic) else {
+        let Ok(settings) = now.settings.for_topic(topic) else {
             return false;
         };
         if let (None, Some(metadata)) = (&managed.owner, now.state.metadata(topic)) {
@@ -84,7 +84,7 @@ impl<C: ClusterClient> Drift<'_, C> {
             return true;
         }
         writers.accept_defaults(topic, settings);
-        writers.accept_log_starts(topic, LogStarts::of(&now.state, topic, &managed.readers));
+        writers.accept_log_starts(topic, LogStarts::for_topic(&now.state, topic, &managed.readers));
         false
     }
 
@@ -232,7 +232,7 @@ impl<C: ClusterClient> Drift<'_, C> {
         let present = change.present;
         let undo = undo_of_drift(change.former, present, managed);
         let settings = changing.settings().await?;
-        let lowers = SettingsChange::of(&settings, &undo)
+        let lowers = SettingsChange::from_edits(&settings, &undo)
             .map_err(PlanError::from)?
             .raises();
         let repair = Permit::repair(topic, (change.former, present), &undo, &settings, change.read_at)?;
@@ -312,7 +312,7 @@ impl<C: ClusterClient> Drift<'_, C> {
             Ok((verdict, state)) => {
                 let before = writers.log_starts(topic);
                 let lost = before.overtaken(&state, topic, &managed.readers);
-                writers.accept_log_starts(topic, LogStarts::of(&state, topic, &managed.readers));
+                writers.accept_log_starts(topic, LogStarts::for_topic(&state, topic, &managed.readers));
                 let doubt = match before.passed(&state, topic) {
                     Some(group) => Some(format!(
                         "group {} has either read or skipped the records that were deleted since the poll before",

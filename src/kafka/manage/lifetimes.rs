@@ -175,7 +175,7 @@ impl LifetimeMemory {
     fn follow_settings(&self, now: &Snapshot) {
         let before = std::mem::replace(&mut *self.settings.lock(), Arc::clone(&now.settings));
         for topic in now.state.topics.keys() {
-            if before.of(topic).ok() != now.settings.of(topic).ok() {
+            if before.for_topic(topic).ok() != now.settings.for_topic(topic).ok() {
                 self.outdate(topic);
             }
         }

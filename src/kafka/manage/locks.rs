@@ -13,11 +13,11 @@ pub struct TopicLocks(Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>);
 
 impl TopicLocks {
     pub async fn lock(&self, topic: &str) -> TopicChangeLock {
-        self.of(topic).lock_owned().await
+        self.mutex_for(topic).lock_owned().await
     }
 
     pub fn try_lock(&self, topic: &str) -> Option<TopicChangeLock> {
-        self.of(topic).try_lock_owned().ok()
+        self.mutex_for(topic).try_lock_owned().ok()
     }
 
     /// Forgets the locks that nobody holds or waits for.
@@ -25,7 +25,7 @@ impl TopicLocks {
         self.0.lock().retain(|_, lock| Arc::strong_count(lock) > 1);
     }
 
-    fn of(&self, topic: &str) -> Arc<tokio::sync::Mutex<()>> {
+    fn mutex_for(&self, topic: &str) -> Arc<tokio::sync::Mutex<()>> {
         Arc::clone(self.0.lock().entry(topic.to_owned()).or_default())
     }
 }

@@ -68,13 +68,13 @@ pub struct OtherWriters {
 }
 
 impl OtherWriters {
-    fn of<T>(&self, topic: &str, access: impl FnOnce(&mut History) -> T) -> T {
+    fn with_history<T>(&self, topic: &str, access: impl FnOnce(&mut History) -> T) -> T {
         access(self.topics.lock().entry(topic.to_owned()).or_default())
     }
 
     /// From now on, what differs from `overrides` was changed by others.
     pub fn expect(&self, topic: &str, overrides: &Overrides) {
-        self.of(topic, |history| {
+        self.with_history(topic, |history| {
             history.expected = Some(overrides.clone());
             history.is_postponed = false;
         });
@@ -82,26 +82,26 @@ impl OtherWriters {
 
     /// Whether the check of a change by others may wait for the next poll. It may once.
     pub fn postpone(&self, topic: &str) -> bool {
-        self.of(topic, |history| {
+        self.with_history(topic, |history| {
             !std::mem::replace(&mut history.is_postponed, true)
         })
     }
 
     /// The overrides that a topic should have; those of `first` if none are known yet.
     pub fn expected(&self, topic: &str, first: impl FnOnce() -> Overrides) -> Overrides {
-        self.of(topic, |history| {
+        self.with_history(topic, |history| {
             history.expected.get_or_insert_with(first).clone()
         })
     }
 
     /// Takes these as the defaults of a topic unless some are known, so that those at its adoption count.
     pub fn learn_defaults(&self, topic: &str, settings: SettingsByBroker) {
-        self.of(topic, |history| _ = history.defaults.get_or_insert(settings));
+        self.with_history(topic, |history| _ = history.defaults.get_or_insert(settings));
     }
 
     /// From now on, what is lower than these defaults was lowered.
     pub fn accept_defaults(&self, topic: &str, settings: &SettingsByBroker) {
-        self.of(topic, |history| history.defaults = Some(settings.clone()));
+        self.with_history(topic, |history| history.defaults = Some(settings.clone()));
     }
 
     /// Notes that this change of a default has reached a topic behind a reader.
@@ -119,23 +119,23 @@ impl OtherWriters {
 
     /// What was lowered since the defaults were last accepted.
     pub fn lowered_defaults(&self, topic: &str, now: &SettingsByBroker) -> Option<LoweredDefaults> {
-        self.of(topic, |history| lowered_defaults(history.defaults.as_ref()?, now))
+        self.with_history(topic, |history| lowered_defaults(history.defaults.as_ref()?, now))
     }
 
     /// What is deleted below these log starts is not due to a later change; `None` leaves the former ones.
     pub fn accept_log_starts(&self, topic: &str, log_starts: Option<LogStarts>) {
         if let Some(log_starts) = log_starts {
-            self.of(topic, |history| history.log_starts = log_starts);
+            self.with_history(topic, |history| history.log_starts = log_starts);
         }
     }
 
     pub fn log_starts(&self, topic: &str) -> LogStarts {
-        self.of(topic, |history| history.log_starts.clone())
+        self.with_history(topic, |history| history.log_starts.clone())
     }
 
     /// Starts over with a topic that was created again: nobody has lowered its settings.
     pub fn follow_id(&self, topic: &str, id: Uuid) {
-        self.of(topic, |history| {
+        self.with_history(topic, |history| {
             if history.id.is_some_and(|known| known != id) {
                 *history = History::default();
             }
@@ -145,7 +145,7 @@ impl OtherWriters {
 
     /// Others changed a setting that is set back.
     pub fn flipped(&self, topic: &str, now_ms: i64) {
-        self.of(topic, |history| {
+        self.with_history(topic, |history| {
             history.flips.insert(0, now_ms);
             history.flips.truncate(FLIPS);
         });
@@ -153,11 +153,11 @@ impl OtherWriters {
 
     /// While a Topic is paused, others may change what they like.
     pub fn set_paused(&self, topic: &str, paused: bool) {
-        self.of(topic, |history| history.paused = paused);
+        self.with_history(topic, |history| history.paused = paused);
     }
 
     pub fn is_paused(&self, topic: &str) -> bool {
-        self.of(topic, |history| history.paused)
+        self.with_history(topic, |history| history.paused)
     }
 
     /// These topics, and no others, have a KafkaTopic: its `namespace/name`.

@@ -263,7 +263,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         // Before anything else is altered, which would make what others have changed the expected settings.
         if self.cluster.declared().is_guarded(topic, &managed) {
             let present = self.drift().check_overrides(topic, &managed).await?;
-            if let Ok(polled) = now.settings.of(topic) {
+            if let Ok(polled) = now.settings.for_topic(topic) {
                 self.drift()
                     .check_defaults(topic, &mut managed, polled, &present)
                     .await?;
@@ -333,7 +333,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
             leaderless: terms
                 .find(|(_, term)| term.is_none())
                 .map(|(partition, _)| partition),
-            overrides: now.settings.of(topic).ok().map(|settings| settings.overrides()),
+            overrides: now
+                .settings
+                .for_topic(topic)
+                .ok()
+                .map(|settings| settings.overrides()),
             rival: self.cluster.rival(topic),
             manages: self.cluster.mode.manages(),
             readers,

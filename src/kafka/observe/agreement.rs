@@ -172,7 +172,10 @@ pub(crate) async fn confirm_override(
         for (broker, response) in brokers.iter().zip(join_all(requests).await) {
             let response = response.unwrap_or_else(|error| vec![Err(error); topics.len()]);
             for (topic, theirs) in topics.iter().zip(response) {
-                let ours = snapshot.settings.of(topic).map(SettingsByBroker::overrides);
+                let ours = snapshot
+                    .settings
+                    .for_topic(topic)
+                    .map(SettingsByBroker::overrides);
                 let error = match (ours, theirs) {
                     (Ok(ours), Ok(theirs)) if ours.get(key) == overrides(&theirs).get(key) => continue,
                     (Ok(_), Ok(_)) => disagreement(broker.id, key),

@@ -53,7 +53,7 @@ impl StoppedGroups {
             });
             let mut kept_ms = None;
             for group in stopped {
-                let standstill = Standstill::of(group, before.get(&group.name), survey.at_ms);
+                let standstill = Standstill::observe(group, before.get(&group.name), survey.at_ms);
                 self.0
                     .entry(topic.name.clone())
                     .or_default()
@@ -83,7 +83,7 @@ impl StoppedGroups {
 }
 
 impl Standstill {
-    fn of(group: &ReaderSurvey, before: Option<&Self>, now_ms: i64) -> Self {
+    fn observe(group: &ReaderSurvey, before: Option<&Self>, now_ms: i64) -> Self {
         let positions = group.positions.iter().filter_map(|one| one.position);
         let offsets = positions.fold(0, i64::saturating_add);
         let same = before.filter(|before| before.offsets == offsets);

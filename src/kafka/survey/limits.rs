@@ -28,7 +28,7 @@ pub struct EffectiveRetention {
 
 impl EffectiveRetention {
     /// A limit that a broker does not return is unknown.
-    fn of(settings: &SettingsByBroker) -> Result<Self, ClusterError> {
+    fn from_settings(settings: &SettingsByBroker) -> Result<Self, ClusterError> {
         let mut found = Self {
             limits: RetentionLimits::default(),
             compacted: false,
@@ -46,9 +46,10 @@ impl EffectiveRetention {
                     .map_err(|_| ErrorCode::InvalidConfig.into())
             };
             let policy = broker.required(POLICY)?;
-            found.limits = found
-                .limits
-                .or_tighter(RetentionLimits::of(policy, limit(AGE)?, limit(SIZE)?));
+            found.limits =
+                found
+                    .limits
+                    .or_tighter(RetentionLimits::from_settings(policy, limit(AGE)?, limit(SIZE)?));
             found.disk.deletes |= policy.contains("delete");
             found.compacted |= policy.contains("compact");
             if is_on(broker, "remote.storage.enable") {
@@ -128,11 +129,13 @@ pub struct TopicLimits {
 }
 
 impl TopicLimits {
-    pub fn of(settings: &ClusterSettings, topics: &[Arc<str>]) -> Self {
+    pub fn from_settings(settings: &ClusterSettings, topics: &[Arc<str>]) -> Self {
         let of = |topic: &Arc<str>| {
             (
                 Arc::clone(topic),
-                settings.of(topic).and_then(EffectiveRetention::of),
+                settings
+                    .for_topic(topic)
+                    .and_then(EffectiveRetention::from_settings),
             )
         };
         let topics: Answers<_, _> = topics.iter().map(of).collect();
@@ -146,7 +149,7 @@ impl TopicLimits {
     /// The limits of one topic that has these settings.
     pub fn of_one(topic: &Arc<str>, settings: &SettingsByBroker) -> Self {
         Self {
-            topics: [(Arc::clone(topic), EffectiveRetention::of(settings))].into(),
+            topics: [(Arc::clone(topic), EffectiveRetention::from_settings(settings))].into(),
             failure: None,
         }
     }
@@ -168,7 +171,7 @@ mod tests {
     fn the_tightest_default_of_a_replica_applies_unless_the_topic_has_its_own() {
         let of = |own, defaults| {
             let settings = SettingsByBroker::of_words(own, defaults);
-            let limits = EffectiveRetention::of(&settings).unwrap().limits;
+            let limits = EffectiveRetention::from_settings(&settings).unwrap().limits;
             (limits.age_ms, limits.size_bytes)
         };
         let both: &[&str] = &["", "retention.ms=86400000"];
@@ -191,7 +194,7 @@ mod tests {
         Arc::make_mut(&mut settings.brokers[0].broker)
             .defaults
             .remove(AGE);
-        let error = EffectiveRetention::of(&settings).unwrap_err();
+        let error = EffectiveRetention::from_settings(&settings).unwrap_err();
         assert!(
             error.to_string().contains("does not return retention.ms"),
             "{error}"

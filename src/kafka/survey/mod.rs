@@ -215,7 +215,7 @@ impl Surveyor {
             !state.lacks(name) && request.topics.as_ref().is_none_or(|only| only.contains(name))
         });
         let policies: Vec<ReadersPolicy> = names.iter().map(|name| policy(name)).collect();
-        let limits = TopicLimits::of(&now.settings, &names);
+        let limits = TopicLimits::from_settings(&now.settings, &names);
         let mut survey = Survey {
             at_ms: request.now_ms,
             incomplete: state.groups.incomplete.iter().map(ToString::to_string).collect(),

@@ -532,7 +532,7 @@ fn first_record(fetched: &[u8], from: &UnreadFrom) -> Result<NextRecord, i64> {
         };
         gaps = gaps.saturating_add(end.saturating_sub(offset).saturating_sub(records).max(0));
         if at.is_none() && header.has_data() {
-            at = Some(NextTimestamps::of(&batch, offset));
+            at = Some(NextTimestamps::from_batch(&batch, offset));
             undecided = header.is_transactional().then_some(OpenTransaction {
                 producer_id: header.producer_id,
                 first_offset: header.base_offset,

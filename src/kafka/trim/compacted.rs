@@ -55,10 +55,10 @@ impl TableEdit<'_> {
         for broker in &settings.brokers {
             let before = DecidingSettings::parse(&broker.values())?.key_retention();
             let after = DecidingSettings::parse(&broker.edited(self.edits).values())?.key_retention();
-            if TableChange::of(before, false, after, false) == TableChange::FirstLimit {
+            if TableChange::between(before, false, after, false) == TableChange::FirstLimit {
                 continue;
             }
-            match TableChange::of(before, self.was_compacted, after, self.trims) {
+            match TableChange::between(before, self.was_compacted, after, self.trims) {
                 TableChange::FirstLimit => return Ok(TableChange::FirstLimit),
                 TableChange::Uncompacted => found = TableChange::Uncompacted,
                 TableChange::None => {}

@@ -25,7 +25,7 @@ pub struct TrimTime {
 }
 
 impl TrimTime {
-    pub fn of(clock: &dyn Clock) -> Self {
+    pub fn now(clock: &dyn Clock) -> Self {
         Self {
             wall_ms: clock.wall_ms(),
             monotonic_ms: millis(clock.monotonic()),

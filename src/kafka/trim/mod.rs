@@ -137,7 +137,7 @@ impl Trimmer {
         clock: &dyn Clock,
     ) -> TrimRound {
         let state = &*snapshot.state;
-        let now = TrimTime::of(clock);
+        let now = TrimTime::now(clock);
         self.clock.lock().observe(now);
         // The doubt may end during this round, whose time is still the wrong one.
         let is_time_doubted = self.clock.lock().trusted_period().is_none();
@@ -348,14 +348,14 @@ impl Trimmer {
     /// Until when the wall clock is in doubt as of now, if it is, ms.
     pub fn clock_doubted_until_ms(&self, clock: &dyn Clock) -> Option<i64> {
         let mut watch = self.clock.lock();
-        watch.observe(TrimTime::of(clock));
+        watch.observe(TrimTime::now(clock));
         watch.doubted_until_ms()
     }
 
     /// `None` while the wall clock is in doubt as of now.
     pub(crate) fn trusted_period(&self, clock: &dyn Clock) -> Option<TrustedPeriod> {
         let mut watch = self.clock.lock();
-        watch.observe(TrimTime::of(clock));
+        watch.observe(TrimTime::now(clock));
         watch.trusted_period()
     }
 
@@ -366,7 +366,7 @@ impl Trimmer {
 
     /// Trusts the wall clock as it is now. Every topic has a round with the next poll.
     pub fn confirm_clock(&self, clock: &dyn Clock) {
-        self.clock.lock().confirm(TrimTime::of(clock));
+        self.clock.lock().confirm(TrimTime::now(clock));
     }
 
     /// The offsets that it has deleted of the topics that it trims.

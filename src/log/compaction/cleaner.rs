@@ -263,7 +263,7 @@ impl<'a> LogCleaner<'a> {
                 continue;
             }
             let batch = batches.read(header)?;
-            if !header.has_data() || aborted.of(&header).is_some() {
+            if !header.has_data() || aborted.containing(&header).is_some() {
                 continue;
             }
             let mapped = map_batch(&batch, from, map, &mut self.plain);
@@ -342,11 +342,11 @@ impl<'a> LogCleaner<'a> {
             let marker = records::end_txn_marker(&batches.read(header)?);
             // Where 0.2.0 could not write an index entry it repeated the abort, and the later marker ends it.
             let is_repeated = aborted
-                .of(&header)
+                .containing(&header)
                 .is_some_and(|txn| txn.last_offset > header.base_offset);
             if marker.map_err(|source| batches.damaged(source))?.is_some() && !is_repeated {
                 let (fate, has_batches) = filter.marker(&header);
-                if has_batches && let Some(txn) = aborted.of(&header) {
+                if has_batches && let Some(txn) = aborted.containing(&header) {
                     cleaned.push_aborted(txn);
                 }
                 fate

@@ -86,7 +86,7 @@ impl AbortedTxns {
     }
 
     /// The aborted transaction that a batch or marker is part of.
-    pub fn of(&self, header: &BatchHeader) -> Option<&AbortedTxn> {
+    pub fn containing(&self, header: &BatchHeader) -> Option<&AbortedTxn> {
         if !header.is_transactional() {
             return None;
         }
@@ -149,7 +149,7 @@ impl BatchFilter<'_> {
             let next = self.map.latest_from(header.base_offset).next();
             self.is_mapped(header) && next.is_none_or(|offset| offset > header.last_offset())
         };
-        if header.record_count == 0 || aborted.of(header).is_some() || is_superseded() {
+        if header.record_count == 0 || aborted.containing(header).is_some() || is_superseded() {
             self.tally.removed_records += u64::from(header.record_count.unsigned_abs());
             return BatchFate::Discard;
         }
@@ -227,7 +227,7 @@ impl BatchFilter<'_> {
     /// its marker follows (measured on Kafka 4.4).
     pub fn keeps_empty(&self, header: &BatchHeader, aborted: &AbortedTxns) -> bool {
         header.next_offset() == self.first_uncleanable
-            && (header.is_control() || aborted.of(header).is_none())
+            && (header.is_control() || aborted.containing(header).is_none())
             || self
                 .producers
                 .get(&header.producer_id)

@@ -21,7 +21,7 @@ pub struct CleaningTraces {
 
 impl CleaningTraces {
     /// The traces of cleaning in one batch, if it has any.
-    pub(super) fn of(header: &BatchHeader) -> Option<Self> {
+    pub(super) fn from_header(header: &BatchHeader) -> Option<Self> {
         let (horizon_ms, is_empty) = (header.delete_horizon_ms(), header.record_count == 0);
         (header.lacks_records() || horizon_ms.is_some()).then(|| Self {
             thinned_batches: u64::from(header.lacks_records() && !is_empty),
@@ -62,7 +62,7 @@ pub struct CompactionReport {
 
 impl CompactionReport {
     /// `None` if neither the checkpoint nor a batch shows a cleaning. A gap alone may be damage.
-    pub(super) fn of(segments: &[SegmentReport], first_dirty_offset: Option<i64>) -> Option<Self> {
+    pub(super) fn from_segments(segments: &[SegmentReport], first_dirty_offset: Option<i64>) -> Option<Self> {
         let traces = segments
             .iter()
             .filter_map(|segment| segment.cleaned)

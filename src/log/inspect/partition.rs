@@ -143,7 +143,7 @@ pub fn inspect(
         clean_shutdown: files.metadata(&parent.join(names::CLEAN_SHUTDOWN)).is_ok(),
         size_bytes: segments.iter().map(|segment| segment.size_bytes).sum(),
         leader_epochs: epochs.entries().to_vec(),
-        compaction: CompactionReport::of(&segments, first_dirty),
+        compaction: CompactionReport::from_segments(&segments, first_dirty),
         segments,
         leftovers: entries.leftovers,
         foreign: entries.foreign,

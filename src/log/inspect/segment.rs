@@ -316,7 +316,7 @@ impl Walk {
         self.record_count += i64::from(if header.magic >= 2 { header.record_count } else { 1 });
         self.first_timestamp.get_or_insert(header.max_timestamp);
         self.largest_timestamp = self.largest_timestamp.max(header.max_timestamp);
-        if let Some(traces) = CleaningTraces::of(header) {
+        if let Some(traces) = CleaningTraces::from_header(header) {
             self.cleaned = Some(self.cleaned.unwrap_or_default().with(traces));
         }
         if let Some(batches) = &mut self.batches {

@@ -90,7 +90,7 @@ impl ProducerLoader<'_> {
     /// Offsets of the snapshots that may be used, rising. The others are removed: those at no segment's base (but
     /// the newest may be after the last base), those above the log end and those below `start_base`.
     fn usable_snapshots(self) -> Vec<i64> {
-        let offsets = self.live.of(SegmentFile::Snapshot);
+        let offsets = self.live.numbers(SegmentFile::Snapshot);
         let bases: Vec<i64> = self.segments.iter().map(|segment| segment.base_offset).collect();
         let strays = snapshot::strays(&offsets, &bases);
         let is_usable = |offset: &i64| {
@@ -184,7 +184,7 @@ impl ProducerLoader<'_> {
         let recovered_from = self.recovered_from.unwrap_or(i64::MAX);
         let mut rebuilt = aborted.split_off(&recovered_from);
         let mut indexes = TxnIndexes::default();
-        for base_offset in self.live.of(SegmentFile::TxnIndex) {
+        for base_offset in self.live.numbers(SegmentFile::TxnIndex) {
             if base_offset < recovered_from {
                 indexes.insert(base_offset, TxnIndex::Stored);
             } else {

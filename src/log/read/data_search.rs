@@ -138,7 +138,7 @@ impl DataSearch<'_> {
             NextTimestamps::by_header(&batch.header, offset).unwrap_or_else(|| {
                 let bytes = batch_file::read_batch(file, batch, u64::from(batch.header.size));
                 let header = batch.header;
-                NextTimestamps::of(
+                NextTimestamps::from_batch(
                     &BatchSlice {
                         header,
                         bytes: bytes.as_deref().unwrap_or(&[]),

@@ -17,7 +17,7 @@ pub struct NextTimestamps {
 impl NextTimestamps {
     /// From a data batch that has a record at or after `offset`. Where its records cannot be read, the earlier
     /// timestamp of its header stands for that of the record.
-    pub fn of(batch: &BatchSlice<'_>, offset: i64) -> Self {
+    pub fn from_batch(batch: &BatchSlice<'_>, offset: i64) -> Self {
         let header = &batch.header;
         Self::by_header(header, offset).unwrap_or_else(|| {
             let record = find_record(batch, MAX_DECOMPRESSED_BYTES, |record| record.offset >= offset);

@@ -33,7 +33,7 @@ impl LiveFiles {
     }
 
     /// Numbers of all files of a kind, rising.
-    pub(crate) fn of(&self, file: SegmentFile) -> Vec<i64> {
+    pub(crate) fn numbers(&self, file: SegmentFile) -> Vec<i64> {
         let range = (file, i64::MIN)..=(file, i64::MAX);
         self.names.range(range).map(|(_, offset)| *offset).collect()
     }
@@ -245,7 +245,7 @@ fn remove_orphans(files: &dyn Files, directory: &Path, live: &mut LiveFiles) {
         SegmentFile::TimeIndex,
         SegmentFile::TxnIndex,
     ] {
-        for offset in live.of(file) {
+        for offset in live.numbers(file) {
             if !live.has(SegmentFile::Log, offset) {
                 live.tidied += remove(files, &SegmentFileName::live(offset, file).path(directory));
                 live.forget(file, offset);

@@ -190,7 +190,7 @@ impl<'a> LogLoader<'a> {
     }
 
     fn load_segments(&mut self) -> Result<LogSegments, LogError> {
-        let bases = self.loader.live.of(SegmentFile::Log);
+        let bases = self.loader.live.numbers(SegmentFile::Log);
         let Some((last, closed)) = bases.split_last() else {
             return self.begin(self.open.log_start.max(0));
         };
@@ -269,7 +269,7 @@ impl<'a> LogLoader<'a> {
         );
         let loader = &mut self.loader;
         for file in SegmentFile::ALL {
-            for offset in loader.live.of(file) {
+            for offset in loader.live.numbers(file) {
                 let path = loader.directory.segment_path(offset, file);
                 files::unlink_if_present(self.open.files.as_ref(), &path)?;
                 loader.live.forget(file, offset);

@@ -80,7 +80,7 @@ impl Reviewed {
         }
     }
 
-    fn of(admission: ReviewOutcome, verdict: Verdict) -> Self {
+    fn with_verdict(admission: ReviewOutcome, verdict: Verdict) -> Self {
         Self {
             verdict: Some(verdict),
             ..Self::unchecked(admission)
@@ -90,7 +90,7 @@ impl Reviewed {
     /// A hold would end by itself only if something changed in Kafka, and this needs an edit.
     fn invalid(errors: &str, cluster: &KafkaCluster) -> Self {
         let verdict = check::invalid(errors);
-        Self::of(
+        Self::with_verdict(
             review::decide_deletion(&verdict, cluster.strimzi_effect()),
             verdict,
         )
@@ -99,7 +99,7 @@ impl Reviewed {
     /// It is not known yet whether a KafkaCluster guards the object, and so whether a hold would ever end.
     fn starting() -> Self {
         let why = "the operator has not listed its KafkaClusters yet; try again";
-        Self::of(
+        Self::with_verdict(
             ReviewOutcome::Deny,
             check::unchecked(&NotApplied::new(Reason::Progressing, why)),
         )
@@ -152,7 +152,7 @@ impl KafkaTopicWebhook {
         let cluster = guards
             .as_ref()
             .zip(review::scope(object))
-            .and_then(|(guards, scope)| guards.of(&scope));
+            .and_then(|(guards, scope)| guards.cluster_for(&scope));
         let objects = std::slice::from_ref(object);
         let reviewed = match (cluster, write) {
             (None, _) if guards.is_none() && review::scope(object).is_some() => Reviewed::starting(),
@@ -160,7 +160,8 @@ impl KafkaTopicWebhook {
             (None, None) => Reviewed::ALLOWED,
             (Some(cluster), Some(write)) => self.write(write, cluster).await,
             (Some(cluster), None) => {
-                let propagation = Propagation::of(request.options.as_ref().map(|options| &options.0));
+                let propagation =
+                    Propagation::from_delete_options(request.options.as_ref().map(|options| &options.0));
                 self.deletion(objects, propagation, cluster).await
             }
         };
@@ -183,7 +184,9 @@ impl KafkaTopicWebhook {
 
     fn probed(&self, object: &DynamicObject, annotations: Annotations) -> Reviewed {
         match self.clusters.guards() {
-            Some(guards) if review::scope(object).is_some_and(|scope| guards.of(&scope).is_some()) => {
+            Some(guards)
+                if review::scope(object).is_some_and(|scope| guards.cluster_for(&scope).is_some()) =>
+            {
                 Reviewed::unchecked(ReviewOutcome::Release(annotations))
             }
             _ => Reviewed::starting(),
@@ -207,7 +210,7 @@ impl KafkaTopicWebhook {
         }
         let others = self.clusters.kafka_topics(&key(cluster));
         if let Some(verdict) = duplicates::verdict(write.new, others.iter().map(AsRef::as_ref)) {
-            return Reviewed::of(write.decide(&verdict, cluster.strimzi_effect()), verdict);
+            return Reviewed::with_verdict(write.decide(&verdict, cluster.strimzi_effect()), verdict);
         }
         let place = self.clusters.cluster(&key(cluster));
         let checked = self.in_time(async {
@@ -235,7 +238,7 @@ impl KafkaTopicWebhook {
         if let Some(warning) = shorter_min_age(former_ms, read.desired.readers.min_age_ms) {
             verdict.add_warning(warning);
         }
-        Reviewed::of(write.decide(&verdict, cluster.strimzi_effect()), verdict)
+        Reviewed::with_verdict(write.decide(&verdict, cluster.strimzi_effect()), verdict)
     }
 
     /// The deletion of all of these KafkaTopics; the first that is blocked answers for all.
@@ -260,7 +263,7 @@ impl KafkaTopicWebhook {
                 continue;
             }
             if let Some(verdict) = duplicates::deletion_verdict(object, others.iter().map(AsRef::as_ref)) {
-                return Reviewed::of(
+                return Reviewed::with_verdict(
                     review::decide_deletion(&verdict, cluster.strimzi_effect()),
                     verdict,
                 );
@@ -292,7 +295,7 @@ impl KafkaTopicWebhook {
         let without_reader = read.filter(|_| verdict.reason == Reason::NoReadersKnown);
         Reviewed {
             without_reader: without_reader.map(|read| read.topic.name_any()),
-            ..Reviewed::of(
+            ..Reviewed::with_verdict(
                 review::decide_deletion(&verdict, cluster.strimzi_effect()),
                 verdict,
             )
@@ -342,7 +345,7 @@ impl KafkaTopicWebhook {
             Err(_) => "the KafkaTopics of the namespace were not listed in time".to_owned(),
         };
         let verdict = check::unchecked(&NotApplied::new(Reason::ClusterUnreachable, why));
-        Reviewed::of(
+        Reviewed::with_verdict(
             review::decide_deletion(&verdict, cluster.strimzi_effect()),
             verdict,
         )

@@ -149,7 +149,7 @@ impl<S: Storage> Webhook<S> {
         };
         match change {
             ManifestChange::Declared(topic, desired) => {
-                answer.with_notes(&notes::of(notes::storage_of(topic, None), desired))
+                answer.with_notes(&notes::for_topic(notes::storage_of(topic, None), desired))
             }
             ManifestChange::Deleted(_) => answer,
         }

@@ -172,7 +172,7 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
     }
     let config = overrides(
         topic.spec.config.as_ref(),
-        Target::of(topic),
+        Target::for_topic(topic),
         &spec.key("config"),
         &mut errors,
     );

@@ -44,7 +44,7 @@ pub enum Pause {
 
 impl Pause {
     /// The pause that these annotations make.
-    pub fn of(annotations: &Annotations) -> Self {
+    pub fn from_annotations(annotations: &Annotations) -> Self {
         Self::of_lookup(|name| annotations.get(name).map(String::as_str))
     }
 
@@ -71,7 +71,7 @@ pub(crate) fn held_as_before(annotations: &Annotations, before: &Annotations) ->
 
 fn with_hold(annotations: &Annotations, reason: String, message: String) -> Annotations {
     let mut annotations = annotations.clone();
-    if Pause::of(&annotations) == Pause::None {
+    if Pause::from_annotations(&annotations) == Pause::None {
         match annotations.remove(PAUSE) {
             Some(before) => annotations.insert(PAUSE_BEFORE.to_owned(), before),
             None => annotations.remove(PAUSE_BEFORE),
@@ -87,7 +87,7 @@ fn with_hold(annotations: &Annotations, reason: String, message: String) -> Anno
 pub fn released(annotations: &Annotations) -> Annotations {
     let mut annotations = annotations.clone();
     let before = annotations.remove(PAUSE_BEFORE);
-    if Pause::of(&annotations) == Pause::Hold {
+    if Pause::from_annotations(&annotations) == Pause::Hold {
         annotations.remove(PAUSE);
         annotations.extend(before.map(|before| (PAUSE.to_owned(), before)));
     }

@@ -347,7 +347,7 @@ pub struct PendingDeletion {
 impl KafkaCluster {
     /// What `spec.rules` and `spec.readers` give a topic.
     pub fn defaults_for(&self, topic: &str) -> TopicDefaults {
-        TopicDefaults::of(&self.spec.rules, self.spec.readers.as_ref(), topic)
+        TopicDefaults::for_topic(&self.spec.rules, self.spec.readers.as_ref(), topic)
     }
 
     /// Whether Topics of `namespace` may name this cluster. What is not understood allows only its own

@@ -51,7 +51,7 @@ pub struct StrimziHandling {
 
 impl StrimziHandling {
     /// Reads how Strimzi handles a KafkaTopic from the object as the API server sends it.
-    pub fn of(object: &Json) -> Self {
+    pub fn from_object(object: &Json) -> Self {
         Self::of_node(&Node::from_json(object))
     }
 

@@ -87,12 +87,12 @@ pub fn read(text: &str, namespace: &str) -> Manifests {
         namespace,
         target: Target::Engine,
     };
-    Manifests::of(&contents::read(text, options), TopicKind::Topic)
+    Manifests::from_entries(&contents::read(text, options), TopicKind::Topic)
 }
 
 impl Manifests {
     /// The resources of one kind among the entries of a file. Errors that may be of any kind count for Topics.
-    pub(crate) fn of(entries: &[ManifestEntry], kind: TopicKind) -> Self {
+    pub(crate) fn from_entries(entries: &[ManifestEntry], kind: TopicKind) -> Self {
         let mut manifests = Self::default();
         for entry in entries {
             let topic = match &entry.meaning {

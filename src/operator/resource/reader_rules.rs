@@ -45,7 +45,7 @@ pub struct TopicDefaults {
 
 impl TopicDefaults {
     /// By the `rules` that cover the topic, and then by `readers`.
-    pub fn of(rules: &[TopicRule], readers: Option<&Readers>, topic: &str) -> Self {
+    pub fn for_topic(rules: &[TopicRule], readers: Option<&Readers>, topic: &str) -> Self {
         let covering = || {
             rules.iter().filter(|rule| {
                 rule.topics
@@ -167,7 +167,7 @@ impl ReaderRules {
 
     /// What they give the manifest of a topic.
     pub fn defaults_for(&self, topic: &str) -> TopicDefaults {
-        TopicDefaults::of(&self.written, None, topic)
+        TopicDefaults::for_topic(&self.written, None, topic)
     }
 
     /// Whether an entry accepts that this change of the topic loses records.

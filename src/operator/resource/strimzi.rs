@@ -29,7 +29,7 @@ pub fn read(text: &str, namespace: &str) -> Manifests {
         namespace,
         target: Target::Kafka,
     };
-    Manifests::of(&contents::read(text, options), TopicKind::KafkaTopic)
+    Manifests::from_entries(&contents::read(text, options), TopicKind::KafkaTopic)
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ pub enum Target {
 }
 
 impl Target {
-    pub fn of(topic: &Topic) -> Self {
+    pub fn for_topic(topic: &Topic) -> Self {
         let is_marked = topic
             .annotations()
             .get(STORAGE_ANNOTATION)

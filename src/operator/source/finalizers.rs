@@ -28,7 +28,7 @@ pub(super) enum FinalizerState {
 }
 
 impl FinalizerState {
-    pub(super) fn of(metadata: &ObjectMeta, finalizer: &str) -> Self {
+    pub(super) fn from_metadata(metadata: &ObjectMeta, finalizer: &str) -> Self {
         let has_label = metadata
             .labels
             .as_ref()

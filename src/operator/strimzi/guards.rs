@@ -36,7 +36,7 @@ impl Guards {
         for cluster in all {
             if let Some(scope) = cluster.kafka_topic_scope()
                 && guards.may_guard(&cluster, &scope)
-                && guards.of(&scope).is_none()
+                && guards.cluster_for(&scope).is_none()
             {
                 guards.clusters.push((scope, cluster));
             }
@@ -44,7 +44,7 @@ impl Guards {
         guards
     }
 
-    pub(crate) fn of(&self, scope: &KafkaTopicScope) -> Option<&Arc<KafkaCluster>> {
+    pub(crate) fn cluster_for(&self, scope: &KafkaTopicScope) -> Option<&Arc<KafkaCluster>> {
         self.all()
             .find(|(guarded, _)| *guarded == scope)
             .map(|(_, cluster)| cluster)
@@ -63,7 +63,7 @@ impl Guards {
     pub(crate) fn scope_of(&self, cluster: &KafkaCluster) -> Option<Result<KafkaTopicScope, NotApplied>> {
         let scope = cluster.kafka_topic_scope()?;
         let KafkaTopicScope { namespace, kafka } = &scope;
-        Some(match self.of(&scope) {
+        Some(match self.cluster_for(&scope) {
             _ if !self.may_guard(cluster, &scope) => {
                 let own = cluster.namespace().unwrap_or_default();
                 let message = format!(

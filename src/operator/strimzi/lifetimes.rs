@@ -56,7 +56,7 @@ pub(crate) fn declared(
             .why_not_applied()
             .map(|why| TrimObstacle::new(reason, why))
     };
-    let is_held = Pause::of(object.annotations()) == Pause::Hold;
+    let is_held = Pause::from_annotations(object.annotations()) == Pause::Hold;
     let retention_ms = desired
         .config
         .get("retention.ms")

@@ -48,7 +48,7 @@ impl ListedKafkaTopics {
         .collect()
     }
 
-    pub(crate) fn of(mut objects: Vec<Arc<DynamicObject>>, cluster: &KafkaCluster) -> Self {
+    pub(crate) fn from_objects(mut objects: Vec<Arc<DynamicObject>>, cluster: &KafkaCluster) -> Self {
         // Strimzi applies the oldest of duplicate KafkaTopics.
         objects.sort_by_key(|object| std::cmp::Reverse(object.creation_timestamp()));
         let mut listed = Self::default();
@@ -82,7 +82,7 @@ impl ListedKafkaTopics {
                 .remembered
                 .extend(lifetimes::remembered(object).map(|stored| (topic.clone(), stored)));
             if conflict.is_none() {
-                if Pause::of(object.annotations()) == Pause::None {
+                if Pause::from_annotations(object.annotations()) == Pause::None {
                     watched
                         .admitted
                         .insert(topic.clone(), read.desired.config.clone());
@@ -107,7 +107,7 @@ impl ListedKafkaTopics {
 }
 
 pub(crate) fn is_held(object: &DynamicObject) -> bool {
-    Pause::of(object.annotations()) == Pause::Hold
+    Pause::from_annotations(object.annotations()) == Pause::Hold
 }
 
 /// The last generation that Strimzi has reconciled; `None` of a KafkaTopic that is new, or was restored from Git.
@@ -129,7 +129,7 @@ fn is_unapplied(object: &DynamicObject) -> bool {
         )
     });
     is_managed(&object.metadata)
-        && Pause::of(object.annotations()) == Pause::None
+        && Pause::from_annotations(object.annotations()) == Pause::None
         && object.metadata.deletion_timestamp.is_none()
         && (was_left_alone || observed_generation(object) != object.metadata.generation)
 }

@@ -76,7 +76,7 @@ pub(crate) enum Propagation {
 
 impl Propagation {
     /// By the `DeleteOptions` of a request. Custom resources are deleted in the background by default.
-    pub(crate) fn of(options: Option<&Value>) -> Self {
+    pub(crate) fn from_delete_options(options: Option<&Value>) -> Self {
         let is_background = options.is_some_and(|options| {
             let policy = &options["propagationPolicy"];
             options["kind"] == "DeleteOptions"
@@ -112,7 +112,7 @@ fn was_never_applied(object: &DynamicObject, others: &[Arc<DynamicObject>]) -> b
     let mut reconciled = others
         .iter()
         .filter(|other| has_topic(other) && is_managed(&other.metadata));
-    let waits = Pause::of(object.annotations()) != Pause::None
+    let waits = Pause::from_annotations(object.annotations()) != Pause::None
         || duplicates::verdict(object, others.iter().map(AsRef::as_ref)).is_some();
     waits && !has_topic(object) && reconciled.all(|other| has_finalizer(other))
 }
@@ -142,14 +142,15 @@ pub(crate) fn unless_harmless(mut verdict: Verdict, is_new_topic: bool) -> Verdi
 
 /// Whether deleting this KafkaTopic makes Strimzi delete a topic. One that is terminating has done so.
 pub(crate) fn deletes_topic(object: &DynamicObject) -> bool {
-    object.metadata.deletion_timestamp.is_none() && StrimziHandling::of(&api::json(object)).deletes_topic()
+    object.metadata.deletion_timestamp.is_none()
+        && StrimziHandling::from_object(&api::json(object)).deletes_topic()
 }
 
 impl<'a> KafkaTopicWrite<'a> {
     /// Whether it makes Strimzi delete a topic that the deletion, when it was admitted, would have kept.
     pub(crate) fn is_late_deletion(self) -> bool {
         let deleted = |object: &DynamicObject| {
-            let handling = StrimziHandling::of(&api::json(object));
+            let handling = StrimziHandling::from_object(&api::json(object));
             handling
                 .deletes_topic()
                 .then_some((handling.cluster, handling.topic_name))
@@ -168,7 +169,8 @@ impl<'a> KafkaTopicWrite<'a> {
         {
             return Some(ReviewOutcome::Allow);
         }
-        let is_ignored = !is_managed(&self.new.metadata) || Pause::of(self.new.annotations()) == Pause::User;
+        let is_ignored =
+            !is_managed(&self.new.metadata) || Pause::from_annotations(self.new.annotations()) == Pause::User;
         is_ignored.then(|| self.admitted())
     }
 
@@ -185,7 +187,9 @@ impl<'a> KafkaTopicWrite<'a> {
     /// Whether it is the leader's hold on a spec that is stored already. That keeps a spec from Strimzi, and needs
     /// no second check.
     fn only_holds(self, old: &DynamicObject) -> bool {
-        if Pause::of(old.annotations()) != Pause::None || Pause::of(self.new.annotations()) != Pause::Hold {
+        if Pause::from_annotations(old.annotations()) != Pause::None
+            || Pause::from_annotations(self.new.annotations()) != Pause::Hold
+        {
             return false;
         }
         let mut new = self.new.clone();
@@ -197,12 +201,12 @@ impl<'a> KafkaTopicWrite<'a> {
     /// its pause alone is removed, which a person does. A tool replaces all annotations, or sets the manifest's.
     pub(crate) fn unguarded(self) -> ReviewOutcome {
         let written = self.new.annotations();
-        if Pause::of(written) == Pause::Hold {
+        if Pause::from_annotations(written) == Pause::Hold {
             return ReviewOutcome::Hold(written.clone());
         }
         let is_by_person = written.contains_key(HELD) && !written.contains_key(PAUSE_ANNOTATION);
         match self.old.map(DynamicObject::annotations) {
-            Some(before) if Pause::of(before) == Pause::Hold && !is_by_person => {
+            Some(before) if Pause::from_annotations(before) == Pause::Hold && !is_by_person => {
                 ReviewOutcome::Hold(hold::held_as_before(written, before))
             }
             _ => self.admitted(),
@@ -217,10 +221,10 @@ impl<'a> KafkaTopicWrite<'a> {
 
     /// The version before, if Strimzi applies that one to the same topic unless this write goes in.
     pub(crate) fn applied_before(self) -> Option<&'a DynamicObject> {
-        let topic = |object| StrimziHandling::of(&api::json(object)).topic_name;
+        let topic = |object| StrimziHandling::from_object(&api::json(object)).topic_name;
         self.old.filter(|old| {
             is_managed(&old.metadata)
-                && Pause::of(old.annotations()) == Pause::None
+                && Pause::from_annotations(old.annotations()) == Pause::None
                 && scope(old) == scope(self.new)
                 && topic(old) == topic(self.new)
         })
@@ -242,7 +246,7 @@ impl<'a> KafkaTopicWrite<'a> {
 
     /// Whether the spec is stored already and only a hold keeps it from Strimzi. It is too late to deny that.
     fn is_of_stored_hold(self) -> bool {
-        let is_held = |object: &DynamicObject| Pause::of(object.annotations()) == Pause::Hold;
+        let is_held = |object: &DynamicObject| Pause::from_annotations(object.annotations()) == Pause::Hold;
         self.old
             .is_some_and(|old| self.keeps_spec_of(old) && (is_held(old) || is_held(self.new)))
     }
@@ -250,9 +254,9 @@ impl<'a> KafkaTopicWrite<'a> {
     /// The same spec keeps the text of its hold: figures that move would show as a diff at every apply.
     fn held(self, verdict: &Verdict) -> Annotations {
         let mut annotations = hold::held(self.new.annotations(), verdict);
-        let before = self
-            .old
-            .filter(|old| self.keeps_spec_of(old) && Pause::of(old.annotations()) == Pause::Hold);
+        let before = self.old.filter(|old| {
+            self.keeps_spec_of(old) && Pause::from_annotations(old.annotations()) == Pause::Hold
+        });
         if let Some(before) = before.map(DynamicObject::annotations)
             && before.get(HELD) == annotations.get(HELD)
             && let Some(text) = before.get(VERDICT)

@@ -63,7 +63,7 @@ pub struct Memory {
 }
 
 impl Memory {
-    pub fn of(operator: &Operator) -> Self {
+    pub fn measure(operator: &Operator) -> Self {
         let status = std::fs::read_to_string(format!("/proc/{}/status", operator.pid())).expect("it runs");
         let [now, anonymous, peak] = ["VmRSS:", "RssAnon:", "VmHWM:"].map(|field| {
             let line = status.lines().find_map(|line| line.strip_prefix(field));
@@ -227,7 +227,7 @@ impl Fleet {
 
     /// That of the operator.
     pub fn memory(&self) -> Memory {
-        Memory::of(&self.operator)
+        Memory::measure(&self.operator)
     }
 
     /// The time from an engine's hanging to the moment when every Topic reports it. Afterwards it answers

@@ -23,7 +23,7 @@ pub struct Events(BufReader<TcpStream>);
 
 impl Events {
     /// Everything from now on.
-    pub fn of(engine: &Tidemark) -> Self {
+    pub fn subscribe(engine: &Tidemark) -> Self {
         let mut stream = TcpStream::connect(engine.control()).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let request = format!("GET /v1/events HTTP/1.1\r\nhost: {}\r\n\r\n", engine.control());
@@ -68,7 +68,7 @@ impl Scene {
     pub fn new() -> Self {
         let home = TempDir::new("guard");
         let engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
-        let events = Events::of(&engine);
+        let events = Events::subscribe(&engine);
         Self {
             engine,
             events,

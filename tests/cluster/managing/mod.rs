@@ -129,7 +129,7 @@ impl Broker {
 
     /// A process with a new data directory.
     fn manager(&self) -> Manager<KafkaClient> {
-        Manager::of(KafkaClient::new(ConnectOptions::new([&self.address])))
+        Manager::with_client(KafkaClient::new(ConnectOptions::new([&self.address])))
     }
 }
 
@@ -141,7 +141,7 @@ struct Manager<C> {
 }
 
 impl<C: ClusterClient> Manager<C> {
-    fn of(client: C) -> Self {
+    fn with_client(client: C) -> Self {
         let data = TempDir::new("managing");
         let topics = ManagedTopics::open(&data.join("cluster.store")).unwrap();
         let clock = Arc::new(ManualClock::at(SystemClock::new().wall_ms()));

@@ -25,7 +25,7 @@ pub async fn repairs_and_raises_do_not_wait_for_lowerings(broker: &Broker) {
     let go_on = CancellationToken::new();
     let held = go_on.clone();
     let client = KafkaClient::new(ConnectOptions::new([&broker.address]));
-    let manager = Manager::of(Interfering::new(client, move |moment| {
+    let manager = Manager::with_client(Interfering::new(client, move |moment| {
         let held = held.clone();
         Box::pin(async move {
             if moment == Moment::AfterAsk {

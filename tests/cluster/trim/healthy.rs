@@ -44,7 +44,7 @@ struct Watchers {
 #[ignore = "takes minutes"]
 async fn healthy_clients_raise_no_alarm_and_each_loss_is_reported_once() {
     let mut kafka = Kafka::start(&[("log.retention.bytes", "1000000000")]);
-    let (peers, home) = (&Peers::of(&[&kafka]), TempDir::new("healthy"));
+    let (peers, home) = (&Peers::for_brokers(&[&kafka]), TempDir::new("healthy"));
     let bootstrap = kafka.bootstrap().to_owned();
     fill(peers, &home).await;
     let jars = ["kafka", "kafka-streams"].map(|peer| format!("{}/*", installed::folder(peer).display()));

@@ -23,7 +23,7 @@ use crate::support::tidemark::{Tidemark, tidemark};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mirror_is_a_reader_and_its_target_ends_with_every_record() {
     let kafka = Kafka::start(&[("log.initial.task.delay.ms", "86400000")]);
-    let peers = &Peers::of(&[&kafka]);
+    let peers = &Peers::for_brokers(&[&kafka]);
     let home = TempDir::new("mirror");
     let target = Tidemark::engine(home.path(), &[]);
     let mirror = Mirror {

@@ -34,7 +34,7 @@ const MONTH: i64 = 30 * DAY;
 #[tokio::test(flavor = "multi_thread")]
 async fn trim_and_max_age_keep_their_rules_on_a_broker() {
     let kafka = Kafka::start(&[]);
-    let peers = &Peers::of(&[&kafka]);
+    let peers = &Peers::for_brokers(&[&kafka]);
     scenes::a_plan_shows_the_first_trim(peers).await;
     scenes::each_obstacle_stops_trim_and_is_named(peers).await;
     scenes::a_young_segment_goes_on_shielding_unread_ones(peers).await;
@@ -60,7 +60,7 @@ async fn no_young_or_unread_record_is_trimmed_while_leaders_move_and_tidemark_di
         ("auto.leader.rebalance.enable", "false"),
     ];
     let brokers = Kafka::start_cluster(&of_all, [&[], &[], &[]]);
-    let peers = &Peers::of(&brokers.each_ref());
+    let peers = &Peers::for_brokers(&brokers.each_ref());
     histories::each_open_trap_is_noticed(peers).await;
     let topics = histories::random_histories(peers).await;
     acceptance::the_table_holds_under_run(peers, topics).await;

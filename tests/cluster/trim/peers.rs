@@ -48,7 +48,7 @@ fn first_partition(topic: &str) -> TopicPartition {
 }
 
 impl Peers {
-    pub fn of(brokers: &[&Kafka]) -> Self {
+    pub fn for_brokers(brokers: &[&Kafka]) -> Self {
         let addresses: Vec<String> = brokers
             .iter()
             .map(|broker| broker.bootstrap().to_owned())

@@ -205,7 +205,7 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
         let known = KnownSpec {
             removes_others: former.keys().any(|key| !desired.config.contains_key(key)),
             trims_once: true,
-            ..KnownSpec::of(&unmanaged)
+            ..KnownSpec::from_managed(&unmanaged)
         };
         // Otherwise a setting that is left out stays, and is not judged.
         let mut desired = desired.clone();

@@ -27,7 +27,7 @@ pub async fn declared<C: ClusterClient>(
         has_policies: false,
         is_applied_by_others: true,
         removes_others: facts.resets == Resets::Others,
-        ..KnownSpec::of(&managed)
+        ..KnownSpec::from_managed(&managed)
     };
     let topic = Arc::from(declared.topic.topic_name());
     Ok(planner.plan_known(&topic, known, &declared.desired).await?)

@@ -56,7 +56,7 @@ impl<'a> ManifestComparison<'a> {
     /// whether a new error hides which Topics are declared.
     fn compare_invalid(&self, subject: &mut Subject) -> bool {
         let Self { now, base, .. } = self;
-        let mut unmatched = Unmatched::of(base.invalid.iter().filter_map(|invalid| invalid.fingerprint));
+        let mut unmatched = Unmatched::new(base.invalid.iter().filter_map(|invalid| invalid.fingerprint));
         // An invalid Topic under a new name may be one that has moved.
         let mut is_hidden = now
             .named
@@ -196,7 +196,7 @@ impl<'a> ManifestComparison<'a> {
     fn new_foreign_files(&self) -> Vec<&'a ForeignFile> {
         let now: &'a Read = self.now;
         let identity = |file: &ForeignFile| (file.path.file_name().map(ToOwned::to_owned), file.fingerprint);
-        let mut unmatched = Unmatched::of(self.base.foreign.iter().map(identity));
+        let mut unmatched = Unmatched::new(self.base.foreign.iter().map(identity));
         let files = now.foreign.iter();
         files.filter(|file| !unmatched.take(&identity(file))).collect()
     }
@@ -282,7 +282,7 @@ impl<'a> ManifestComparison<'a> {
         let counts =
             |skipped: &&SkippedManifest| !has_plan || skipped.relevance != Relevance::WithoutTerraformPlan;
         let has_questions = !subject.questions.is_empty();
-        let mut unmatched = Unmatched::of(self.base.skipped.iter().map(|skipped| skipped.fingerprint));
+        let mut unmatched = Unmatched::new(self.base.skipped.iter().map(|skipped| skipped.fingerprint));
         let mut changed = Vec::new();
         // A document has one note for a key, however often it has it.
         let mut said = HashSet::new();
@@ -296,7 +296,7 @@ impl<'a> ManifestComparison<'a> {
                 subject.notes.push(skipped.note());
             }
         }
-        let mut noted = Unmatched::of(changed.into_iter());
+        let mut noted = Unmatched::new(changed.into_iter());
         let mut said = HashSet::new();
         for skipped in self.base.skipped.iter().filter(counts) {
             let name = skipped.name();
@@ -368,7 +368,7 @@ fn is_same(before: &ValidManifest, after: &ValidManifest) -> bool {
 struct Unmatched<T>(HashMap<T, usize>);
 
 impl<T: Hash + Eq> Unmatched<T> {
-    fn of(all: impl Iterator<Item = T>) -> Self {
+    fn new(all: impl Iterator<Item = T>) -> Self {
         let mut counts = HashMap::new();
         all.for_each(|one| *counts.entry(one).or_default() += 1);
         Self(counts)

@@ -35,7 +35,7 @@ pub struct Container {
 }
 
 impl Container {
-    pub fn of(resource: &Node) -> Option<Self> {
+    pub fn from_resource(resource: &Node) -> Option<Self> {
         let text = |path: &[&str]| resource.at(path).and_then(Node::as_text);
         let group = text(&["apiVersion"])?.split('/').next()?;
         let (kind, name) = (text(&["kind"])?, text(&["metadata", "name"])?);
@@ -97,7 +97,7 @@ fn volumes(resource: &Node) -> BTreeSet<u64> {
 /// Notes on the containers of the base that the change removes or replaces.
 pub fn notes(base: &Read, now: &Read) -> Vec<PlanNote> {
     let (before, after) = (by_key(base), by_key(now));
-    let namespaces = TopicNamespaces::of(base);
+    let namespaces = TopicNamespaces::from_manifests(base);
     let mut notes = Vec::new();
     for (deployment, was) in &base.containers {
         if was.kind == NAMESPACE && !namespaces.may_be(deployment, &was.name) {
@@ -162,7 +162,7 @@ struct TopicNamespaces<'a> {
 }
 
 impl<'a> TopicNamespaces<'a> {
-    fn of(read: &'a Read) -> Self {
+    fn from_manifests(read: &'a Read) -> Self {
         let topics = read.named.iter().filter(|id| {
             let valid = read.valid.get(*id);
             valid.is_none_or(|valid| valid.declared.topic.deletion_policy() == DeletionPolicy::Delete)

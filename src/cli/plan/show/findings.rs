@@ -28,7 +28,7 @@ pub const PINNING: &str =
 
 impl PlanOutput {
     /// What there is to say before anything is asked.
-    pub fn of(subject: &Subject) -> Self {
+    pub fn for_subject(subject: &Subject) -> Self {
         Self {
             errors: subject.errors.clone(),
             notes: subject.notes.clone(),

@@ -25,7 +25,7 @@ pub fn commands(planned: &[Planned], errors: &[ManifestError], notes: &[String])
             reason,
             line,
             message,
-        }) = annotations::of(one)
+        }) = annotations::line_finding(one)
         else {
             continue;
         };

@@ -64,7 +64,7 @@ pub fn document(report: &PlanOutput) -> String {
     if let Some(unchanged) = unchanged(planned) {
         let _ = writeln!(text, "\n{}", cell(&unchanged));
     }
-    let shared = SharedSentences::of(&listed, false);
+    let shared = SharedSentences::find(&listed, false);
     for (topics, sentences) in shared.by_topics() {
         let _ = writeln!(text, "\n{} {}.", cell(&topics), cell(&sentences.join(". ")));
     }

@@ -13,7 +13,7 @@ use crate::plan::planned::Planned;
 pub fn log(planned: &[Planned], errors: &[ManifestError], notes: &[String]) -> Value {
     let found: Vec<(&Planned, LineFinding)> = planned
         .iter()
-        .filter_map(|one| Some((one, annotations::of(one)?)))
+        .filter_map(|one| Some((one, annotations::line_finding(one)?)))
         .collect();
     let reasons: BTreeSet<Reason> = found
         .iter()

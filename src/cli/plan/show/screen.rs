@@ -20,7 +20,7 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
     } else {
         planned::listed(&output.planned)
     };
-    let shared = SharedSentences::of(&listed, layout.is_verbose);
+    let shared = SharedSentences::find(&listed, layout.is_verbose);
     let is_pattern = !listed.is_empty() || output.remarks.is_empty();
     if !is_alone
         && is_pattern

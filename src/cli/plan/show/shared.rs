@@ -23,7 +23,7 @@ pub struct SharedSentences {
 
 impl SharedSentences {
     /// With `is_verbose`, each verdict keeps its warnings.
-    pub fn of(listed: &[&Planned], is_verbose: bool) -> Self {
+    pub fn find(listed: &[&Planned], is_verbose: bool) -> Self {
         let caveats = grouped(listed, |one| one.verdict.parts().caveats).into_iter();
         let standing = standing_caveats();
         let caveats = caveats

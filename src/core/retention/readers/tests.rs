@@ -92,7 +92,7 @@ fn groups_are_ignored_by_name_fetchers_never_and_required_groups_stay() {
         ],
         ..ReadersPolicy::default()
     };
-    let counted = Counted::of(&readers, &policy);
+    let counted = Counted::select(&readers, &policy);
     let all: Vec<_> = counted
         .all()
         .map(|(reader, required)| (reader.kind, &*reader.name, required))

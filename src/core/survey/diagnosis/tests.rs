@@ -27,7 +27,11 @@ fn topic(name: &str, records: i64, read: i64, retention_days: i64) -> TopicSurve
             newest_ms: Some(NOW - HOUR_MS),
             ..PartitionSurvey::new(0, Ok(offsets))
         }],
-        limits: Some(RetentionLimits::of("delete", retention_days * DAY_MS, -1)),
+        limits: Some(RetentionLimits::from_settings(
+            "delete",
+            retention_days * DAY_MS,
+            -1,
+        )),
         readers: vec![ReaderSurvey::new(ReaderKind::Group, "billing", vec![position])],
         disk: Some(DiskSettings {
             deletes: true,

@@ -54,7 +54,7 @@ pub(crate) struct ReadersScraped {
 }
 
 impl ReaderSeries {
-    fn of(
+    fn for_partition(
         readers: &TopicReaders,
         topic: &TopicState,
         name: &Arc<str>,
@@ -112,7 +112,14 @@ impl ReadersScraped {
             let later_ms = now_ms.saturating_add(checker.headroom_ms(&topic.record.readers).max(0));
             for counted in checker.readers.counted(topic) {
                 let on = |(partition, log): (i32, &Arc<PartitionLog>)| {
-                    ReaderSeries::of(&checker.readers, topic, &name, (partition, log), &counted, now_ms)
+                    ReaderSeries::for_partition(
+                        &checker.readers,
+                        topic,
+                        &name,
+                        (partition, log),
+                        &counted,
+                        now_ms,
+                    )
                 };
                 let of_reader: Vec<ReaderSeries> = topic.logs().filter_map(on).collect();
                 let safe_ms = of_reader.iter().filter_map(|one| {

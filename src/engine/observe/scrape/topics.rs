@@ -66,7 +66,7 @@ pub(super) fn series(scrape: &Scrape) -> ([Series<GaugeValue>; 7], Series<u64>) 
             deletion.push(labels(), GaugeValue::Millis(ms));
         }
         let settings = settings_in_force(record, passes.config.check_interval);
-        if let Some(ms) = LongestStay::of(&settings).and_then(LongestStay::ms) {
+        if let Some(ms) = LongestStay::from_settings(&settings).and_then(LongestStay::ms) {
             worst_case.push(labels(), GaugeValue::Millis(ms));
         }
     }

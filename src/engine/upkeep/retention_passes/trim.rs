@@ -86,7 +86,7 @@ enum FirstSegment {
 }
 
 impl FirstSegment {
-    fn of(profile: &SegmentProfile, log_end: i64, old_before_ms: i64) -> Self {
+    fn classify(profile: &SegmentProfile, log_end: i64, old_before_ms: i64) -> Self {
         match (profile.get(0), profile.get(1)) {
             (Some(first), None) if first.size_bytes == 0 => Self::Young,
             (Some(first), _) if first.without_future.is_some() => Self::Undecided,
@@ -283,7 +283,7 @@ impl RetentionPasses {
             obstacle: self.obstacle(topic),
             now_ms: self.clock_guard.now_for_verdict(),
         };
-        Some(survey.of(topic, |_, log| Rules::from(&*log.settings())))
+        Some(survey.observe_topic(topic, |_, log| Rules::from(&*log.settings())))
     }
 
     /// Notes the least position on each partition. With `now_ms`, it also finds where a segment may go.
@@ -306,7 +306,10 @@ impl RetentionPasses {
         for ((partition, log), window) in (0..).zip(&topic.partitions).zip(&mut progress.windows) {
             let Ok(log) = log else { continue };
             let (bounds, first) = log.with_profile(|profile, bounds| {
-                (*bounds, FirstSegment::of(profile, bounds.log_end, old_before_ms))
+                (
+                    *bounds,
+                    FirstSegment::classify(profile, bounds.log_end, old_before_ms),
+                )
             });
             let least = least_position(readers, partition, &bounds);
             window.observe(at_ms, least.offset.filter(|_| is_complete), headroom_ms);

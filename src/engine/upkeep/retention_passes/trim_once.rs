@@ -47,7 +47,7 @@ impl RetentionPasses {
             now_ms,
         };
         let mut answer = TrimmedOnce {
-            due: survey.of(&topic, |_, log| Rules::from(&*log.settings())),
+            due: survey.observe_topic(&topic, |_, log| Rules::from(&*log.settings())),
             headroom_ms: survey.headroom_ms,
             deleted: Vec::new(),
         };

@@ -30,7 +30,7 @@ fn settings(values: &[(&str, i64)], policy: &str) -> DecidingSettings {
 
 fn prover(before: DecidingSettings, after: DecidingSettings, headroom_ms: i64) -> Option<Prover> {
     Some(Prover {
-        change: Tightening::of(&[(before, after)], false)?,
+        change: Tightening::from_brokers(&[(before, after)], false)?,
         now_ms: NOW,
         headroom_ms,
     })

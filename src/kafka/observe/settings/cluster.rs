@@ -156,7 +156,7 @@ impl ClusterSettings {
     ///
     /// # Errors
     /// Why they are unknown.
-    pub fn of(&self, topic: &str) -> Result<&SettingsByBroker, ClusterError> {
+    pub fn for_topic(&self, topic: &str) -> Result<&SettingsByBroker, ClusterError> {
         let found = self.topics.get(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         found.as_ref().map_err(Clone::clone)
     }

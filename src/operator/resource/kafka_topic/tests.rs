@@ -68,7 +68,7 @@ fn annotations_say_what_is_applied_and_deleted() {
     }
     let mut renamed = object(&json!({}), &json!({"topicName": "other"}));
     renamed["status"] = json!({"topicName": "orders"});
-    let handling = StrimziHandling::of(&renamed);
+    let handling = StrimziHandling::from_object(&renamed);
     assert!(handling.why_not_applied().is_some() && !handling.deletes_topic());
 }
 

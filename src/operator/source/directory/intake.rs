@@ -165,7 +165,7 @@ impl<S: Storage> DirectorySource<S> {
     /// why not, or when.
     fn check_missing(&mut self, scan: &mut Scan, unapplied: &Unapplied, grace: &Grace) {
         let present = self.topics.iter().filter(|(key, _)| self.named.contains(*key));
-        let oldest = OldestPresent::of(present.filter_map(|(_, entry)| entry.presence.as_ref()));
+        let oldest = OldestPresent::among(present.filter_map(|(_, entry)| entry.presence.as_ref()));
         let missing = self.topics.keys().filter(|key| !self.named.contains(*key));
         let mut errors = Vec::new();
         for key in Vec::from_iter(missing.cloned()) {

@@ -82,7 +82,7 @@ pub struct OldestPresent(Option<Instant>);
 
 impl OldestPresent {
     /// Finds the oldest among the Topics that a directory declares.
-    pub fn of<'a>(present: impl Iterator<Item = &'a Presence>) -> Self {
+    pub fn among<'a>(present: impl Iterator<Item = &'a Presence>) -> Self {
         Self(present.filter_map(|presence| presence.since).min())
     }
 }

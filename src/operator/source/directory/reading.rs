@@ -205,7 +205,7 @@ impl DirectoryReader {
             });
             reading
                 .scan
-                .take(name, Manifests::of(&parsed.entries, TopicKind::Topic));
+                .take(name, Manifests::from_entries(&parsed.entries, TopicKind::Topic));
             for entry in &parsed.entries {
                 reading.unapplied.add(name, entry);
             }

@@ -90,7 +90,7 @@ impl RulesInForce {
 
     /// What they give the manifest of a topic.
     pub fn defaults_for(&self, topic: &str) -> TopicDefaults {
-        TopicDefaults::of(&self.entries, None, topic)
+        TopicDefaults::for_topic(&self.entries, None, topic)
     }
 
     /// What they give a topic without a manifest.

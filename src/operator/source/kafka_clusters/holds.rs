@@ -120,7 +120,7 @@ impl HoldReleaser {
             objects.retain(|object| object.labels().get(CLUSTER_LABEL) == Some(&scope.kafka));
             *self.kafka_topics.lock() = Some(found);
         }
-        let listed = ListedKafkaTopics::of(objects, cluster);
+        let listed = ListedKafkaTopics::from_objects(objects, cluster);
         let reported = listed.reported.iter();
         *self.resources.lock() = reported
             .filter_map(|(object, topic)| Some((topic.clone()?, reference(object))))
@@ -258,7 +258,7 @@ impl HoldReleaser {
             guards
                 .borrow()
                 .as_ref()
-                .is_some_and(|guards| guards.of(scope).is_none())
+                .is_some_and(|guards| guards.cluster_for(scope).is_none())
         };
         let mut is_reported = false;
         while is_unguarded() {

@@ -22,7 +22,7 @@ pub struct KafkaTopic {
 }
 
 impl KafkaTopic {
-    pub fn of(object: &DynamicObject) -> Option<Self> {
+    pub fn from_object(object: &DynamicObject) -> Option<Self> {
         let text = |path| object.data.pointer(path)?.as_str();
         let name = object.name_any();
         let topic = text("/spec/topicName").unwrap_or(&name);

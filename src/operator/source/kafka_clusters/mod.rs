@@ -236,7 +236,7 @@ impl KafkaClusters {
         }
         let mut unguarded = self.unguarded.lock();
         while unguarded.try_join_next().is_some() {}
-        for (scope, _) in before.all().filter(|(scope, _)| now.of(scope).is_none()) {
+        for (scope, _) in before.all().filter(|(scope, _)| now.cluster_for(scope).is_none()) {
             let (holds, scope, guards) = (self.holds(), scope.clone(), self.guards.subscribe());
             unguarded.spawn(async move { holds.leave_unguarded(&scope, guards).await });
         }

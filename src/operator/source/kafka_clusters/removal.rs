@@ -62,7 +62,7 @@ impl ClusterFinalizer {
         protects: &Result<bool, NotApplied>,
     ) {
         self.missing_right = None;
-        let state = FinalizerState::of(&cluster.metadata, GUARD_FINALIZER);
+        let state = FinalizerState::from_metadata(&cluster.metadata, GUARD_FINALIZER);
         self.was_present |= state == FinalizerState::Present;
         let change = match (protects, state) {
             _ if cluster.metadata.deletion_timestamp.is_some() => return,

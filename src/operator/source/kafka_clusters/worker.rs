@@ -347,7 +347,12 @@ impl Worker {
         let mut all = Vec::new();
         for namespace in self.kafka_topic_namespaces(cluster) {
             match self.watches.get(namespace.as_deref()).await {
-                Ok(listed) => all.extend(listed.all().iter().filter_map(|object| KafkaTopic::of(object))),
+                Ok(listed) => all.extend(
+                    listed
+                        .all()
+                        .iter()
+                        .filter_map(|object| KafkaTopic::from_object(object)),
+                ),
                 Err(kube::Error::Api(answer)) if answer.code == 403 => {
                     self.kafka_topics_denied = Some(format!(
                         "conflicts with Strimzi are not detected: {}",

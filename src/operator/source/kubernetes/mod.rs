@@ -127,7 +127,7 @@ impl<S> Context<S> {
 
     /// Whether the finalizer went with a replacement of the whole object, or lacks the label that would show one.
     fn needs_finalizer_again(&self, topic: &Topic, uid: &str) -> bool {
-        let state = FinalizerState::of(&topic.metadata, FINALIZER);
+        let state = FinalizerState::from_metadata(&topic.metadata, FINALIZER);
         let is_wanted =
             topic.deletion_policy() == DeletionPolicy::Delete && topic.metadata.deletion_timestamp.is_none();
         let mut with_finalizer = self.with_finalizer.lock();

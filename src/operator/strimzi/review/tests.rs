@@ -112,14 +112,18 @@ fn a_held_topic_goes_unnoticed_only_in_the_background_and_without_a_finalizer() 
     let mut held = object(1, &hold("billing"));
     let unnoticed = |object: &DynamicObject, mut options: Value| {
         options["kind"] = json!("DeleteOptions");
-        goes_unnoticed(object, &[], Propagation::of(Some(&options)))
+        goes_unnoticed(object, &[], Propagation::from_delete_options(Some(&options)))
     };
     assert!(unnoticed(&held, json!({})));
     assert!(unnoticed(&held, json!({"propagationPolicy": "Background"})));
     assert!(!unnoticed(&held, json!({"propagationPolicy": "Foreground"})));
     assert!(!unnoticed(&held, json!({"propagationPolicy": "Orphan"})));
     assert!(!unnoticed(&held, json!({"orphanDependents": true})));
-    assert!(!goes_unnoticed(&held, &[], Propagation::of(None)));
+    assert!(!goes_unnoticed(
+        &held,
+        &[],
+        Propagation::from_delete_options(None)
+    ));
     held.finalizers_mut().push("example.com/backup".to_owned());
     assert!(!unnoticed(&held, json!({})));
 }

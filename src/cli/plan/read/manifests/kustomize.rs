@@ -97,7 +97,7 @@ pub struct Kustomizations {
 
 impl Kustomizations {
     /// Finds the kustomizations among the files that were read at `paths`.
-    pub fn of(files: &[SourceFile], paths: &[PathBuf], restrictor: LoadRestrictor) -> Self {
+    pub fn find(files: &[SourceFile], paths: &[PathBuf], restrictor: LoadRestrictor) -> Self {
         let kustomizations = files
             .iter()
             .filter(|file| matches!(file.role, FileRole::Kustomization));
@@ -109,7 +109,7 @@ impl Kustomizations {
                     .ok()
                     .and_then(Path::parent);
                 FoundOverlay {
-                    overlay: Overlay::of(&file.path, restrictor),
+                    overlay: Overlay::from_file(&file.path, restrictor),
                     identity: identity(&file.path),
                     input: file.input,
                     within: within.unwrap_or(Path::new("")).to_owned(),

@@ -171,7 +171,7 @@ pub fn read(paths: &[PathBuf], options: ReadOptions<'_>, restrictor: LoadRestric
         }
         files.extend(found);
     }
-    let kustomizations = Kustomizations::of(&files, paths, restrictor);
+    let kustomizations = Kustomizations::find(&files, paths, restrictor);
     read.kustomizations = kustomizations.all();
     for rendering in kustomizations.render(&files, options) {
         if rendering.is_about_topics() {

@@ -131,7 +131,7 @@ fn is_url(text: &str) -> bool {
 }
 
 impl Overlay {
-    pub fn of(file: &Path, restrictor: LoadRestrictor) -> Self {
+    pub fn from_file(file: &Path, restrictor: LoadRestrictor) -> Self {
         let mut overlay = Self {
             file: file.to_owned(),
             is_component: false,

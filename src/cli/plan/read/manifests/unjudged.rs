@@ -87,7 +87,7 @@ impl Unjudged {
     }
 
     fn add(&mut self, file: FileNames<'_>, resource: &Node) {
-        self.containers.extend(Container::of(resource));
+        self.containers.extend(Container::from_resource(resource));
         self.kafkas.extend(StrimziKafka::read(file.shown, resource));
         if let Some(deployer) = unchecked::deployer(file.shown, resource) {
             return self.skipped.push(deployer);

@@ -108,7 +108,7 @@ pub struct KeyContext {
 
 impl KeyContext {
     /// At the top of a document with this text. `names` are those of its file, its kind and itself.
-    pub fn of(names: &str, text: &str) -> Self {
+    pub fn for_document(names: &str, text: &str) -> Self {
         let top = Self::default().below(&words(names));
         Self {
             speaks_of_kafka: top.is_below_kafka || has_any(&words(text), &KAFKA),

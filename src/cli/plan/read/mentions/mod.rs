@@ -78,7 +78,7 @@ pub fn in_document(names: &str, document: &Node) -> Vec<Mention> {
     let mut text = String::new();
     flatten(document, &mut text);
     let mut search = MentionSearch::new(document.fingerprint());
-    let place = Place::top(KeyContext::of(names, &text));
+    let place = Place::top(KeyContext::for_document(names, &text));
     search.node(document, &place, 0);
     search.tools(&text, document.line);
     search.found
@@ -89,7 +89,7 @@ pub fn in_text(names: &str, text: &str) -> Vec<Mention> {
     let code: Vec<&str> = code_lines(text).map(|(_, line)| line).collect();
     let code = code.join(" ");
     let mut search = MentionSearch::new(fingerprint(&code));
-    search.text(text, 1, &Place::top(KeyContext::of(names, &code)), 0);
+    search.text(text, 1, &Place::top(KeyContext::for_document(names, &code)), 0);
     search.tools(&code, 0);
     search.found
 }

@@ -49,7 +49,7 @@ pub enum TerraformAction {
 impl TerraformAction {
     pub const UNKNOWN: &str = "it has an action that this release does not know";
 
-    pub fn of(actions: &[String]) -> Self {
+    pub fn parse(actions: &[String]) -> Self {
         let mut actions: Vec<&str> = actions.iter().map(String::as_str).collect();
         actions.sort_unstable();
         match actions.as_slice() {
@@ -129,7 +129,7 @@ impl<'a> TerraformChange<'a> {
             whole_address: entry.address.clone(),
             resource,
             provider,
-            action: TerraformAction::of(&entry.change.actions),
+            action: TerraformAction::parse(&entry.change.actions),
             before: parsed(entry.change.before),
             after: parsed(entry.change.after),
             unknown: parsed(entry.change.after_unknown),

@@ -16,7 +16,7 @@ use crate::plan::read::selector::ADDRESS;
 /// `None` unless the plan changes defaults in it, and has their values, which are not sensitive.
 pub fn changed(file: &str, entry: &ResourceChange<'_>) -> Option<ClusterDefaults> {
     use TerraformAction::{Create, Replace, Update};
-    let (pointer, edited_in) = match (entry.kind.as_str(), TerraformAction::of(&entry.change.actions)) {
+    let (pointer, edited_in) = match (entry.kind.as_str(), TerraformAction::parse(&entry.change.actions)) {
         ("aws_msk_configuration", Update | Replace) => ("/server_properties", EditedIn::File),
         ("confluent_kafka_cluster_config", Create | Update) => ("/config", EditedIn::Cluster),
         ("aiven_kafka", Update) => ("/kafka_user_config/0/kafka/0", EditedIn::Cluster),

@@ -257,7 +257,7 @@ impl<'a> PlanDocument<'a> {
                 .push(key.as_str());
         }
         ConfigurationIndex {
-            root: ModuleIndex::of(&self.configuration.root_module),
+            root: ModuleIndex::new(&self.configuration.root_module),
             by_provider,
         }
     }
@@ -305,7 +305,7 @@ struct ModuleIndex<'a> {
 
 impl<'a> ModuleIndex<'a> {
     /// The parser bounds the nesting.
-    fn of(module: &'a ModuleConfig) -> Self {
+    fn new(module: &'a ModuleConfig) -> Self {
         let facts = |resource: &ResourceConfig| {
             let raw = resource
                 .provisioners
@@ -322,7 +322,7 @@ impl<'a> ModuleIndex<'a> {
         Self {
             resources: resources.map(|one| (one.address.as_str(), facts(one))).collect(),
             modules: calls
-                .map(|(name, call)| (name.as_str(), Self::of(&call.module)))
+                .map(|(name, call)| (name.as_str(), Self::new(&call.module)))
                 .collect(),
         }
     }

@@ -48,8 +48,8 @@ fn manifest(raw: Option<&RawValue>) -> Value {
 
 impl<'a> ManifestChange<'a> {
     /// `None` for any other resource, and for one that does not change.
-    pub fn of(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
-        let action = TerraformAction::of(&entry.change.actions);
+    pub fn from_entry(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
+        let action = TerraformAction::parse(&entry.change.actions);
         if entry.kind != "kubernetes_manifest" || !action.changes() || entry.size() > MAX_RESOURCE_BYTES {
             return None;
         }

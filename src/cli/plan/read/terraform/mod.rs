@@ -55,7 +55,7 @@ pub fn add(
             subject.notes.push(PlanNote::new(&name, sentence));
         }
     }
-    let plan = TerraformChanges::of(&changes, selector.is_some_and(|selector| !selector.selects_all()));
+    let plan = TerraformChanges::new(&changes, selector.is_some_and(|selector| !selector.selects_all()));
     for change in &changes {
         match plan.question(change) {
             Ok(question) => subject.questions.extend(question),
@@ -84,18 +84,18 @@ impl<'a> FoundChanges<'a> {
         for entry in document.changes() {
             let (address, facts) = (text::name(&entry.address), configuration.facts(entry));
             self.defaults.extend(defaults::changed(file, entry));
-            if let Some(resource) = TopicResource::of(&entry.kind) {
+            if let Some(resource) = TopicResource::for_kind(&entry.kind) {
                 match TerraformChange::new(file, entry, resource, facts.provider) {
                     Ok(change) => self.topics.push(change),
-                    Err(_) if !TerraformAction::of(&entry.change.actions).changes() => {}
+                    Err(_) if !TerraformAction::parse(&entry.change.actions).changes() => {}
                     Err(why) => {
                         let message = format!("{address} is not planned: {why}");
                         subject.errors.push(ManifestError::new(file, 0, message));
                     }
                 }
-            } else if let Some(manifest) = ManifestChange::of(file, entry) {
+            } else if let Some(manifest) = ManifestChange::from_entry(file, entry) {
                 manifest.add_to(options, subject);
-            } else if let Some(unchecked) = UncheckedResource::of(entry, &facts) {
+            } else if let Some(unchecked) = UncheckedResource::from_entry(entry, &facts) {
                 let sentence = format!("{file}: {address} is not checked: {}", unchecked.why);
                 subject.notes.push(PlanNote::new(&address, sentence));
                 if unchecked.reaches_all_topics {
@@ -121,7 +121,7 @@ struct TerraformChanges<'a> {
 }
 
 impl<'a> TerraformChanges<'a> {
-    fn of(changes: &'a [TerraformChange<'_>], has_selection: bool) -> Self {
+    fn new(changes: &'a [TerraformChange<'_>], has_selection: bool) -> Self {
         let deleted = changes.iter().filter(|change| change.action.deletes());
         let created = changes.iter().filter(|change| match change.action {
             TerraformAction::Create => true,

@@ -50,8 +50,8 @@ pub struct UncheckedResource {
 
 impl UncheckedResource {
     /// `None` if its change is unrelated to topics.
-    pub fn of(entry: &ResourceChange<'_>, facts: &ResourceFacts) -> Option<Self> {
-        let action = TerraformAction::of(&entry.change.actions);
+    pub fn from_entry(entry: &ResourceChange<'_>, facts: &ResourceFacts) -> Option<Self> {
+        let action = TerraformAction::parse(&entry.change.actions);
         let kind = entry.kind.as_str();
         let alone = |why: String| Self {
             why,
@@ -77,7 +77,7 @@ impl UncheckedResource {
             }
             if CONTAINERS.contains(&kind)
                 || is_storage_of_kafka(entry, &before)
-                || Container::of(&Node::from_json(&before["manifest"])).is_some()
+                || Container::from_resource(&Node::from_json(&before["manifest"])).is_some()
             {
                 return Some(alone(
                     "it is deleted with the topics that it may contain".to_owned(),

@@ -126,7 +126,7 @@ static RESOURCES: [TopicResource; 6] = [
 ];
 
 impl TopicResource {
-    pub fn of(kind: &str) -> Option<&'static Self> {
+    pub fn for_kind(kind: &str) -> Option<&'static Self> {
         RESOURCES.iter().find(|resource| resource.kind == kind)
     }
 
