@@ -64,7 +64,7 @@ impl Rendering {
 #[derive(Debug)]
 struct FoundOverlay {
     overlay: Overlay,
-    /// The path that identifies its file.
+    /// The canonical path of its file.
     identity: PathBuf,
     input: usize,
     /// Its folder within the path that was named.
