@@ -51,8 +51,8 @@ impl Remembered {
         !self.positions.is_empty() || !self.position_bounds.is_empty()
     }
 
-    /// Keeps the positions whose standing `is_kept`.
-    pub fn retain_positions(&mut self, is_kept: impl Fn(Standing) -> bool) {
+    /// Keeps the positions whose commit is in a state that `is_kept`.
+    pub fn retain_positions(&mut self, is_kept: impl Fn(CommitState) -> bool) {
         self.positions.retain(|position| is_kept(position.standing));
         self.position_bounds.retain(|bounds| is_kept(bounds.standing));
     }
@@ -60,10 +60,10 @@ impl Remembered {
     /// The groups whose offsets are gone, and for which trim waits.
     pub fn vanished_groups(&self) -> BTreeSet<&str> {
         let positions = self.positions.iter();
-        let exact = positions.filter(|position| position.standing == Standing::Vanished);
+        let exact = positions.filter(|position| position.standing == CommitState::Vanished);
         let bounds = self.position_bounds.iter();
         let bounded = bounds
-            .filter(|bounds| bounds.standing == Standing::Vanished)
+            .filter(|bounds| bounds.standing == CommitState::Vanished)
             .flat_map(|bounds| &bounds.groups);
         let names = exact.map(|position| &position.group);
         names
@@ -78,7 +78,7 @@ impl Remembered {
 #[serde(rename_all = "camelCase")]
 pub struct PositionBounds {
     /// What has become of their commits.
-    pub standing: Standing,
+    pub standing: CommitState,
     /// The groups.
     pub groups: Vec<GroupPartitions>,
     /// By partition, the least offset that any of them had committed.
@@ -125,12 +125,13 @@ pub struct RememberedPosition {
     /// The end of the log when the commit was last seen.
     pub end: i64,
     /// What has become of the commit.
-    pub standing: Standing,
+    pub standing: CommitState,
 }
 
 /// What has become of a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum Standing {
+#[serde(rename = "Standing")]
+pub enum CommitState {
     // The cluster has it.
     Committed,
     // It lay beyond the end of the log, so it says nothing about the records that have come since.
@@ -140,3 +141,6 @@ pub enum Standing {
     // It is gone, and only the losses of the group are still counted.
     Released,
 }
+
+/// The name that [`CommitState`] had up to release 0.4.0.
+pub type Standing = CommitState;

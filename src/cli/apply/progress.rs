@@ -23,9 +23,9 @@ use crate::output::note;
 use crate::output::progress_line::ProgressLine;
 use crate::plan::Planned;
 
-/// Where a topic stands.
+/// How far `apply` has got with a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Standing {
+enum TopicProgress {
     NotChanged,
     /// Its change has begun, and is not known to have ended.
     Unverified,
@@ -42,7 +42,7 @@ pub(super) struct Progress<'a> {
     /// Whether the other topics go on after one is blocked.
     skips_blocked: bool,
     stop: CancellationToken,
-    topics: RefCell<BTreeMap<&'a str, Standing>>,
+    topics: RefCell<BTreeMap<&'a str, TopicProgress>>,
 }
 
 impl<'a> Progress<'a> {
@@ -65,9 +65,9 @@ impl<'a> Progress<'a> {
             self.set(
                 one,
                 if is_changed {
-                    Standing::NotChanged
+                    TopicProgress::NotChanged
                 } else {
-                    Standing::NotTrimmed
+                    TopicProgress::NotTrimmed
                 },
             );
         }
@@ -93,20 +93,20 @@ impl<'a> Progress<'a> {
         self.status()
     }
 
-    fn set(&self, one: &'a Candidate, standing: Standing) {
-        self.topics.borrow_mut().insert(one.topic(), standing);
+    fn set(&self, one: &'a Candidate, progress: TopicProgress) {
+        self.topics.borrow_mut().insert(one.topic(), progress);
     }
 
-    fn with(&self, standing: Standing) -> Vec<&'a str> {
+    fn with(&self, progress: TopicProgress) -> Vec<&'a str> {
         let topics = self.topics.borrow();
-        let found = topics.iter().filter(|(_, has)| **has == standing);
+        let found = topics.iter().filter(|(_, has)| **has == progress);
         found.map(|(topic, _)| *topic).collect()
     }
 
     fn goes_on(&self) -> bool {
-        let has = |standing| !self.with(standing).is_empty();
-        let is_held = has(Standing::Blocked) || has(Standing::Failed);
-        !self.stop.is_cancelled() && !has(Standing::Unverified) && (self.skips_blocked || !is_held)
+        let has = |progress| !self.with(progress).is_empty();
+        let is_held = has(TopicProgress::Blocked) || has(TopicProgress::Failed);
+        !self.stop.is_cancelled() && !has(TopicProgress::Unverified) && (self.skips_blocked || !is_held)
     }
 
     async fn change<A: Applier>(&self, applier: &A, due: &'a [Candidate]) {
@@ -122,7 +122,7 @@ impl<'a> Progress<'a> {
                 )
             });
             let changes = wave.iter().map(async |one| {
-                self.set(one, Standing::Unverified);
+                self.set(one, TopicProgress::Unverified);
                 let end = applier.change(one).await;
                 self.set(one, after_change(one, &end));
                 ended.fetch_add(1, Ordering::Relaxed);
@@ -146,12 +146,15 @@ impl<'a> Progress<'a> {
     }
 
     async fn trim<A: Applier>(&self, applier: &A, due: &'a [Candidate]) {
-        let is_due = |one: &&Candidate| self.topics.borrow().get(one.topic()) == Some(&Standing::NotTrimmed);
+        let is_due =
+            |one: &&Candidate| self.topics.borrow().get(one.topic()) == Some(&TopicProgress::NotTrimmed);
         let trimmed: Vec<&Candidate> = due.iter().filter(is_due).collect();
         if trimmed.is_empty() || !self.goes_on() {
             return;
         }
-        trimmed.iter().for_each(|one| self.set(one, Standing::Trimming));
+        trimmed
+            .iter()
+            .for_each(|one| self.set(one, TopicProgress::Trimming));
         let margin_ends: Arc<Mutex<Option<Instant>>> = Arc::default();
         let (ends_at, is_said) = (Arc::clone(&margin_ends), AtomicBool::new(false));
         let line = ProgressLine::passing(move || match ends_at.lock().ok().and_then(|at| *at) {
@@ -175,32 +178,39 @@ impl<'a> Progress<'a> {
         let by_topic: BTreeMap<&str, &TrimEnd> = ends.iter().map(|end| (end.topic.as_str(), end)).collect();
         for one in trimmed {
             let end = by_topic.get(one.topic());
-            self.set(one, end.map_or(Standing::NotTrimmed, |end| after_trim(one, end)));
+            self.set(
+                one,
+                end.map_or(TopicProgress::NotTrimmed, |end| after_trim(one, end)),
+            );
             end.into_iter().for_each(|end| narrator.trimmed(one, end));
         }
         narrator.on_disk(A::TARGET, &ends);
     }
 
     fn status(&self) -> anyhow::Result<ExitStatus> {
-        let list = |standing, words: &str| {
-            let topics = self.with(standing);
-            (!topics.is_empty())
-                .then(|| format!("{words}: {}", named(&topics, standing == Standing::Unverified)))
+        let list = |progress, words: &str| {
+            let topics = self.with(progress);
+            (!topics.is_empty()).then(|| {
+                format!(
+                    "{words}: {}",
+                    named(&topics, progress == TopicProgress::Unverified)
+                )
+            })
         };
         let errors = [
             list(
-                Standing::Unverified,
+                TopicProgress::Unverified,
                 "not verified, and perhaps in force; restore them with the command above, and then apply again",
             ),
             list(
-                Standing::Trimming,
+                TopicProgress::Trimming,
                 "trim was abandoned, and may have deleted records; if a command above ends it, run that",
             ),
-            list(Standing::Failed, "failed"),
+            list(TopicProgress::Failed, "failed"),
         ];
         let left_out = [
-            list(Standing::NotChanged, "not changed"),
-            list(Standing::NotTrimmed, "not trimmed"),
+            list(TopicProgress::NotChanged, "not changed"),
+            list(TopicProgress::NotTrimmed, "not trimmed"),
         ];
         let mut errors: Vec<String> = errors.into_iter().flatten().collect();
         let left_out: Vec<String> = left_out.into_iter().flatten().collect();
@@ -220,32 +230,32 @@ impl<'a> Progress<'a> {
             );
             self.narrator.paragraph(&words);
         }
-        Ok(match self.with(Standing::Blocked).is_empty() {
+        Ok(match self.with(TopicProgress::Blocked).is_empty() {
             true => ExitStatus::Done,
             false => ExitStatus::WouldBeRefused,
         })
     }
 }
 
-fn after_change(one: &Candidate, end: &ChangeEnd) -> Standing {
+fn after_change(one: &Candidate, end: &ChangeEnd) -> TopicProgress {
     match end {
-        ChangeEnd::Decided(verdict) if verdict.verdict == Outcome::Refused => Standing::Blocked,
-        ChangeEnd::Decided(_) if one.trims() => Standing::NotTrimmed,
-        ChangeEnd::Decided(_) => Standing::Done,
-        ChangeEnd::Failed(_) => Standing::Failed,
-        ChangeEnd::Unverified(_) => Standing::Unverified,
+        ChangeEnd::Decided(verdict) if verdict.verdict == Outcome::Refused => TopicProgress::Blocked,
+        ChangeEnd::Decided(_) if one.trims() => TopicProgress::NotTrimmed,
+        ChangeEnd::Decided(_) => TopicProgress::Done,
+        ChangeEnd::Failed(_) => TopicProgress::Failed,
+        ChangeEnd::Unverified(_) => TopicProgress::Unverified,
     }
 }
 
-fn after_trim(one: &Candidate, end: &TrimEnd) -> Standing {
+fn after_trim(one: &Candidate, end: &TrimEnd) -> TopicProgress {
     let planned = one.plan.planned.verdict.trim.as_ref().map(|trim| trim.reason);
     match end.obstacle.as_ref().map(|(reason, _)| *reason) {
         Some(Reason::NotAuthorized | Reason::ClusterUnreachable | Reason::EngineUnreachable) => {
-            Standing::Failed
+            TopicProgress::Failed
         }
-        _ if end.records == 0 => Standing::Blocked,
+        _ if end.records == 0 => TopicProgress::Blocked,
         // A plan that says that a partition stays has passed all the same.
-        Some(reason) if Some(reason) != planned => Standing::Blocked,
-        Some(_) | None => Standing::Done,
+        Some(reason) if Some(reason) != planned => TopicProgress::Blocked,
+        Some(_) | None => TopicProgress::Done,
     }
 }

@@ -19,7 +19,7 @@ use crate::memory::managed::{ManagedTopic, ManagedTopics};
 use crate::observe::noted::NotedTopics;
 use crate::observe::observer::Observer;
 use crate::survey::Surveyor;
-use crate::write::permit::{Permit, Standing};
+use crate::write::permit::{Permit, WriteConditions};
 use crate::write::{Authority, Sender, WriteError, Writer};
 
 #[derive(Debug)]
@@ -154,7 +154,7 @@ impl<C: ClusterClient> Cluster<C> {
 }
 
 impl<C: ClusterClient> Authority for Cluster<C> {
-    fn standing(&self, topic: &str) -> Standing {
+    fn write_conditions(&self, topic: &str) -> WriteConditions {
         let rival = self
             .rival(topic)
             .map(|rival| (rival.verdict(topic).message, rival));
@@ -163,12 +163,12 @@ impl<C: ClusterClient> Authority for Cluster<C> {
             Some((why, Rival::Unnamed)) => (None, Some(why)),
             None => (None, None),
         };
-        Standing {
+        WriteConditions {
             observes: self.mode.why_unchanged(),
             is_paused: self.writers.is_paused(topic),
             kafka_topic,
             rival,
-            ..Standing::default()
+            ..WriteConditions::default()
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::edits::edits;
 use crate::memory::managed::ManagedTopic;
 use crate::trim::TrustedPeriod;
 use crate::write::Authority;
-use crate::write::permit::Standing;
+use crate::write::permit::WriteConditions;
 
 /// What the check of one lowering goes by.
 pub(super) struct LoweringBasis<'a, C> {
@@ -62,10 +62,10 @@ impl<'a, C: ClusterClient> LoweringBasis<'a, C> {
 }
 
 impl<C: ClusterClient> Authority for LoweringBasis<'_, C> {
-    fn standing(&self, topic: &str) -> Standing {
-        Standing {
+    fn write_conditions(&self, topic: &str) -> WriteConditions {
+        WriteConditions {
             against_lowering: self.objection(),
-            ..self.cluster.standing(topic)
+            ..self.cluster.write_conditions(topic)
         }
     }
 }

@@ -51,15 +51,17 @@ impl<C: ClusterClient> Topics<'_, C> {
         };
         let permit = Permit::create(topic, new, desired.replicas, Instant::now());
         // Nothing is stored of a topic that may not be created.
-        permit.admit(&self.cluster.standing(topic)).map_err(|why| {
-            let message = match why.reason {
-                Reason::ObserveOnly => {
-                    format!("topic {topic} does not exist and is not created: {}", why.message)
-                }
-                _ => why.message,
-            };
-            StorageError::refused_for(why.reason, message)
-        })?;
+        permit
+            .admit(&self.cluster.write_conditions(topic))
+            .map_err(|why| {
+                let message = match why.reason {
+                    Reason::ObserveOnly => {
+                        format!("topic {topic} does not exist and is not created: {}", why.message)
+                    }
+                    _ => why.message,
+                };
+                StorageError::refused_for(why.reason, message)
+            })?;
         let sender = self.cluster.sender()?;
         managed.own(&desired.config);
         managed.remembered.was_compacted = false;
@@ -94,7 +96,7 @@ impl<C: ClusterClient> Topics<'_, C> {
         };
         let count = metadata.partitions.len();
         // The rest of the declaration is still checked.
-        if let Err(mut why) = permit.admit(&self.cluster.standing(topic)) {
+        if let Err(mut why) = permit.admit(&self.cluster.write_conditions(topic)) {
             if why.reason == Reason::ObserveOnly {
                 why.message = format!(
                     "{wanted} partitions are declared, the topic has {count}: {}",

@@ -13,7 +13,7 @@ use crate::ClusterState;
 use crate::client::ClusterClient;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::observe::snapshot::Snapshot;
-use crate::write::permit::{Permit, Standing, TrimEvidence};
+use crate::write::permit::{Permit, TrimEvidence, WriteConditions};
 use crate::write::{Authority, Sender, Trimmed};
 
 /// How long a round waits for a change of a topic to end. Otherwise the topic has its round with the next poll.
@@ -108,13 +108,13 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
 
 impl<C: ClusterClient> Authority for Lifetimes<'_, C> {
     /// Whether a pause or a rival stops trim is among its obstacles: a KafkaTopic can declare it too.
-    fn standing(&self, topic: &str) -> Standing {
+    fn write_conditions(&self, topic: &str) -> WriteConditions {
         let declared = self.declared_trim(topic, &self.cluster.declared().get(topic));
         let unobstructed = declared.filter(|declared| declared.obstacle.is_none());
-        Standing {
+        WriteConditions {
             observes: self.cluster.mode.why_unchanged(),
             trim: unobstructed.map(|trim| trim.declared()),
-            ..Standing::default()
+            ..WriteConditions::default()
         }
     }
 }

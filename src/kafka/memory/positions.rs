@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::remembered::Standing;
+use tidemark_core::remembered::CommitState;
 use tidemark_core::retention::{LastPosition, PositionState, Reader, Reading, Role, VanishCause};
 
 use crate::LogOffsets;
@@ -62,7 +62,7 @@ struct Commit {
     end: i64,
     /// The log start then, unless that was in an earlier process.
     log_start: Option<i64>,
-    standing: Standing,
+    state: CommitState,
     /// A time before it was made, ms, if it was seen to replace another.
     made_after_ms: Option<i64>,
     /// Whether the group may have read further: this process has not seen the commit, or has doubted it.
@@ -115,7 +115,7 @@ impl LastPositions {
                 commit.is_beyond_epoch = matches!(position.state, PositionState::BeyondEpoch(_));
                 // An earlier poll has shown a cut that the log has outgrown.
                 if matches!(position.state, PositionState::BeyondEnd(_)) {
-                    commit.standing = Standing::BeyondEnd;
+                    commit.state = CommitState::BeyondEnd;
                 }
                 seen.push((key, commit));
             }
@@ -123,7 +123,7 @@ impl LastPositions {
         self.commits = BTreeMap::from_iter(seen);
         for group in partly_stored {
             for (partition, _) in poll.logs {
-                let anywhere = Commit::between(0, i64::MAX, Standing::Committed);
+                let anywhere = Commit::between(0, i64::MAX, CommitState::Committed);
                 before.entry((Arc::clone(&group), *partition)).or_insert(anywhere);
             }
         }
@@ -154,12 +154,12 @@ impl LastPositions {
 
     /// What trim is to take instead of the positions of a poll.
     pub fn corrections(&self) -> BTreeMap<GroupPartition, PositionState> {
-        let corrected = |(key, commit): (&GroupPartition, &Commit)| match commit.standing {
+        let corrected = |(key, commit): (&GroupPartition, &Commit)| match commit.state {
             // The next poll shows which offset it is.
-            Standing::BeyondEnd if commit.spread > 0 => None,
-            Standing::BeyondEnd => Some((key.clone(), PositionState::BeyondEnd(commit.offset))),
-            Standing::Vanished => Some((key.clone(), PositionState::Expired(Some(commit.offset)))),
-            Standing::Committed | Standing::Released => None,
+            CommitState::BeyondEnd if commit.spread > 0 => None,
+            CommitState::BeyondEnd => Some((key.clone(), PositionState::BeyondEnd(commit.offset))),
+            CommitState::Vanished => Some((key.clone(), PositionState::Expired(Some(commit.offset)))),
+            CommitState::Committed | CommitState::Released => None,
         };
         self.commits.iter().filter_map(corrected).collect()
     }
@@ -195,14 +195,14 @@ impl LastPositions {
 
 impl Commit {
     /// One from before this process, at an offset from `least` to `most`.
-    fn between(least: i64, most: i64, standing: Standing) -> Self {
+    fn between(least: i64, most: i64, state: CommitState) -> Self {
         Self {
             offset: least,
             spread: most.saturating_sub(least),
             is_beyond_epoch: false,
             end: most,
             log_start: None,
-            standing,
+            state,
             made_after_ms: None,
             is_dated: true,
         }
@@ -212,17 +212,17 @@ impl Commit {
         let may_be_same = |before: &Self| (before.offset..=before.most()).contains(&offset);
         let same = before.filter(|before| may_be_same(before) && !before.is_gone());
         let is_beyond =
-            offset > log.high_watermark || same.is_some_and(|same| same.standing == Standing::BeyondEnd);
+            offset > log.high_watermark || same.is_some_and(|same| same.state == CommitState::BeyondEnd);
         Self {
             offset,
             spread: 0,
             is_beyond_epoch: false,
             end: log.high_watermark,
             log_start: Some(log.log_start),
-            standing: if is_beyond {
-                Standing::BeyondEnd
+            state: if is_beyond {
+                CommitState::BeyondEnd
             } else {
-                Standing::Committed
+                CommitState::Committed
             },
             made_after_ms: same.map_or(polled_ms, |same| same.made_after_ms),
             is_dated: false,
@@ -243,11 +243,11 @@ impl Commit {
 
     /// Whether other records may have the offsets that the group has read.
     fn is_doubted(&self) -> bool {
-        self.standing == Standing::BeyondEnd || self.is_beyond_epoch
+        self.state == CommitState::BeyondEnd || self.is_beyond_epoch
     }
 
     fn is_gone(&self) -> bool {
-        matches!(self.standing, Standing::Vanished | Standing::Released)
+        matches!(self.state, CommitState::Vanished | CommitState::Released)
     }
 
     fn next(&self, group: &str, policy: &ReadersPolicy) -> i64 {
@@ -263,10 +263,10 @@ impl Commit {
 
     /// Whether trim could pass unread records without it. A required group holds trim back by its absence.
     fn is_needed(&self, group: &str, policy: &ReadersPolicy) -> bool {
-        match self.standing {
-            Standing::BeyondEnd => true,
-            Standing::Released => false,
-            Standing::Committed | Standing::Vanished => {
+        match self.state {
+            CommitState::BeyondEnd => true,
+            CommitState::Released => false,
+            CommitState::Committed | CommitState::Vanished => {
                 Role::named(ReaderKind::Group, group, policy) == Role::Counted
             }
         }
@@ -274,10 +274,10 @@ impl Commit {
 
     /// Smaller is what trim needs more.
     fn importance(&self, group: &str, policy: &ReadersPolicy) -> impl Ord + use<> {
-        let rank = match self.standing {
-            Standing::BeyondEnd | Standing::Vanished => 0,
-            Standing::Committed => 1,
-            Standing::Released => 2,
+        let rank = match self.state {
+            CommitState::BeyondEnd | CommitState::Vanished => 0,
+            CommitState::Committed => 1,
+            CommitState::Released => 2,
         };
         (
             !self.is_needed(group, policy),
@@ -326,10 +326,10 @@ impl Commit {
             let is_deleted = kept_until_ms
                 .is_some_and(|(made_ms, kept_ms)| (0..kept_ms / 2).contains(&(poll.now_ms - made_ms)));
             let cause;
-            (self.standing, cause) = if is_deleted {
-                (Standing::Released, VanishCause::Deleted)
+            (self.state, cause) = if is_deleted {
+                (CommitState::Released, VanishCause::Deleted)
             } else {
-                (Standing::Vanished, VanishCause::Unknown)
+                (CommitState::Vanished, VanishCause::Unknown)
             };
             let last = LastPosition {
                 partition: *partition,
@@ -352,7 +352,7 @@ impl Commit {
             // Trim waits for as long as the log may have its next record.
             let deleted = log.log_start - next;
             if deleted > self.spread {
-                self.standing = Standing::Released;
+                self.state = CommitState::Released;
             }
             (self.offset, self.spread) = (self.offset + deleted, (self.spread - deleted).max(0));
         }

@@ -10,14 +10,14 @@ use crate::apply::change::{ChangeError, Changed, Changing, SharedPolls, confirm_
 use crate::apply::steps::Apply;
 use crate::client::{ClusterClient, ClusterError};
 use crate::memory::managed::ManagedTopic;
-use crate::write::permit::{Permit, Standing};
+use crate::write::permit::{Permit, WriteConditions};
 use crate::write::{Authority, Sender, WriteError, Writer};
 
 struct Caller;
 
 impl Authority for Caller {
-    fn standing(&self, _: &str) -> Standing {
-        Standing::default()
+    fn write_conditions(&self, _: &str) -> WriteConditions {
+        WriteConditions::default()
     }
 }
 

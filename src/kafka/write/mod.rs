@@ -21,7 +21,7 @@ use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
 use self::error::{ChangeError, confirm_cluster};
-use self::permit::{Permit, Standing, Write};
+use self::permit::{Permit, Write, WriteConditions};
 use self::replaced::ReplacedValues;
 use crate::batcher::Batcher;
 use crate::client::deadline::{has_passed, send_by};
@@ -49,9 +49,9 @@ impl From<ClusterError> for WriteError {
     }
 }
 
-/// Knows what is so of a topic now.
+/// Knows the present conditions for a write to a topic.
 pub(crate) trait Authority: Sync {
-    fn standing(&self, topic: &str) -> Standing;
+    fn write_conditions(&self, topic: &str) -> WriteConditions;
 }
 
 /// What a process that may write keeps between its writes.
@@ -116,8 +116,8 @@ impl<C: ClusterClient> Sender<'_, C> {
             let why = "this process no longer holds the lease";
             return Err(WriteError::Refused(NotApplied::new(Reason::Progressing, why)));
         };
-        let standing = self.authority.standing(topic);
-        permit.admit(&standing).map_err(WriteError::Refused)?;
+        let conditions = self.authority.write_conditions(topic);
+        permit.admit(&conditions).map_err(WriteError::Refused)?;
         if has_passed(permit.deadline()) {
             return Err(ClusterError::NotSent("what it rests on was read more than a minute ago").into());
         }

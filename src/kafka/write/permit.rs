@@ -66,9 +66,9 @@ pub struct Permit {
     deadline: Instant,
 }
 
-/// What is so of a topic at the moment of a write.
+/// The facts about a topic, at the moment of a write, that decide whether its permit is admitted.
 #[derive(Debug, Clone, Default)]
-pub struct Standing {
+pub struct WriteConditions {
     /// Why the cluster is only observed.
     pub observes: Option<String>,
     pub is_paused: bool,
@@ -343,7 +343,7 @@ impl Permit {
     ///
     /// # Errors
     /// Why not.
-    pub fn admit(&self, standing: &Standing) -> Result<(), NotApplied> {
+    pub fn admit(&self, conditions: &WriteConditions) -> Result<(), NotApplied> {
         let (pauses, yields_to_strimzi, yields_to_rival) = match &self.write {
             // To leave an unverified lowering in force would be the change.
             Write::Alter(Alteration::Restore, _) => return Ok(()),
@@ -354,21 +354,25 @@ impl Permit {
             Write::DeleteTopic => (true, true, false),
             Write::Alter(Alteration::Lower, _) | Write::Trim(..) => (true, true, true),
         };
-        if let Some(why) = standing.observes.as_ref().filter(|_| !Defence::Mode.is_removed()) {
+        if let Some(why) = conditions
+            .observes
+            .as_ref()
+            .filter(|_| !Defence::Mode.is_removed())
+        {
             return Err(refusal(Reason::ObserveOnly, why));
         }
-        if pauses && standing.is_paused {
+        if pauses && conditions.is_paused {
             return Err(refusal(Reason::Paused, "the Topic is paused"));
         }
-        let strimzi = standing.kafka_topic.as_ref().filter(|_| yields_to_strimzi);
-        if let Some(why) = strimzi.or(standing.rival.as_ref().filter(|_| yields_to_rival)) {
+        let strimzi = conditions.kafka_topic.as_ref().filter(|_| yields_to_strimzi);
+        if let Some(why) = strimzi.or(conditions.rival.as_ref().filter(|_| yields_to_rival)) {
             return Err(refusal(Reason::Conflict, why));
         }
         match &self.write {
-            Write::Trim(_, followed) if standing.trim.as_ref() != Some(followed) => {
+            Write::Trim(_, followed) if conditions.trim.as_ref() != Some(followed) => {
                 Err(refusal(Reason::Progressing, "its declaration has changed"))
             }
-            Write::Alter(Alteration::Lower, _) => standing.against_lowering.clone().map_or(Ok(()), Err),
+            Write::Alter(Alteration::Lower, _) => conditions.against_lowering.clone().map_or(Ok(()), Err),
             _ => Ok(()),
         }
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::remembered::{
-    GroupPartitions, MOST_STORED_POSITIONS, PositionBounds, Remembered, RememberedPosition, Standing,
+    CommitState, GroupPartitions, MOST_STORED_POSITIONS, PositionBounds, Remembered, RememberedPosition,
 };
 use tidemark_core::telemetry::defences::Defence;
 
@@ -16,7 +16,7 @@ use super::{Commit, GroupPartition, LastPositions, OTHER_GROUPS};
 /// The most bytes of JSON in a list of positions, and the bytes of one beside its group.
 const MOST_BYTES: usize = 90 << 10;
 const POSITION_BYTES: usize = 80;
-/// The same for the groups of one standing.
+/// The same for the groups whose commits are in one state.
 const MOST_GROUP_BYTES: usize = 20 << 10;
 const GROUP_BYTES: usize = 28;
 /// The partitions that have bounds. On the others, a group that vanishes unseen may have been anywhere.
@@ -60,7 +60,8 @@ impl LastPositions {
         for position in &stored.positions {
             let group: Arc<str> = Arc::from(position.group.as_str());
             // Release 0.4.0 cut its list off there, and trimmed nothing.
-            if stored.positions.len() >= MOST_STORED_POSITIONS && position.standing == Standing::Committed {
+            if stored.positions.len() >= MOST_STORED_POSITIONS && position.standing == CommitState::Committed
+            {
                 self.partly_stored.insert(Arc::clone(&group));
             }
             self.commits.entry((group, position.partition)).or_insert(Commit {
@@ -85,7 +86,7 @@ impl LastPositions {
         let worth = self
             .commits
             .iter()
-            .filter(|(_, commit)| trims || commit.standing != Standing::Committed);
+            .filter(|(_, commit)| trims || commit.state != CommitState::Committed);
         let (mut needed, mut others): (Vec<Entry<'_>>, Vec<_>) =
             worth.partition(|((group, _), commit)| commit.is_needed(group, policy));
         let mut room = (MOST_STORED_POSITIONS - 1, MOST_BYTES);
@@ -99,15 +100,17 @@ impl LastPositions {
                 .is_some()
         };
         if !needed.iter().all(&mut fits) {
-            let standings = [Standing::BeyondEnd, Standing::Vanished, Standing::Committed];
-            let standings = standings
+            let states = [
+                CommitState::BeyondEnd,
+                CommitState::Vanished,
+                CommitState::Committed,
+            ];
+            let states = states
                 .into_iter()
                 .filter(|_| !Defence::PositionBounds.is_removed());
             return StoredPositions {
                 exact: Vec::new(),
-                bounds: standings
-                    .filter_map(|standing| bounds(&needed, standing))
-                    .collect(),
+                bounds: states.filter_map(|state| bounds(&needed, state)).collect(),
             };
         }
         others.sort_by_cached_key(|((group, _), commit)| commit.importance(group, policy));
@@ -120,7 +123,7 @@ impl LastPositions {
                 partition: *partition,
                 offset: commit.to_store().offset,
                 end: commit.end,
-                standing: commit.standing,
+                standing: commit.state,
             });
         StoredPositions {
             exact: exact.collect(),
@@ -132,16 +135,16 @@ impl LastPositions {
 impl Commit {
     /// The doubt about an epoch is not stored: the next process finds it again, or else counts from the log start.
     fn to_store(self) -> Self {
-        match self.is_beyond_epoch && self.standing == Standing::Committed {
+        match self.is_beyond_epoch && self.state == CommitState::Committed {
             true => Self { offset: 0, ..self },
             false => self,
         }
     }
 }
 
-/// The bounds of those `commits`, sorted by group and partition, that have this standing.
-fn bounds(commits: &[Entry<'_>], standing: Standing) -> Option<PositionBounds> {
-    let commits = Vec::from_iter(commits.iter().filter(|(_, commit)| commit.standing == standing));
+/// The bounds of those `commits`, sorted by group and partition, that are in this state.
+fn bounds(commits: &[Entry<'_>], state: CommitState) -> Option<PositionBounds> {
+    let commits = Vec::from_iter(commits.iter().filter(|(_, commit)| commit.state == state));
     let mut widest: BTreeMap<i32, Commit> = BTreeMap::new();
     for ((_, partition), commit) in &commits {
         let commit = commit.to_store();
@@ -176,7 +179,7 @@ fn bounds(commits: &[Entry<'_>], standing: Standing) -> Option<PositionBounds> {
         partitions: format!("0-{last}"),
     }));
     // A commit beyond the end says nothing about the records of its log.
-    let count = if standing == Standing::BeyondEnd {
+    let count = if state == CommitState::BeyondEnd {
         0
     } else {
         MOST_BOUNDED
@@ -188,7 +191,7 @@ fn bounds(commits: &[Entry<'_>], standing: Standing) -> Option<PositionBounds> {
             .collect()
     };
     Some(PositionBounds {
-        standing,
+        standing: state,
         groups,
         least: by_partition(|all| all.offset),
         spreads: by_partition(|all| all.spread),

@@ -217,7 +217,7 @@ fn a_list_that_release_0_4_0_has_cut_off_still_counts() {
         partition: 10 + index % 190,
         offset: 4,
         end: 10,
-        standing: Standing::Committed,
+        standing: CommitState::Committed,
     };
     let stored = Remembered {
         positions: (0..1_000).map(position).collect(),

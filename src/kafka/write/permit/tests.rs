@@ -128,28 +128,28 @@ fn no_lowering_passes_for_a_raise_or_a_restoration() {
 fn what_is_so_at_the_last_moment_stops_the_writes_of_the_table() {
     let why = || Some("why".to_owned());
     let declared = TrimmedTopic::new(TrimPolicy { older_than_ms: 1 }, ReadersPolicy::default()).declared();
-    let calm = Standing {
+    let calm = WriteConditions {
         trim: Some(declared.clone()),
-        ..Standing::default()
+        ..WriteConditions::default()
     };
-    let standings = [
-        Standing {
+    let all_conditions = [
+        WriteConditions {
             observes: why(),
             ..calm.clone()
         },
-        Standing {
+        WriteConditions {
             is_paused: true,
             ..calm.clone()
         },
-        Standing {
+        WriteConditions {
             kafka_topic: why(),
             ..calm.clone()
         },
-        Standing {
+        WriteConditions {
             rival: why(),
             ..calm.clone()
         },
-        Standing::default(),
+        WriteConditions::default(),
         calm,
     ];
     let alter = |alteration| Write::Alter(alteration, Vec::new());
@@ -163,9 +163,15 @@ fn what_is_so_at_the_last_moment_stops_the_writes_of_the_table() {
         (Write::Trim(BTreeMap::new(), declared.into()), "-----+"),
     ] {
         let permit = Permit::new(&"orders".into(), write, "", Instant::now());
-        let mark = |standing| if permit.admit(standing).is_ok() { '+' } else { '-' };
+        let mark = |conditions| {
+            if permit.admit(conditions).is_ok() {
+                '+'
+            } else {
+                '-'
+            }
+        };
         assert_eq!(
-            standings.iter().map(mark).collect::<String>(),
+            all_conditions.iter().map(mark).collect::<String>(),
             expected,
             "{permit:?}"
         );

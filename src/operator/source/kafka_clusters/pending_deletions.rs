@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::json;
 use tidemark_core::contract::Owner;
-use tidemark_core::remembered::{Remembered, Standing};
+use tidemark_core::remembered::{CommitState, Remembered};
 use tidemark_kafka::apply::managed::{ManagedTopic, NotDurable};
 
 use crate::resource::kafka_cluster::PendingDeletion;
@@ -18,7 +18,7 @@ pub(super) fn stored(managed: &ManagedTopic) -> Option<PendingDeletion> {
     let owner = managed.retained_for.as_ref()?;
     let mut remembered = managed.remembered.clone();
     // Only trim needs those that the cluster has too.
-    remembered.retain_positions(|standing| standing != Standing::Committed);
+    remembered.retain_positions(|state| state != CommitState::Committed);
     Some(PendingDeletion {
         owner: format!("{}/{}", owner.namespace, owner.name),
         uid: owner.uid.clone(),
