@@ -37,7 +37,7 @@ fn the_manual_stays_short() {
         .map(|(_, text)| text.split_whitespace().count())
         .sum();
     assert!(
-        words <= 60_000,
+        words <= 58_000,
         "{words} words: leave a subject out, or say it once"
     );
 }

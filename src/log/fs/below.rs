@@ -114,12 +114,11 @@ impl Files for FilesBelow {
     }
 
     fn metadata(&self, path: &Path) -> io::Result<FileInfo> {
-        self.below(path)?;
+        if self.below(path)?.as_os_str().is_empty() {
+            return Ok(file_info(&rustix::fs::stat(path)?));
+        }
         if let Some(stat) = tidemark_platform::stat_without_links(path)? {
             return Ok(file_info(&stat));
-        }
-        if path == self.root {
-            return Ok(file_info(&rustix::fs::stat(path)?));
         }
         let (parent, name) = self.parent_and_name(path)?;
         Ok(file_info(&rustix::fs::statat(
