@@ -21,6 +21,9 @@ architecture() {
   esac
 }
 
+# is_for_macos BINARY: whether it begins with the magic number of a 64-bit Mach-O file and the CPU type of Apple silicon.
+is_for_macos() { [ "$(od -An -tx1 -N8 "$1" | tr -d ' ')" = cffaedfe0c000001 ]; }
+
 # static_binary PROFILE [TARGET]: builds it and prints its path.
 static_binary() {
   local target=${2:-$(rustc -vV | sed -n 's/^host: //p')}

@@ -7,11 +7,13 @@ use crate::support::process::Start;
 use crate::support::shell::{Shell, ends_with};
 use crate::support::{peers, schemas};
 
-/// An ELF file whose header says AArch64 (183 at offset 18). It is packed, and never run.
+/// The binary under test, an ELF file whose header says AArch64 (183 at offset 18), and the header of a Mach-O
+/// file for Apple silicon. The last two are packed, and never run.
 const BINARIES: &str = r"
 strip -o amd64 $(command -v tidemark)
 cp /sbin/ldconfig arm64
-printf '\267' | dd of=arm64 bs=1 seek=18 conv=notrunc";
+printf '\267' | dd of=arm64 bs=1 seek=18 conv=notrunc
+printf '\317\372\355\376\014\0\0\001' >macos";
 
 const REPOSITORY: &str = "https://example.org/tidemark";
 const TAG: &str = concat!("v", env!("CARGO_PKG_VERSION"));
@@ -31,11 +33,11 @@ fn a_release_is_complete_and_signed() {
         .replacing("VERSION", env!("CARGO_PKG_VERSION"))
         .replacing(
             "release/build",
-            "release/build --with-libraries --binary amd64 --binary arm64",
+            "release/build --with-libraries --binary amd64 --binary arm64 --binary macos",
         );
     std::os::unix::fs::symlink(peers::source("deploy"), shell.join("deploy")).unwrap();
     shell.run(BINARIES);
-    let [build, verify] = steps("how-to/release.md");
+    let [verify, install, build] = steps("how-to/release.md");
     shell
         .start(&build)
         .env("COSIGN_PASSWORD", "")
@@ -43,6 +45,8 @@ fn a_release_is_complete_and_signed() {
         .env("SOURCE_DATE_EPOCH", "1700000000")
         .run();
     shell.run(&verify);
+    let installed = shell.run(&format!("export HOME=$PWD/home\n{install}"));
+    assert!(installed.contains(env!("CARGO_PKG_VERSION")), "{installed}");
 
     the_krew_manifest_leads_to_the_plugin(&shell);
     the_archive_has_a_binary_that_runs_anywhere(&shell);
@@ -70,12 +74,37 @@ fn a_release_is_complete_and_signed() {
     assert!(!shell.run("ls").contains("failed"));
 }
 
+fn jobs_of_the_workflow() -> serde_json::Map<String, Value> {
+    let workflow = std::fs::read_to_string(peers::source(".github/workflows/release.yml")).unwrap();
+    let mut workflow: Value = serde_yaml::from_str(&workflow).unwrap();
+    assert_eq!(workflow["permissions"], serde_json::json!({"contents": "read"}));
+    serde_json::from_value(workflow["jobs"].take()).unwrap()
+}
+
+#[test]
+fn no_job_that_runs_built_code_has_a_secret_or_may_write() {
+    let (mut builders, mut trusted) = (Vec::new(), Vec::new());
+    for (name, job) in jobs_of_the_workflow() {
+        let text = job.to_string();
+        let runs_built_code = ["cargo ", "static_binary", "release/build"];
+        if runs_built_code.iter().any(|command| text.contains(command)) {
+            builders.push(name.clone());
+        }
+        if text.contains("secrets.") || job.get("permissions").is_some() {
+            trusted.push(name);
+        }
+    }
+    builders.sort();
+    trusted.sort();
+    assert_eq!(builders, ["linux", "macos", "pack"]);
+    assert_eq!(trusted, ["check", "publish"]);
+}
+
 /// A step of the workflow, run for a tag.
 fn step(shell: &Shell, id: &str, tag: &str) -> Start {
-    let workflow = std::fs::read_to_string(peers::source(".github/workflows/release.yml")).unwrap();
-    let workflow: Value = serde_yaml::from_str(&workflow).unwrap();
-    let steps = workflow["jobs"]["release"]["steps"].as_array().unwrap();
-    let step = steps.iter().find(|step| step["id"] == id).unwrap();
+    let jobs = jobs_of_the_workflow();
+    let mut steps = jobs.values().flat_map(|job| job["steps"].as_array().unwrap());
+    let step = steps.find(|step| step["id"] == id).unwrap();
     shell
         .start(&format!("{RUNNER}\n{}", step["run"].as_str().unwrap()))
         .env("GITHUB_REF_NAME", tag)
@@ -87,6 +116,8 @@ fn the_workflow_publishes_it(shell: &Shell) {
     let without_a_key = step(shell, "check", TAG).env("COSIGN_KEY", "");
     ends_with(&without_a_key, 1, "COSIGN_KEY is not set").unwrap();
     step(shell, "check", TAG).run();
+    shell.run("rm dist/SHA256SUMS.sigstore.json");
+    step(shell, "sign", TAG).run();
     step(shell, "publish", TAG).run();
     let image = format!("docker://ghcr.io/shop/tidemark:{}", env!("CARGO_PKG_VERSION"));
     assert!(shell.read("pushed").contains(&image));
@@ -98,7 +129,7 @@ fn the_workflow_publishes_it(shell: &Shell) {
             .collect::<Vec<_>>(),
         ["Only in published: cosign.pub", "Only in dist: oci"]
     );
-    let [_, verify] = steps("how-to/release.md");
+    let [verify, _, _] = steps("how-to/release.md");
     shell.run(&verify.replace("dist", "published"));
 }
 
@@ -106,6 +137,13 @@ fn the_krew_manifest_leads_to_the_plugin(shell: &Shell) {
     let manifest: Value = serde_yaml::from_str(&shell.read("dist/tidemark.yaml")).unwrap();
     let platforms = &manifest["spec"]["platforms"];
     assert_eq!(platforms[1]["selector"]["matchLabels"]["arch"], "arm64");
+    let on_a_mac = serde_json::json!({"os": "darwin", "arch": "arm64"});
+    assert_eq!(platforms[2]["selector"]["matchLabels"], on_a_mac);
+    shell.run(&format!(
+        "echo '{}  dist/tidemark-VERSION-darwin-arm64.tar.gz' | sha256sum --check
+         tar -xzOf dist/tidemark-VERSION-darwin-arm64.tar.gz tidemark | cmp - macos",
+        platforms[2]["sha256"].as_str().unwrap()
+    ));
     let [uri, sum, bin] = ["uri", "sha256", "bin"].map(|field| platforms[0][field].as_str().unwrap());
     assert_eq!(manifest["spec"]["homepage"], REPOSITORY);
     assert!(
