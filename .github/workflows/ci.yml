@@ -1,4 +1,4 @@
-# Runs .ci/run on every pull request: the lints and all tiers, with real peers.
+# Runs .ci/run on every pull request: the lints and all tiers, with real peers. It also builds and runs the binary on macOS.
 name: CI
 
 on:
@@ -62,3 +62,18 @@ jobs:
 
       - name: Test
         run: .ci/run
+
+  # The other tests use /proc and namespaces. `tests/run --long` runs them on Linux with the portable forms.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+
+      - name: Test what differs from Linux
+        run: cargo test --locked --package tidemark-platform
+
+      - name: Build, and run the demonstration
+        run: cargo run --locked -- demo

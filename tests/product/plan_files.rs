@@ -202,6 +202,8 @@ fn without_a_renderer_only_a_list_of_files_is_planned() {
         let command = "plan what it renders: kubectl kustomize new | tidemark plan -f -";
         let printed = repository.prints(&both, &with(kustomization), 1, command);
         assert!(!printed.contains("is deleted"), "{printed}");
+        let cannot_confine = printed.contains("is run only on Linux");
+        assert_eq!(cannot_confine, cfg!(feature = "portable"), "{printed}");
     }
 
     let invalid = topic("clicks", "1.5d");
