@@ -1,5 +1,6 @@
 //! What a plan of Terraform does to one topic.
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -13,6 +14,7 @@ use tidemark_operator::resource::target::Target;
 use tidemark_operator::resource::topic::{Topic, TopicSpec};
 
 use super::document::{ResourceChange, has_true};
+use super::error::ChangeError;
 use super::providers::{RemovedKey, TopicResource};
 use crate::plan::declared::{
     Declared, ManifestError, Origin, Resets, TerraformFacts, TopicPresence, UNKNOWN_NAME,
@@ -20,17 +22,6 @@ use crate::plan::declared::{
 
 /// The most JSON of the resource of a topic, bytes. An ordinary one has 1 KiB.
 const MAX_TOPIC_BYTES: usize = 64 << 10;
-
-pub const SENSITIVE_NAME: &str =
-    "the plan marks its name as sensitive, and a verdict would print it; wrap the name in nonsensitive()";
-
-/// Why an update cannot be checked, as a clause.
-pub fn known_only_later(attribute: &str) -> String {
-    format!(
-        "its {attribute} is known only after the apply, and may lower a limit; write the value out, or apply what \
-         it depends on first (-target)"
-    )
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TerraformAction {
@@ -47,8 +38,6 @@ pub enum TerraformAction {
 }
 
 impl TerraformAction {
-    pub const UNKNOWN: &str = "it has an action that this release does not know";
-
     pub fn parse(actions: &[String]) -> Self {
         let mut actions: Vec<&str> = actions.iter().map(String::as_str).collect();
         actions.sort_unstable();
@@ -99,12 +88,11 @@ impl<'a> TerraformChange<'a> {
         entry: &ResourceChange<'_>,
         resource: &'static TopicResource,
         provider: Option<String>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, ChangeError> {
         if entry.size() > MAX_TOPIC_BYTES {
-            let most = MAX_TOPIC_BYTES >> 10;
-            return Err(format!(
-                "its values are larger than {most} KiB, the limit for a topic"
-            ));
+            return Err(ChangeError::TooLarge {
+                most_kib: MAX_TOPIC_BYTES >> 10,
+            });
         }
         // What cannot be parsed has no name, which is an error.
         let parsed = |raw: Option<&RawValue>| -> Value {
@@ -118,7 +106,7 @@ impl<'a> TerraformChange<'a> {
                 .any(|marks| *marks == true || has_true(&marks[attribute]))
         };
         if is_marked(resource.name) {
-            return Err(SENSITIVE_NAME.to_owned());
+            return Err(ChangeError::SensitiveName);
         }
         let mut shown = [resource.settings, resource.partitions]
             .into_iter()
@@ -137,7 +125,7 @@ impl<'a> TerraformChange<'a> {
         })
     }
 
-    pub fn error(&self, why: &str) -> ManifestError {
+    pub fn error(&self, why: &impl Display) -> ManifestError {
         ManifestError::new(self.file, 0, format!("{} is not planned: {why}", self.address))
     }
 
@@ -158,7 +146,7 @@ impl<'a> TerraformChange<'a> {
     ///
     /// # Errors
     /// It has no name.
-    pub fn existing(&self, presence: TopicPresence) -> Result<Declared, String> {
+    pub fn existing(&self, presence: TopicPresence) -> Result<Declared, ChangeError> {
         let name = self.name_before().ok_or_else(|| self.lacks(self.resource.name))?;
         self.declared(name, presence, Resets::Keys(BTreeSet::new()))
     }
@@ -167,7 +155,7 @@ impl<'a> TerraformChange<'a> {
     ///
     /// # Errors
     /// Its name or a setting is invalid.
-    pub fn created(&self) -> Result<Declared, String> {
+    pub fn created(&self) -> Result<Declared, ChangeError> {
         let name = self.name_after().unwrap_or(UNKNOWN_NAME);
         let mut created = self.declared(name, TopicPresence::New, self.resets(BTreeSet::new()))?;
         created.desired.config = self.canonical(self.settings(&self.after)?)?;
@@ -180,17 +168,19 @@ impl<'a> TerraformChange<'a> {
     ///
     /// # Errors
     /// Something that decides what it keeps is unknown or invalid.
-    pub fn updated(&self) -> Result<Declared, String> {
+    pub fn updated(&self) -> Result<Declared, ChangeError> {
         let resource = self.resource;
         if let Some(attribute) = [resource.name, resource.settings]
             .into_iter()
             .find(|one| self.is_unknown(one))
         {
-            return Err(known_only_later(attribute));
+            return Err(ChangeError::KnownOnlyLater { attribute });
         }
         let name = self.name_after().ok_or_else(|| self.lacks(resource.name))?;
         if self.name_before() != Some(name) {
-            return Err(format!("its {} changes without a replacement", resource.name));
+            return Err(ChangeError::Renamed {
+                attribute: resource.name,
+            });
         }
         let before = self.settings(&self.before)?;
         let mut after = self.settings(&self.after)?;
@@ -216,9 +206,9 @@ impl<'a> TerraformChange<'a> {
         Ok(updated)
     }
 
-    fn declared(&self, name: &str, presence: TopicPresence, resets: Resets) -> Result<Declared, String> {
+    fn declared(&self, name: &str, presence: TopicPresence, resets: Resets) -> Result<Declared, ChangeError> {
         if name != UNKNOWN_NAME {
-            tidemark_core::names::check(name).map_err(|error| error.to_string())?;
+            tidemark_core::names::check(name).map_err(ChangeError::InvalidName)?;
         }
         let spec = TopicSpec {
             topic_name: Some(name.to_owned()),
@@ -239,12 +229,11 @@ impl<'a> TerraformChange<'a> {
         })
     }
 
-    fn canonical(&self, settings: BTreeMap<String, String>) -> Result<Overrides, String> {
+    fn canonical(&self, settings: BTreeMap<String, String>) -> Result<Overrides, ChangeError> {
         canonical(settings).map_err(|why| match self.is_sensitive {
-            true => format!(
-                "a value of its {} is invalid, and is not shown because the plan marks some as sensitive",
-                self.resource.settings
-            ),
+            true => ChangeError::InvalidSensitiveSetting {
+                attribute: self.resource.settings,
+            },
             false => why,
         })
     }
@@ -261,18 +250,18 @@ impl<'a> TerraformChange<'a> {
         i16::try_from(count(&self.after[self.resource.replicas?])?).ok()
     }
 
-    fn settings(&self, attributes: &Value) -> Result<BTreeMap<String, String>, String> {
+    fn settings(&self, attributes: &Value) -> Result<BTreeMap<String, String>, ChangeError> {
         let settings = self.resource.read_settings(attributes);
-        settings.ok_or_else(|| {
-            format!(
-                "its {} is not a map of settings to single values",
-                self.resource.settings
-            )
+        settings.ok_or(ChangeError::MalformedSettings {
+            attribute: self.resource.settings,
         })
     }
 
-    fn lacks(&self, attribute: &str) -> String {
-        format!("it lacks the attribute {attribute} of a {}", self.resource.kind)
+    fn lacks(&self, attribute: &'static str) -> ChangeError {
+        ChangeError::MissingAttribute {
+            attribute,
+            kind: self.resource.kind,
+        }
     }
 }
 
@@ -281,14 +270,14 @@ fn count(value: &Value) -> Option<i32> {
     i32::try_from(value.as_i64()?).ok().filter(|count| *count > 0)
 }
 
-fn canonical(settings: BTreeMap<String, String>) -> Result<Overrides, String> {
+fn canonical(settings: BTreeMap<String, String>) -> Result<Overrides, ChangeError> {
     let setting = |(key, written): (String, String)| {
-        let value = Target::Kafka.setting(&key, &written)?;
+        let value = Target::Kafka
+            .setting(&key, &written)
+            .map_err(ChangeError::InvalidSetting)?;
         if value.parse::<i64>().is_ok() && written.trim().parse::<i64>().is_err() {
             let written = text::shortened(&written);
-            return Err(format!(
-                "{key}: {written}: Kafka takes no unit or fraction; write {value}"
-            ));
+            return Err(ChangeError::UnitOrFraction { key, written, value });
         }
         Ok((key, value))
     };

@@ -11,6 +11,7 @@ use serde_json::value::RawValue;
 use tidemark_core::telemetry::text;
 use tidemark_operator::resource::document::Node;
 
+use super::error::{DocumentError, JsonFlaw};
 use crate::plan::read::mentions;
 
 /// The largest plan that is read, bytes. A topic takes about 1.5 KiB.
@@ -171,16 +172,16 @@ impl<'a> PlanDocument<'a> {
     ///
     /// # Errors
     /// What the text is instead of plans, and what to do.
-    pub fn read_each(text: &'a str, mut take: impl FnMut(Self)) -> Result<(), String> {
+    pub fn read_each(text: &'a str, mut take: impl FnMut(Self)) -> Result<(), DocumentError> {
         let text = text.trim_start_matches('\u{feff}');
         if text.trim().is_empty() {
-            return Err(instead("empty"));
+            return Err(DocumentError::Empty);
         }
         if text.starts_with(ARCHIVE) {
-            return Err(instead("a saved plan, which only Terraform or OpenTofu can read"));
+            return Err(DocumentError::SavedPlan);
         }
         if text.trim_start().starts_with("{\"@") {
-            return Err(instead("the log that `plan -json` prints, which has no values"));
+            return Err(DocumentError::Log);
         }
         if text
             .trim_start()
@@ -196,13 +197,9 @@ impl<'a> PlanDocument<'a> {
         Self::read_lines(text, &mut take)
     }
 
-    fn read_lines(text: &'a str, take: &mut impl FnMut(Self)) -> Result<(), String> {
+    fn read_lines(text: &'a str, take: &mut impl FnMut(Self)) -> Result<(), DocumentError> {
         if !text.trim_start().starts_with('{') {
-            return Err(
-                "has other text before the plan, such as that of a wrapper around terraform or tofu; \
-                        run the program itself"
-                    .to_owned(),
-            );
+            return Err(DocumentError::Wrapped);
         }
         for (index, document) in serde_json::Deserializer::from_str(text)
             .into_iter::<Self>()
@@ -211,33 +208,34 @@ impl<'a> PlanDocument<'a> {
             let document = document.map_err(|error| malformed(text, &error))?;
             document.validate().map_err(|why| match index {
                 0 => why,
-                _ => format!("its document {} {why}", index + 1),
+                _ => DocumentError::Later {
+                    number: index + 1,
+                    why: Box::new(why),
+                },
             })?;
             take(document);
         }
         Ok(())
     }
 
-    fn validate(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), DocumentError> {
         if self.planned_values.is_none() && self.resource_changes.is_none() {
-            return Err(instead("a state, not a plan"));
+            return Err(DocumentError::State);
         }
         let major = self
             .format_version
             .as_deref()
             .and_then(|version| version.split('.').next());
         if !matches!(major, Some("0" | "1")) {
-            return Err("has a format_version that this release does not know; it reads 1.x".to_owned());
+            return Err(DocumentError::UnknownVersion);
         }
         if self.errored {
-            return Err(
-                "is a plan that failed, so it may lack changes; correct its errors and plan again".to_owned(),
-            );
+            return Err(DocumentError::Failed);
         }
         if self.changes().any(|change| change.address.len() > MAX_ADDRESS) {
-            return Err(format!(
-                "has an address of more than {MAX_ADDRESS} bytes; shorten the name of its module or its key"
-            ));
+            return Err(DocumentError::LongAddress {
+                most_bytes: MAX_ADDRESS,
+            });
         }
         Ok(())
     }
@@ -263,11 +261,7 @@ impl<'a> PlanDocument<'a> {
     }
 }
 
-fn instead(what: &str) -> String {
-    format!("is {what}; check a plan like this: {COMMAND}")
-}
-
-fn malformed(text: &str, error: &serde_json::Error) -> String {
+fn malformed(text: &str, error: &serde_json::Error) -> DocumentError {
     let line = text
         .lines()
         .nth(error.line().saturating_sub(1))
@@ -276,14 +270,17 @@ fn malformed(text: &str, error: &serde_json::Error) -> String {
         .as_bytes()
         .get(error.column().saturating_sub(1)..)
         .unwrap_or_default();
-    let what = match error.classify() {
-        Category::Eof => "ends too early",
-        Category::Data => "has not the shape of a plan",
-        _ if at.starts_with("\u{a0}".as_bytes()) => "has a no-break space, U+00A0, which JSON does not take",
-        Category::Syntax | Category::Io => "is not one JSON document, nor one a line",
+    let flaw = match error.classify() {
+        Category::Eof => JsonFlaw::Truncated,
+        Category::Data => JsonFlaw::Shape,
+        _ if at.starts_with("\u{a0}".as_bytes()) => JsonFlaw::NoBreakSpace,
+        Category::Syntax | Category::Io => JsonFlaw::Syntax,
     };
-    let place = format!("line {}, column {}", error.line(), error.column());
-    format!("{what} ({place}); check a plan like this: {COMMAND}")
+    DocumentError::Malformed {
+        flaw,
+        line: error.line(),
+        column: error.column(),
+    }
 }
 
 /// What the configuration says of a resource.

@@ -10,6 +10,7 @@ use tidemark_operator::resource::manifest::ValidationError;
 
 use super::change::TerraformAction;
 use super::document::{MAX_RESOURCE_BYTES, ResourceChange, has_true};
+use super::error::ChangeError;
 use crate::plan::declared::{Declared, EarlierVersion, ManifestError};
 use crate::plan::question::{PlanNote, Question, Subject, TopicReplacement};
 use crate::plan::read::manifests::{self, ValidManifest};
@@ -73,12 +74,14 @@ impl<'a> ManifestChange<'a> {
         }
     }
 
-    fn questions(&self, options: ReadOptions<'_>, subject: &mut Subject) -> Result<(), String> {
+    fn questions(&self, options: ReadOptions<'_>, subject: &mut Subject) -> Result<(), ChangeError> {
         if self.action == TerraformAction::Unknown {
-            return Err(TerraformAction::UNKNOWN.to_owned());
+            return Err(ChangeError::UnknownAction);
         }
         if self.is_unknown {
-            return Err(super::change::known_only_later("manifest"));
+            return Err(ChangeError::KnownOnlyLater {
+                attribute: "manifest",
+            });
         }
         let before = self.read(&self.before, options)?.map(|valid| valid.declared);
         let after = self.read(&self.after, options)?;
@@ -121,7 +124,7 @@ impl<'a> ManifestChange<'a> {
         Ok(())
     }
 
-    fn read(&self, manifest: &Value, options: ReadOptions<'_>) -> Result<Option<ValidManifest>, String> {
+    fn read(&self, manifest: &Value, options: ReadOptions<'_>) -> Result<Option<ValidManifest>, ChangeError> {
         if !declares_topic(manifest) {
             return Ok(None);
         }
@@ -137,15 +140,14 @@ impl<'a> ManifestChange<'a> {
             ["spec", "topicName"],
         ];
         if names.into_iter().any(is_marked) {
-            return Err(super::change::SENSITIVE_NAME.to_owned());
+            return Err(ChangeError::SensitiveName);
         }
         let is_sensitive = self.sensitive.iter().any(has_true);
         let mut valid =
             manifests::read_one(self.file, &manifest.to_string(), options).map_err(
                 |error| match is_sensitive {
-                    true => "its manifest is invalid; it has sensitive values, so nothing of it is shown"
-                        .to_owned(),
-                    false => ValidationError { line: 0, ..error }.to_string(),
+                    true => ChangeError::InvalidSensitiveManifest,
+                    false => ChangeError::InvalidManifest(ValidationError { line: 0, ..error }),
                 },
             )?;
         valid.declared = Declared {

@@ -8,6 +8,7 @@ use tidemark_operator::resource::contents::ReadOptions;
 
 use self::change::{TerraformAction, TerraformChange};
 use self::document::PlanDocument;
+use self::error::{ChangeError, DocumentError};
 use self::manifest::ManifestChange;
 use self::others::UncheckedResource;
 use self::providers::TopicResource;
@@ -21,6 +22,7 @@ mod change;
 mod clusters;
 mod defaults;
 pub mod document;
+mod error;
 mod manifest;
 mod others;
 mod providers;
@@ -34,11 +36,13 @@ pub fn add(
 ) {
     let mut found = FoundChanges::default();
     for TerraformFile { file, source, .. } in plans {
-        let read = source.text().map_err(|error| error.to_string()).and_then(|text| {
+        let read = source.text().map_err(DocumentError::Unreadable).and_then(|text| {
             PlanDocument::read_each(&text, |document| found.add(file, &document, options, subject))
         });
-        if let Err(message) = read {
-            subject.errors.push(ManifestError::new(file, 0, message));
+        if let Err(error) = read {
+            subject
+                .errors
+                .push(ManifestError::new(file, 0, error.to_string()));
         }
     }
     select_defaults(found.defaults, subject);
@@ -138,14 +142,14 @@ impl<'a> TerraformChanges<'a> {
     }
 
     /// `None` for a creation that the deletion of its topic speaks for.
-    fn question(&self, change: &TerraformChange<'_>) -> Result<Option<Question>, String> {
+    fn question(&self, change: &TerraformChange<'_>) -> Result<Option<Question>, ChangeError> {
         let presence = match change.cluster() {
             None if self.has_selection => TopicPresence::Possible,
             _ => TopicPresence::Expected,
         };
         let unchanged = |message: &str| {
             let existing = change.existing(presence)?;
-            Ok::<_, String>(Question::settled(
+            Ok::<_, ChangeError>(Question::settled(
                 existing,
                 Outcome::Unchanged,
                 message.to_owned(),
@@ -175,9 +179,7 @@ impl<'a> TerraformChanges<'a> {
                     None => Question::Deleted(deleted),
                 }
             }
-            TerraformAction::Unknown => {
-                return Err(TerraformAction::UNKNOWN.to_owned());
-            }
+            TerraformAction::Unknown => return Err(ChangeError::UnknownAction),
         }))
     }
 
@@ -186,7 +188,7 @@ impl<'a> TerraformChanges<'a> {
         &self,
         change: &TerraformChange<'_>,
         topic: &str,
-    ) -> Result<Option<TopicReplacement>, String> {
+    ) -> Result<Option<TopicReplacement>, ChangeError> {
         let mut replacement = TopicReplacement {
             effect: TopicReplacement::COMES_BACK_EMPTY.to_owned(),
             cause: "the plan replaces its resource".to_owned(),
