@@ -10,6 +10,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use serde_json::{Map, Value as Json};
 use serde_yaml::granit_parser::{self, Event, Parser, ScalarStyle, Span, StrInput, Tag};
+use thiserror::Error;
 use tidemark_core::telemetry::text;
 
 use self::pieces::Piece;
@@ -361,7 +362,7 @@ impl<'a> DocumentReader<'a> {
                 }
                 let value = scalar_value(text.into_owned(), style, tag.as_deref());
                 (
-                    value.map_err(|message| InvalidDocument::new(line, message))?,
+                    value.map_err(|error| InvalidDocument::new(line, error.to_string()))?,
                     anchor,
                 )
             }
@@ -437,7 +438,16 @@ impl<'a> DocumentReader<'a> {
     }
 }
 
-fn scalar_value(text: String, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
+/// Why a scalar is invalid.
+#[derive(Debug, Error)]
+enum ScalarError {
+    #[error("has the tag !!{0}; write the value without it")]
+    Tagged(String),
+    #[error("{0} is a number that kubectl cannot send; -1 is no limit")]
+    NotFinite(String),
+}
+
+fn scalar_value(text: String, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, ScalarError> {
     let quoted = match tag.map(|tag| tag.suffix_in_namespace("tag:yaml.org,2002:")) {
         None => style != ScalarStyle::Plain,
         Some(None) => true,
@@ -447,18 +457,11 @@ fn scalar_value(text: String, style: ScalarStyle, tag: Option<&Tag>) -> Result<V
                 false
             }
             ("int", Some(Json::Number(_))) if text.parse::<i64>().is_ok() => false,
-            (kind, _) => {
-                return Err(format!(
-                    "has the tag !!{}; write the value without it",
-                    text::shortened(kind)
-                ));
-            }
+            (kind, _) => return Err(ScalarError::Tagged(text::shortened(kind))),
         },
     };
     if !quoted && scalar::is_not_finite(&text) {
-        return Err(format!(
-            "{text} is a number that kubectl cannot send; -1 is no limit"
-        ));
+        return Err(ScalarError::NotFinite(text));
     }
     Ok(Value::Scalar { text, quoted })
 }

@@ -28,7 +28,7 @@ impl<S: Storage> DirectorySource<S> {
             let rules = self
                 .rules
                 .policy_for(&due.topic)
-                .map_err(DeletionObjection::Unknown);
+                .map_err(|why| DeletionObjection::Unknown(why.to_string()));
             ready(check_undeclared(reading, due).and(rules))
         };
         let fates = request_due(storage, check).await;

@@ -2,9 +2,11 @@
 //!
 //! It can be read half written, so an entry that disappears goes on protecting for one safety margin. While the file is
 //! missing or invalid, it is unknown what protects a topic, and nothing is changed.
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use thiserror::Error;
 use tidemark_core::contract::{NotApplied, ReadersPolicy, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
@@ -13,13 +15,42 @@ use tokio::time::Instant;
 
 use super::scan;
 use crate::resource::desired;
+use crate::resource::manifest::ValidationError;
 use crate::resource::reader_rules::{ReaderRules, TopicDefaults, TopicRule};
 
 /// How often the file is compared with what it was.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The rules of a file, or why there are none.
-pub type RulesReading = Result<ReaderRules, String>;
+pub type RulesReading = Result<ReaderRules, RulesFileError>;
+
+/// Why a file gives no rules. `name` is its path, escaped for a message.
+#[derive(Debug, Error)]
+pub enum RulesFileError {
+    #[error("{name} is missing")]
+    Missing { name: String },
+    #[error("{name} cannot be read: {error}")]
+    Unreadable { name: String, error: io::Error },
+    #[error("{name}: {}", first_message(.errors))]
+    Invalid {
+        name: String,
+        errors: Vec<ValidationError>,
+    },
+}
+
+fn first_message(errors: &[ValidationError]) -> String {
+    errors.first().map(ToString::to_string).unwrap_or_default()
+}
+
+/// Why it is unknown what the rules give a topic.
+#[derive(Debug, Error)]
+pub enum UnknownPolicy {
+    /// The last reading of the file has failed.
+    #[error("{}", .doubt.message)]
+    InDoubt { doubt: NotApplied },
+    #[error("its rules are invalid")]
+    InvalidRules,
+}
 
 /// The rules that count now.
 #[derive(Debug)]
@@ -97,10 +128,10 @@ impl RulesInForce {
     ///
     /// # Errors
     /// Why that is unknown.
-    pub fn policy_for(&self, topic: &str) -> Result<ReadersPolicy, String> {
+    pub fn policy_for(&self, topic: &str) -> Result<ReadersPolicy, UnknownPolicy> {
         match &self.doubt {
-            Some(doubt) => Err(doubt.message.clone()),
-            None => (self.defaults_for(topic).policy()).map_err(|_| "its rules are invalid".to_owned()),
+            Some(doubt) => Err(UnknownPolicy::InDoubt { doubt: doubt.clone() }),
+            None => (self.defaults_for(topic).policy()).map_err(|_| UnknownPolicy::InvalidRules),
         }
     }
 }
@@ -129,13 +160,10 @@ pub fn read(file: &Path) -> RulesReading {
     let name = text::escaped(&file.display().to_string());
     let text = match scan::read(file) {
         Ok(Some(text)) => text,
-        Ok(None) => return Err(format!("{name} is missing")),
-        Err(error) => return Err(format!("{name} cannot be read: {error}")),
+        Ok(None) => return Err(RulesFileError::Missing { name }),
+        Err(error) => return Err(RulesFileError::Unreadable { name, error }),
     };
-    ReaderRules::read(&text).map_err(|errors| {
-        let first = errors.first().map(ToString::to_string);
-        format!("{name}: {}", first.unwrap_or_default())
-    })
+    ReaderRules::read(&text).map_err(|errors| RulesFileError::Invalid { name, errors })
 }
 
 /// Sends on `changed` after each edit of the file, for as long as anything listens. The file is compared and not

@@ -7,6 +7,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::api::{Api, Patch, PatchParams, PostParams};
 use kube::{CustomResourceExt as _, ResourceExt as _};
 use serde_json::json;
+use thiserror::Error;
 use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
 
@@ -95,6 +96,15 @@ pub(super) enum Successor {
     MayDeclare(String),
 }
 
+/// Why it is unknown whether a Topic has a successor.
+#[derive(Debug, Error)]
+enum SuccessorError {
+    #[error("the Topics have not been listed")]
+    NotListed,
+    #[error(transparent)]
+    Api(Box<kube::Error>),
+}
+
 impl<S: Storage> Context<S> {
     /// Which of `others`, whose topics have the same name, takes the place of `deleted` on a cluster or on the engine.
     pub(super) async fn successor(
@@ -174,9 +184,9 @@ impl<S: Storage> Context<S> {
     ///
     /// The watch that has returned the deletion has returned all that came before it. The watches of other
     /// namespaces may be behind, so those are listed.
-    async fn other_declaration(&self, owner: &Owner) -> Result<Successor, String> {
+    async fn other_declaration(&self, owner: &Owner) -> Result<Successor, SuccessorError> {
         let (Some(topic), Some(stores)) = (self.cached(owner), self.topics.get()) else {
-            return Err("the Topics have not been listed".to_owned());
+            return Err(SuccessorError::NotListed);
         };
         let mut others = self.index.declaring(topic.topic_name(), stores);
         let params = self.settings.listed();
@@ -192,7 +202,7 @@ impl<S: Storage> Context<S> {
             self.metrics.request("removal", listed.is_ok());
             others.extend(
                 listed
-                    .map_err(|error| error.to_string())?
+                    .map_err(|error| SuccessorError::Api(Box::new(error)))?
                     .items
                     .into_iter()
                     .map(|item| Arc::new(item.0)),
