@@ -6,6 +6,7 @@ use std::{fmt, io};
 
 use kafka_protocol::messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::{Request, StrBytes};
+use thiserror::Error;
 use tidemark_core::telemetry::text::escaped;
 use tidemark_net::tls::client::explain_failure;
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
@@ -15,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{Instant, sleep_until};
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::ServerName;
+use tokio_rustls::rustls::pki_types::{InvalidDnsNameError, ServerName};
 
 use super::ClusterError;
 use super::address::host_of;
@@ -70,13 +71,14 @@ impl BrokerConnection {
             broker: broker.to_owned(),
             problem,
         };
+        let not_connected = |error: ConnectError| unreachable(error.to_string());
         if let Some(problem) = login.as_ref().and_then(|login| login.withheld_from(broker)) {
             return Err(ClusterError::Authentication {
                 broker: broker.to_owned(),
                 problem: problem.to_owned(),
             });
         }
-        let stream = connect(broker).await.map_err(unreachable)?;
+        let stream = connect(broker).await.map_err(not_connected)?;
         stream
             .set_nodelay(true)
             .map_err(|error| unreachable(error.to_string()))?;
@@ -94,7 +96,7 @@ impl BrokerConnection {
             return Err(unreachable(problem.to_owned()));
         }
         let stream: Box<dyn Stream> = match &options.tls {
-            Some(tls) => Box::new(handshake(broker, stream, tls).await.map_err(unreachable)?),
+            Some(tls) => Box::new(handshake(broker, stream, tls).await.map_err(not_connected)?),
             None => Box::new(stream),
         };
         let mut connection = Self {
@@ -307,16 +309,34 @@ impl BrokerConnection {
     }
 }
 
+/// Why there is no stream to a broker.
+#[derive(Debug, Error)]
+enum ConnectError {
+    #[error(transparent)]
+    Network(io::Error),
+    #[error("the name has no address")]
+    NoAddress,
+    #[error("{0}")]
+    InvalidName(InvalidDnsNameError),
+    #[error(
+        "it closed the connection during the TLS handshake; if this listener does not use TLS, set \
+         security.protocol to PLAINTEXT or SASL_PLAINTEXT"
+    )]
+    ClosedInHandshake,
+    #[error("TLS: {}", explain_failure(.error))]
+    Tls { error: io::Error },
+}
+
 /// Connects to the first address of the name that accepts.
-async fn connect(broker: &str) -> Result<TcpStream, String> {
-    let addresses = lookup_host(broker).await.map_err(|error| error.to_string())?;
+async fn connect(broker: &str) -> Result<TcpStream, ConnectError> {
+    let addresses = lookup_host(broker).await.map_err(ConnectError::Network)?;
     let attempt = |address: SocketAddr| (TcpStream::connect(address), HEAD_START);
     let attempts = addresses.map(attempt).collect();
     let connected = first_success(attempts, |_| false).await;
-    connected.map_err(|errors| {
+    connected.map_err(|mut errors| {
         errors
-            .last()
-            .map_or_else(|| "the name has no address".to_owned(), io::Error::to_string)
+            .pop()
+            .map_or(ConnectError::NoAddress, ConnectError::Network)
     })
 }
 
@@ -324,17 +344,15 @@ async fn handshake(
     broker: &str,
     stream: TcpStream,
     tls: &TlsConnector,
-) -> Result<tokio_rustls::client::TlsStream<TcpStream>, String> {
-    let name = ServerName::try_from(host_of(broker).to_owned()).map_err(|error| error.to_string())?;
-    tls.connect(name, stream).await.map_err(|error| match error.kind() {
-        // A plaintext listener takes the greeting for a request of 369 MB and hangs up.
-        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
-            "it closed the connection during the TLS handshake; if this listener does not use TLS, set security.protocol to PLAINTEXT or \
-             SASL_PLAINTEXT"
-                .to_owned()
-        }
-        _ => format!("TLS: {}", explain_failure(&error)),
-    })
+) -> Result<tokio_rustls::client::TlsStream<TcpStream>, ConnectError> {
+    let name = ServerName::try_from(host_of(broker).to_owned()).map_err(ConnectError::InvalidName)?;
+    tls.connect(name, stream)
+        .await
+        .map_err(|error| match error.kind() {
+            // A plaintext listener takes the greeting for a request of 369 MB and hangs up.
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => ConnectError::ClosedInHandshake,
+            _ => ConnectError::Tls { error },
+        })
 }
 
 /// What else speaks, by the first four bytes of what should be an answer.

@@ -39,7 +39,7 @@ use crate::client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use crate::observe::assumptions::{Assumption, assumptions};
 use crate::observe::growth;
 use crate::observe::settings::ClusterSettings;
-use crate::observe::sizes::{PartitionSizes, Replicas};
+use crate::observe::sizes::{PartitionSizes, Replicas, UnknownSize};
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
 
@@ -474,14 +474,14 @@ fn add_limits(
     partition: &PartitionSurvey,
     limits: RetentionLimits,
     records_per_second: f64,
-    log_bytes: impl FnOnce() -> Result<i64, String>,
+    log_bytes: impl FnOnce() -> Result<i64, UnknownSize>,
 ) {
     let by_age = limits.age_ms.zip(position.expiring_age_ms());
     position.headroom_ms = by_age.map(|(limit_ms, age_ms)| limit_ms.saturating_sub(age_ms).max(0));
     let Some(limit) = limits.size_bytes else { return };
     let size = match log_bytes() {
         Ok(size) => size,
-        Err(why) => return position.unknown.push(UnknownCause::Size(why)),
+        Err(why) => return position.unknown.push(UnknownCause::Size(why.to_string())),
     };
     let records = partition.offsets.as_ref().map_or(1, |offsets| offsets.count());
     let unread = partition.share_of(size, position.unread);
