@@ -254,8 +254,8 @@ pub struct ConsoleCommand {
     typed: PlanWords,
     #[command(flatten)]
     backend: BackendFlags,
-    /// A directory of manifests, or one file: its invalid manifests are listed, and with --kafka its
-    /// spec.readers count. Nothing is applied
+    /// A directory of manifests, or one file. The console lists invalid manifests and, with --kafka, uses the
+    /// manifests' spec.readers. Nothing is applied
     #[arg(long, value_name = "DIR")]
     topics: Option<PathBuf>,
     #[command(flatten)]

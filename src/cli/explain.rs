@@ -24,7 +24,7 @@ const EVENTS: &str = include_str!("../../docs/reference/events.md");
     after_help = "Examples:\n  tidemark explain SlowReader\n  tidemark explain RecordsLost\n  tidemark explain guarantee"
 )]
 pub struct Explain {
-    /// The reason of a condition, an event, or guarantee; all are listed when it is left out
+    /// A condition's reason, an event, or the word `guarantee`; without it, all are listed
     #[arg(add = super::complete::reasons())]
     reason: Option<String>,
 }

@@ -33,8 +33,8 @@ Examples:
 An alert for readers that lose records within an hour:
   tidemark_reader_headroom_seconds < 3600
 
-It is read-only. A cluster that does not answer, or a missing permission, is a metric (tidemark_cluster_up, tidemark_readers_complete) and a
-line in the log.";
+The exporter is read-only. It reports an unreachable cluster or a missing permission in a metric
+(tidemark_cluster_up, tidemark_readers_complete) and in the log.";
 
 /// Serves the topics and readers of a Kafka cluster as Prometheus metrics.
 #[derive(Debug, Args)]

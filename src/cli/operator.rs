@@ -58,8 +58,8 @@ pub struct Operator {
     /// Reconcile the Topics of all namespaces
     #[arg(long, env = "TIDEMARK_ALL_NAMESPACES", conflicts_with = "namespaces")]
     all_namespaces: bool,
-    /// A namespace besides its own whose KafkaClusters may use the operator's token files and AWS identity, and
-    /// Strimzi's Secrets in other namespaces; may be repeated
+    /// A namespace, besides the operator's, whose KafkaClusters may use the operator's token files and AWS
+    /// identity, and Strimzi's Secrets in other namespaces; may be repeated
     #[arg(
         long = "trusted-namespace",
         env = "TIDEMARK_TRUSTED_NAMESPACE",
@@ -70,7 +70,7 @@ pub struct Operator {
     /// Reconcile only Topics with these labels, as in `kubectl get -l`
     #[arg(long, env = "TIDEMARK_SELECTOR", value_name = "LABELS")]
     selector: Option<String>,
-    /// Namespace of the lease; its own when left out
+    /// Namespace of the leader election lease; default: the operator's
     #[arg(long, env = "TIDEMARK_LEASE_NAMESPACE", value_name = "NS")]
     lease_namespace: Option<String>,
     /// Name of the lease: one for each engine

@@ -80,13 +80,14 @@ metrics! {
         "tidemark_operator_api_requests", "Requests to the Kubernetes API, except watches";
     admissions: Family<ResultLabel, Counter> = from_zero(&["safe", "warned", "denied", "unchecked"]),
         "tidemark_operator_admission_reviews", "Admission reviews by result";
-    pub relists: Counter, "tidemark_operator_relists", "Lists that began a watch on Topics";
+    pub relists: Counter, "tidemark_operator_relists", "Times Topics were listed to start a watch";
     pub engine_events: Counter, "tidemark_operator_engine_events", "Events received from the engine";
     pub leader: Gauge,
         "tidemark_operator_leader", "Whether this process reconciles the Topics: it holds the lease, or needs none";
     pub without_engine: Gauge,
         "tidemark_operator_without_engine", "Whether this operator runs without an engine, for Kafka clusters alone";
-    topics: Family<TopicsLabel, Gauge>, "tidemark_operator_topics", "Topics by status and reason of Ready";
+    topics: Family<TopicsLabel, Gauge>,
+        "tidemark_operator_topics", "Topics by status and reason of their Ready condition";
     not_ready: Family<NotReadyLabel, Gauge>,
         "tidemark_operator_topic_not_ready", "1 for each Topic that is not ready, with the reason; at most 10,000";
     over_capacity: Gauge,

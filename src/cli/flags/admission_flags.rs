@@ -49,7 +49,7 @@ pub struct AdmissionFlags {
         value_name = "NAME"
     )]
     admission_service: String,
-    /// ValidatingWebhookConfiguration in which the operator registers it
+    /// ValidatingWebhookConfiguration in which the operator registers the webhook
     #[arg(
         long,
         env = "TIDEMARK_ADMISSION_CONFIGURATION",

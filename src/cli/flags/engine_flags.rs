@@ -33,7 +33,7 @@ pub struct EngineFlags {
     /// Address of a PLAINTEXT listener for Kafka clients; default: 127.0.0.1:9092 unless --listener is given
     #[arg(long, env = "TIDEMARK_LISTEN", value_name = "ADDR", value_parser = address)]
     listen: Option<SocketAddr>,
-    /// Address that its clients are given to connect to; default: the listen address
+    /// Address advertised to clients of --listen; default: the listen address
     #[arg(long, env = "TIDEMARK_ADVERTISE", value_name = "HOST:PORT", value_parser = advertised)]
     advertise: Option<Advertised>,
     /// A listener for Kafka clients: `NAME=PROTOCOL://IP:PORT[,advertise=HOST:PORT]` with PLAINTEXT, SSL,
@@ -87,7 +87,7 @@ pub struct EngineFlags {
     /// Cluster id that the data directory must have; any when left out
     #[arg(long, env = "TIDEMARK_IDENTITY", value_name = "ID", value_parser = identity)]
     identity: Option<String>,
-    /// Take over a data directory of another identity, with its data
+    /// Take over a data directory whose cluster id differs from --identity, with its data
     #[arg(long, env = "TIDEMARK_ADOPT_IDENTITY")]
     adopt_identity: bool,
     /// Create a missing topic when a client requests its metadata

@@ -57,11 +57,11 @@ pub struct ReaderFlags {
     /// repeatable
     #[arg(long, value_name = "PATTERN", value_parser = NonEmptyStringValueParser::new())]
     commit_last_read: Vec<String>,
-    /// How long no unread record may be deleted after the change, unless the manifest sets readers.headroom
+    /// How long unread records must survive after the change, unless the manifest sets readers.headroom
     #[arg(long, value_name = "DURATION", value_parser = headroom_ms)]
     headroom: Option<i64>,
-    /// What becomes of a lowering where no reader is known, unless the manifest sets readers.whenNone; allow on
-    /// an engine and refuse on a Kafka cluster when left out
+    /// Whether retention may be lowered when no reader is known, unless the manifest sets readers.whenNone;
+    /// allow on an engine and refuse on a Kafka cluster when left out
     #[arg(long, value_enum, ignore_case = true, value_name = "POLICY")]
     when_none: Option<WithoutReaders>,
 }

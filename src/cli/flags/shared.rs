@@ -119,8 +119,8 @@ pub enum LogFormat {
 /// What is logged, and how.
 #[derive(Debug, Clone, Args)]
 pub struct LoggingFlags {
-    /// What to log: a level (error, warn, info, debug, trace) or filters such as `tidemark=debug,kube=info`;
-    /// info where a command serves and its output is not a terminal, warnings or less elsewhere
+    /// What to log: a level (error, warn, info, debug, trace) or filters such as `tidemark=debug,kube=info`.
+    /// Default: info for engine, operator, exporter and run (warn for run on a terminal), else error
     #[arg(
         long,
         env = "TIDEMARK_LOG",

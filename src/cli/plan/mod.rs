@@ -100,8 +100,8 @@ pub enum PlanFormat {
 pub struct PlanView {
     #[command(flatten)]
     manifests: ManifestFlags,
-    /// Plan only Topics with these labels, as in `kubectl get -l`: those of one engine, where there are
-    /// several. In a plan of Terraform it selects the cluster, such as provider=kafka.staging
+    /// Plan only Topics with these labels, as in `kubectl get -l`, for example those of one of several
+    /// engines. In a Terraform plan it selects the cluster, such as provider=kafka.staging
     #[arg(short = 'l', long, env = "TIDEMARK_SELECTOR", value_name = "LABELS")]
     pub selector: Option<TopicSelector>,
     /// How to print the verdicts: table, json, markdown, github, sarif or junit, to a file with FORMAT=FILE;
@@ -146,9 +146,8 @@ pub struct PlanCommand {
     // The heading goes for all that follow.
     #[command(flatten, next_help_heading = "What is asked")]
     backend: BackendFlags,
-    /// Read this data directory, on which no engine runs, instead of asking one; nothing in it is changed.
-    /// What only a running engine knows is not in the verdict: an unconfirmed clock jump, and that a reader
-    /// waits for an open transaction
+    /// Read the data directory of a stopped engine, without changing it. The verdict omits what only a
+    /// running engine knows: an unconfirmed clock jump, and whether a reader waits for an open transaction
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// With --data: the check interval, which is the headroom where `readers.headroom` is not set

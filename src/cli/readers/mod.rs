@@ -38,10 +38,12 @@ Examples:
   tidemark readers -o json | jq '.[] | select(.lag > 1000)'
   tidemark readers --kafka localhost:9092 --ignore-group 'console-consumer-*'
 
-A terminal gets a row for each reader and topic; a pipe and JSON get one for each partition. BEHIND is the age of the next record.
-HEADROOM is how long a reader may stop, or how many bytes may arrive meanwhile, before it loses a record. The time takes both limits,
-retention.bytes at the present rate of arrivals. On an Apache Kafka cluster bytes are an estimate. KEPT, for topics with spec.trim, is
-what is older than olderThan and kept for the reader; --kafka knows no Topics and does not show it.
+A terminal gets a row for each reader and topic; a pipe and JSON get one for each partition. BEHIND is the
+age of the next record. HEADROOM is how long a reader may stop, or how many bytes may arrive meanwhile,
+before it loses a record. The time accounts for retention.ms and, at the present produce rate, for
+retention.bytes. On an Apache Kafka cluster bytes are an estimate. KEPT, for topics with spec.trim, is the
+data older than olderThan that is kept for the reader; --kafka reads no Topic resources and does not show
+it.
 
 Exit code: 0 done, 2 a reader is below the headroom that --below names, 1 error, or --below cannot be checked for every reader.";
 
@@ -77,7 +79,7 @@ pub struct ReadersView {
     /// Output format
     #[arg(short, long, value_enum, default_value = "table", value_name = "FORMAT")]
     output: ReadersFormat,
-    /// Poll every 10 s until interrupted, or until a reader is below the headroom
+    /// Poll every 10 s until interrupted, or until a reader has less headroom than --below
     #[arg(short, long)]
     watch: bool,
 }

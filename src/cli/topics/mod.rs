@@ -34,11 +34,13 @@ Examples:
   tidemark topics orders payments --ignore-group 'console-consumer-*'
   tidemark topics -o json | jq '.findings[]'
 
-SIZE is that of all replicas. HEADROOM is how long the closest reader may stop before it loses a record. ADVISED is a lower retention.ms
-under which every known reader may stop for --outage, and FREES is what it would free. Nothing is advised for a topic that looks like state.
-A pipe also has LOWEST SAFE, the lowest retention.ms that passes now and leaves no time for an outage, and SAVING, what that would free.
-TRIM SAVES is what spec.trim would free now, with an olderThan of about a tenth of retention.ms; unread records keep all of retention.ms.
-~ marks an estimate. Readers that commit no offsets are invisible on a Kafka cluster.
+SIZE counts all replicas. HEADROOM is how long the reader closest to a loss may stop before it loses a
+record. ADVISED is a lower retention.ms under which every known reader may stop for --outage, and FREES is
+what it would free. Nothing is advised for a topic that seems to hold state, whose records are needed again
+after they are read. Piped output also has LOWEST SAFE, the lowest retention.ms that the guard allows now,
+with no time for an outage, and SAVING, what that would free. TRIM SAVES is what spec.trim would free now,
+with an olderThan of about a tenth of retention.ms; unread records still stay for the full retention.ms. ~
+marks an estimate. Readers that commit no offsets are invisible on a Kafka cluster.
 
 It changes nothing. Exit code: 0 done, 1 error, or readers may be missing; nothing is recommended then.";
 

@@ -204,7 +204,7 @@ metrics! {
     Metrics, "tidemark_build";
     pub requests: Family<ApiLabel, Counter>, "tidemark_requests", "Requests answered";
     pub request_seconds: Family<ApiLabel, Histogram, Seconds> = Family::new_with_constructor(Seconds),
-        "tidemark_request_duration_seconds", "Time from a whole request to its answer";
+        "tidemark_request_duration_seconds", "Time from a fully received request to its response";
     pub request_errors: Family<ApiLabel, Counter>, "tidemark_request_errors", "Requests answered with an error";
     pub connections: Gauge, "tidemark_connections", "Connections open now";
     exposed_listeners: Family<ListenerLabels, Gauge>,
@@ -234,7 +234,7 @@ metrics! {
         "tidemark_retention_deleted_segments", "Segments deleted by retention";
     pub retention_pass_seconds: Histogram = Seconds.new_metric(),
         "tidemark_retention_pass_duration_seconds", "Time of one retention pass";
-    pub retention_errors: Counter, "tidemark_retention_errors", "Partitions that a pass could not finish";
+    pub retention_errors: Counter, "tidemark_retention_errors", "Partitions where a retention pass failed";
     pub compaction_removed_records: Counter,
         "tidemark_compaction_removed_records", "Records removed by compaction";
     pub compaction_errors: Counter, "tidemark_compaction_errors", "Cleanings that failed";

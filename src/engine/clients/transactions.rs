@@ -93,7 +93,7 @@ impl Collector for TransactionCollector {
         for (name, help, bytes) in [
             (
                 "tidemark_transaction_memory_bytes",
-                "Memory that transactional ids are charged with",
+                "Memory counted against the budget of transactional ids",
                 bytes,
             ),
             (

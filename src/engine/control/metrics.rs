@@ -39,7 +39,7 @@ impl Collector for Early {
             Some(backend) => backend.observer.worst_health(),
             None => shared.waiting().reason,
         };
-        let help = "1 if storage serves, else 0, with the reason";
+        let help = "1 if storage is healthy, else 0, with the reason";
         encoder
             .encode_descriptor("tidemark_storage_healthy", help, None, MetricType::Gauge)?
             .encode_family(&[("reason", reason.as_str())])?

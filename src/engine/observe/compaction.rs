@@ -75,11 +75,11 @@ pub(crate) fn gauges(
 ) -> [Series<GaugeValue>; 2] {
     let mut ratio = Series::new(
         "tidemark_compaction_dirty_ratio",
-        "Cleanable bytes of a compacted partition, divided by those and the cleaned ones",
+        "Cleanable bytes of a compacted partition, divided by cleanable plus cleaned bytes",
     );
     let mut last_success = Series::new(
         "tidemark_compaction_last_success_timestamp_seconds",
-        "When a compacted partition was last cleaned since the start, in seconds since 1970",
+        "When a compacted partition was last cleaned by this process, in seconds since 1970",
     );
     for topic in cleaner.topics.catalog.snapshot().iter() {
         for (partition, CompactedPartition { observed, .. }) in observe(cleaner, topic, now_ms) {

@@ -51,7 +51,7 @@ pub const GUARD_FINALIZER: &str = "tidemark.dev/guard";
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KafkaClusterSpec {
-    /// Brokers to begin with, as HOST:PORT. They name the others. Without them, spec.strimzi finds them.
+    /// Bootstrap servers, as HOST:PORT. If absent, they are found through spec.strimzi.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::bootstrap_servers")]
     pub bootstrap_servers: Vec<String>,
@@ -67,8 +67,8 @@ pub struct KafkaClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<ClusterTls>,
 
-    /// The user that the operator connects as. Absent, the listener must accept anybody, or take the TLS
-    /// certificate.
+    /// The user that the operator connects as. If absent, the listener must accept anonymous clients or the
+    /// TLS client certificate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sasl: Option<ClusterSasl>,
 
@@ -77,8 +77,8 @@ pub struct KafkaClusterSpec {
     #[schemars(schema_with = "schema::poll")]
     pub poll: Option<ConfigValue>,
 
-    /// Namespaces whose Topics may name this cluster: Same (the default) is its own, All is every one, or a
-    /// list of names.
+    /// Namespaces whose Topics may name this cluster: Same (the default) for the KafkaCluster's namespace,
+    /// All, or a list of namespaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::topics_from")]
     pub topics_from: Option<Value>,
@@ -96,18 +96,20 @@ pub struct KafkaClusterSpec {
     /// single value that a Topic sets replaces the one here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readers: Option<Readers>,
-    /// Defaults by patterns of topic names, as in the file of --readers. The readers of an entry come before
-    /// spec.readers. Its minAge binds every namespace: a Topic or KafkaTopic can only set a longer one.
+    /// Defaults by topic name pattern, as in the --readers file. An entry's readers take precedence over
+    /// spec.readers. An entry's minAge binds every namespace: a Topic or KafkaTopic can only set a longer
+    /// one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100))]
     pub rules: Vec<TopicRule>,
 
-    /// Manage a cluster whose brokers are not Apache Kafka, or hide __consumer_offsets or sizes. The guard
-    /// then assumes Apache Kafka's retention rules. Without it such a cluster is only observed.
+    /// Manage a cluster whose brokers are not Apache Kafka, or hide __consumer_offsets or log sizes. The
+    /// guard then assumes Apache Kafka's retention rules. Without it such a cluster is only observed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assume_apache_kafka: Option<bool>,
 
-    /// Guard the KafkaTopics of a Kafka of Strimzi. It needs the webhook for them, in either mode.
+    /// Guard the KafkaTopics of a Strimzi Kafka resource. This needs the admission webhook for KafkaTopics,
+    /// in both Observe and Manage mode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub strimzi: Option<StrimziSpec>,
 }
@@ -126,26 +128,26 @@ pub enum ClusterMode {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterTls {
-    /// The certificate authorities that sign the brokers' certificates, as PEM, PKCS12 or JKS. The key is
-    /// ca.crt unless it is set.
+    /// The certificate authorities that sign the brokers' certificates, as PEM, PKCS12 or JKS. The Secret key
+    /// defaults to "ca.crt".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret_ref: Option<SecretKeyRef>,
-    /// The certificate that the operator shows (mutual TLS): a Secret with tls.crt and tls.key, or user.crt
-    /// and user.key.
+    /// The certificate that the operator presents (mutual TLS): a Secret with tls.crt and tls.key, or
+    /// user.crt and user.key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_secret_ref: Option<SecretNameRef>,
-    /// The password of a PKCS12 or JKS store in caSecretRef. The key is password unless it is set.
+    /// The password of a PKCS12 or JKS store in caSecretRef. The Secret key defaults to "password".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_password_secret_ref: Option<SecretKeyRef>,
-    /// Instead of clientSecretRef: the operator's certificate and key in one PKCS12, JKS or PEM store. The key
-    /// is keystore.p12 unless it is set.
+    /// Instead of clientSecretRef: the operator's certificate and key in one PKCS12, JKS or PEM store. The
+    /// Secret key defaults to "keystore.p12".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keystore_secret_ref: Option<SecretKeyRef>,
-    /// The password of the store in keystoreSecretRef. The key is password unless it is set.
+    /// The password of the store in keystoreSecretRef. The Secret key defaults to "password".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keystore_password_secret_ref: Option<SecretKeyRef>,
-    /// The password of an encrypted private key, if it is not that of the store. The key is password unless it
-    /// is set.
+    /// The password of an encrypted private key, if it is not that of the store. The Secret key defaults to
+    /// "password".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_password_secret_ref: Option<SecretKeyRef>,
 }
@@ -162,7 +164,7 @@ pub struct ClusterSasl {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub username: Option<String>,
-    /// The user's password. The key is password unless it is set.
+    /// The user's password. The Secret key defaults to "password".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_secret_ref: Option<SecretKeyRef>,
     /// A file of the operator's container with the token for OAUTHBEARER, in /var/run/secrets/tidemark. It is
@@ -195,7 +197,7 @@ pub struct ClusterOauth {
     /// The client's id.
     #[schemars(length(min = 1, max = 1024))]
     pub client_id: String,
-    /// The client's secret. The key is clientSecret unless it is set.
+    /// The client's secret. The Secret key defaults to "clientSecret".
     pub client_secret_ref: SecretKeyRef,
     /// The scope to request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -205,7 +207,7 @@ pub struct ClusterOauth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub audience: Option<String>,
-    /// The CAs of the endpoint, as PEM; absent, those of the system. The key is ca.crt unless it is set.
+    /// The CAs of the endpoint, as PEM; absent, those of the system. The Secret key defaults to "ca.crt".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret_ref: Option<SecretKeyRef>,
 }
@@ -268,7 +270,7 @@ pub struct SecretKeyRef {
     /// Name of the Secret.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// The key in it.
+    /// The key in the Secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub key: Option<String>,
@@ -288,7 +290,7 @@ pub struct SecretNameRef {
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("default" = {"observedGeneration": -1}))]
 pub struct KafkaClusterStatus {
-    /// Generation of the resource that this status is about; -1 before the first.
+    /// Generation of the resource that this status is about; -1 until first reconciled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// Id of the cluster that answered first. If another one answers at these addresses, nothing is applied.
@@ -312,11 +314,12 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
     pub topic_owners: BTreeMap<String, String>,
-    /// By topic, the deletions of Topics with spec.deletionDelay that are still to come. If one is lost, its topic stays.
+    /// By topic, the deletions of Topics with spec.deletionDelay that are still to come. If an entry is lost,
+    /// its topic is kept.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
     pub pending_deletions: BTreeMap<String, PendingDeletion>,
-    /// The first 20 of those whose delay is over, each with why it waits.
+    /// The first 20 pending deletions whose delay is over, each with what blocks it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 20))]
     pub overdue_deletions: Vec<OverdueDeletion>,

@@ -13,9 +13,9 @@ pub struct OverdueDeletion {
     pub topic: String,
     /// namespace/name of the deleted Topic.
     pub owner: String,
-    /// Why it waits, as in a condition.
+    /// Why the deletion is blocked, as a condition's reason.
     pub reason: String,
-    /// The same in words, with the way out.
+    /// What blocks the deletion, and how to resolve it.
     pub message: String,
 }
 

@@ -27,10 +27,11 @@ pub struct TopicRule {
     /// Names of topics, in which * stands for any characters.
     #[schemars(schema_with = "schema::topic_patterns")]
     pub topics: Vec<String>,
-    /// Defaults for spec.readers. Lists are joined; of a single value, that of the first entry counts.
+    /// Defaults for spec.readers. Lists are joined; for a single value, the first matching entry that sets it
+    /// wins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readers: Option<Readers>,
-    /// The least spec.minAge; in milliseconds or with a unit: 365d.
+    /// Lower bound for spec.minAge of these topics; in milliseconds or with a unit: 365d.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::min_age")]
     pub min_age: Option<ConfigValue>,

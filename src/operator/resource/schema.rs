@@ -227,7 +227,7 @@ pub fn ignored_readers(_: &mut SchemaGenerator) -> Schema {
                 },
                 "reason": {
                     "type": "string", "maxLength": 1024,
-                    "description": "Why, for those who read it later.",
+                    "description": "Why the group is ignored; a note for people.",
                 },
             },
         },
@@ -243,8 +243,9 @@ pub fn declared_readers(_: &mut SchemaGenerator) -> Schema {
     }
     let behind_at_most = described(
         Schema::from(number),
-        "It has read every record that is older than this; in milliseconds or with a unit: 2d. With -1 it reads \
-         the topic from the start at each restart, and blocks every lowering and the deletion.",
+        "The reader has read every record older than this; in milliseconds or with a unit: 2d. With -1 it \
+         reads the topic from the start at each restart, and blocks every lowering of retention and the \
+         deletion of the topic.",
     );
     json_schema!({
         "type": "array",
@@ -291,7 +292,7 @@ pub fn conditions(_: &mut SchemaGenerator) -> Schema {
             "type": "object",
             "required": ["type", "status", "lastTransitionTime", "reason", "message"],
             "properties": {
-                "type": {"type": "string", "maxLength": 316, "description": "Its type."},
+                "type": {"type": "string", "maxLength": 316, "description": "Type of the condition."},
                 "status": {
                     "type": "string", "enum": ["True", "False", "Unknown"],
                     "description": "True, False or Unknown.",

@@ -24,10 +24,11 @@ pub const MOST_LISTED: usize = 10;
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("default" = {"observedGeneration": -1}))]
 pub struct TopicStatus {
-    /// Generation of the resource that this status is about; -1 before the first.
+    /// Generation of the resource that this status is about; -1 until first reconciled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Whether that generation has not reached storage yet, such as an edit during a pause.
+    /// Whether the spec of observedGeneration has yet to be sent to the engine or Kafka cluster, as after an
+    /// edit during a pause.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edit_deferred: Option<bool>,
     /// Name of the topic in the engine.
@@ -39,36 +40,40 @@ pub struct TopicStatus {
     /// Number of partitions that the topic has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partitions: Option<i32>,
-    /// retention.ms in force, for people: 7d, unlimited, or compact where the topic only compacts.
+    /// retention.ms in force, human-readable: 7d, unlimited, or compact where the topic only compacts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<String>,
-    /// retention.bytes in force of each partition, for people: 2Gi, or unlimited.
+    /// retention.bytes in force of each partition, human-readable: 2Gi, or unlimited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention_size: Option<String>,
-    /// segment.ms in force, for people.
+    /// segment.ms in force, human-readable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub segment: Option<String>,
-    /// Who may do what, for people; it says so where the engine does not enforce spec.access.
+    /// A summary of who may do what, with a note if the engine does not enforce spec.access.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access: Option<String>,
     /// Settings in force and where each comes from: those that do not have Kafka's default, and the retention
     /// settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_force: Option<StatusInForce>,
-    /// On a Kafka cluster, overrides of the topic that this Topic did not make. They stay as they are.
+    /// On a Kafka cluster, overrides of the topic that this Topic did not set. They stay as they are.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unmanaged_config: BTreeMap<String, String>,
-    /// On a Kafka cluster, the settings that this Topic made: one that leaves the spec is reset.
+    /// On a Kafka cluster, the settings that this Topic has set. A setting that is removed from the spec is
+    /// reset.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     #[schemars(schema_with = "schema::owned_keys")]
     pub owned_keys: BTreeSet<String>,
-    /// On a Kafka cluster, limits from before a clamped change: none is raised beyond them.
+    /// On a Kafka cluster, the retention limits from before a change under onLoss: Clamp. The clamp never
+    /// raises a limit above them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clamped_from: Option<BTreeMap<String, String>>,
-    /// On a Kafka cluster, a change that is being verified. A restart of the operator goes on with it.
+    /// On a Kafka cluster, a change that is being verified. The operator resumes the verification after a
+    /// restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<Note>,
-    /// On a Kafka cluster, what the brokers may forget and a restart of the operator must not.
+    /// On a Kafka cluster, state that the brokers may discard, such as readers' positions, stored here to
+    /// survive a restart of the operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remembered: Option<Remembered>,
     /// The pending change, and who would lose records by it.
@@ -80,10 +85,11 @@ pub struct TopicStatus {
     /// The most bytes that the topic can take, and the size of the volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity: Option<StatusCapacity>,
-    /// With spec.trim: the floor, and for whom older records are kept. The ceiling is retention and retentionSize.
+    /// With spec.trim: olderThan in force, and the readers for which older records are kept. retention and
+    /// retentionSize remain the upper limits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trim: Option<StatusTrim>,
-    /// With spec.maxAge: the promise, and how long the settings in force let a record stay.
+    /// With spec.maxAge: the declared maximum age, and how long the settings in force let a record stay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_age: Option<StatusMaxAge>,
     /// When settings last came into force.
@@ -119,7 +125,7 @@ pub struct StatusInForce {
 pub struct StatusPartitionValues {
     /// The partition.
     pub partition: i32,
-    /// What differs.
+    /// The settings that differ from the topic's.
     pub config: BTreeMap<String, String>,
 }
 
@@ -127,7 +133,7 @@ pub struct StatusPartitionValues {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StatusPlan {
-    /// Since when.
+    /// When the change became pending.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::date_time")]
     pub since: Option<String>,
@@ -190,7 +196,7 @@ pub struct StatusReaderAtRisk {
     /// On a Kafka cluster, records that it would lose at least.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub records_at_least: Option<i64>,
-    /// Why the position does not count, if it does not.
+    /// Why the reader's position cannot be used, if it cannot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
 }
@@ -199,12 +205,13 @@ pub struct StatusReaderAtRisk {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StatusReaders {
-    /// How many readers count.
+    /// How many readers the guard checks.
     pub checked: i32,
-    /// The one whose next record is oldest.
+    /// The reader whose next record is oldest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slowest: Option<String>,
-    /// The first one whose position is not known, with the partition and the cause. It counts from the log start.
+    /// The first reader whose position is unknown, with the partition and the cause. It is assumed to be at
+    /// the log start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unknown: Option<String>,
 }
@@ -216,24 +223,26 @@ pub struct StatusCapacity {
     /// Sum over partitions of retention.bytes + segment.bytes; absent where a partition has no size limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worst_case_bytes: Option<i64>,
-    /// Size of the file system, as it says itself.
+    /// Size that the volume's file system reports.
     pub volume_bytes: i64,
 }
 
-/// With spec.trim: the floor, and for whom older records are kept. The ceiling is retention and retentionSize.
+/// With spec.trim: olderThan in force, and the readers for which older records are kept. retention and
+/// retentionSize remain the upper limits.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StatusTrim {
-    /// spec.trim.olderThan in force, for people: 3d.
+    /// spec.trim.olderThan in force, human-readable: 3d.
     pub older_than: String,
-    /// Bytes of one replica that are older and kept; 0 where the brokers report no sizes. Updated together with the
-    /// rest of the status; for live figures see the metrics.
+    /// Bytes of one replica that are older than olderThan and kept; 0 where the brokers report no sizes.
+    /// Updated together with the rest of the status; for live figures see the metrics.
     #[serde(default)]
     pub kept_bytes: i64,
     /// Whether bytes are estimates, as on a Kafka cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub estimated: bool,
-    /// The readers that they are kept for, most bytes first. Readers overlap, so their bytes do not add up.
+    /// The readers that keptBytes are kept for, most bytes first. Readers overlap, so their bytes do not add
+    /// up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 10))]
     pub kept_for: Vec<StatusKeptBytes>,
@@ -255,13 +264,13 @@ pub struct StatusKeptBytes {
     pub bytes: i64,
 }
 
-/// With spec.maxAge: the promise, and how long the settings in force let a record stay.
+/// With spec.maxAge: the declared maximum age, and how long the settings in force let a record stay.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StatusMaxAge {
-    /// spec.maxAge, for people: 24h.
+    /// spec.maxAge, human-readable: 24h.
     pub declared: String,
-    /// The longest that a record can stay, for people: 8d 1h 6m. Absent where no bound is known.
+    /// The longest that a record can stay, human-readable: 8d 1h 6m. Absent where no bound is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worst_case: Option<String>,
 }
@@ -270,7 +279,7 @@ pub struct StatusMaxAge {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
-    /// Its type.
+    /// Type of the condition.
     #[serde(rename = "type")]
     pub kind: String,
     /// True, False or Unknown.

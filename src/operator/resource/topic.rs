@@ -90,7 +90,8 @@ pub struct TopicSpec {
     #[schemars(schema_with = "schema::topic_name")]
     pub topic_name: Option<String>,
 
-    /// The KafkaCluster that has the topic. Absent, it is in Tidemark's own engine. It cannot be changed.
+    /// The KafkaCluster that has the topic. If absent, the topic is in Tidemark's own engine. It cannot be
+    /// changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_ref: Option<ClusterRef>,
 
@@ -101,39 +102,40 @@ pub struct TopicSpec {
     pub partitions: Option<i32>,
 
     /// Number of replicas of each partition, on a Kafka cluster, when the topic is created. If the topic has
-    /// another number, Ready is False: replicas are not moved. Absent, the cluster has a default.
+    /// another number, Ready is False: replicas are not moved. If absent, the cluster's default applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1000))]
     pub replicas: Option<i32>,
 
     /// Settings of the topic by Kafka's own names. A number is written as an integer or, where it counts
     /// milliseconds or bytes, as a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit.
-    /// A key that is absent has the default that is named here, unless the engine was started with another.
-    /// A key that is not a topic setting is refused. With spec.clusterRef only those that are listed here as
-    /// none are; the condition Ready reports any other that is not understood, with reason Invalid.
+    /// A key that is absent has the default that is named here, unless the engine was started with another. A
+    /// key that is not a topic setting is refused. With spec.clusterRef, only keys described here as "Not a
+    /// topic setting" are refused; the condition Ready reports any other unknown key, with reason Invalid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::config")]
     pub config: Option<BTreeMap<String, ConfigValue>>,
 
-    /// Settings of single partitions, over those of the topic.
+    /// Settings of single partitions, which override those of the topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::partition_config")]
     pub partition_config: Option<Vec<PartitionOverrides>>,
 
     /// Deletes records before retention.ms once every counted reader has read them. retention.ms and
-    /// retention.bytes stay the limits for unread records. Without a counted reader nothing is trimmed. It needs
-    /// cleanup.policy delete. The condition TrimActive reports it.
+    /// retention.bytes stay the limits for unread records. Without a counted reader nothing is trimmed. It
+    /// needs cleanup.policy delete. The condition TrimActive reports whether trim runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trim: Option<Trim>,
 
-    /// The longest that a record may stay after it was written; in milliseconds or with a unit: 24h. It deletes
-    /// nothing: the condition MaxAgeOk reports whether settings and records keep it, and which settings would.
+    /// The longest that a record may stay after it was written; in milliseconds or with a unit: 24h. maxAge
+    /// deletes nothing: the condition MaxAgeOk reports whether the settings and records meet this limit, and
+    /// which settings would.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::max_age")]
     pub max_age: Option<ConfigValue>,
-    /// The least that a record stays, wherever the readers are; in milliseconds or with a unit: 365d. It blocks a
-    /// retention.ms or a trim below it, and any other change or deletion that would take a younger record. No accepted
-    /// loss lifts it.
+    /// The minimum time that a record is kept, even after every reader has read it; in milliseconds or with a
+    /// unit: 365d. It blocks a retention.ms or a trim below it, and any other change or deletion that would
+    /// remove a younger record. Accepting a loss does not override minAge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::min_age")]
     pub min_age: Option<ConfigValue>,
@@ -150,8 +152,8 @@ pub struct TopicSpec {
     pub access: Option<Vec<AccessRule>>,
 
     /// Whether to take over a topic that was kept with its data when the Topic that declared it was deleted.
-    /// By default only a Topic of the same namespace and name does. A topic that another Topic declares is
-    /// never taken over.
+    /// By default only a Topic of the same namespace and name takes it over. A topic that another Topic
+    /// declares is never taken over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adopt: Option<bool>,
 
@@ -161,9 +163,10 @@ pub struct TopicSpec {
     #[schemars(schema_with = "schema::choice::<DeletionPolicy>")]
     pub deletion_policy: Option<DeletionPolicy>,
 
-    /// With deletionPolicy Delete, this resource goes at once and its topic stays for this long, and after that until
-    /// its readers allow the deletion; in milliseconds or with a unit: 24h. A Topic that declares it again meanwhile
-    /// takes it back with its records.
+    /// With deletionPolicy Delete, how long the Kafka topic is kept after this resource is deleted. The
+    /// resource is removed at once; after the delay, the topic stays until its readers allow the deletion; in
+    /// milliseconds or with a unit: 24h. A Topic that declares the topic again meanwhile takes it back with
+    /// its records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::deletion_delay")]
     pub deletion_delay: Option<ConfigValue>,
@@ -176,8 +179,8 @@ pub struct ClusterRef {
     /// Name of the KafkaCluster.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Its namespace, if that is not the Topic's own. The cluster must admit Topics of this namespace
-    /// (spec.topicsFrom).
+    /// Namespace of the KafkaCluster, if that is not the Topic's own. The cluster must admit Topics of this
+    /// namespace (spec.topicsFrom).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,
@@ -185,12 +188,12 @@ pub struct ClusterRef {
 
 /// Deletes records before retention.ms once every counted reader has read them. retention.ms and
 /// retention.bytes stay the limits for unread records. Without a counted reader nothing is trimmed. It needs
-/// cleanup.policy delete. The condition TrimActive reports it.
+/// cleanup.policy delete. The condition TrimActive reports whether trim runs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Trim {
-    /// No younger record is trimmed, so a consumer that starts later finds this much; in milliseconds or with a
-    /// unit: 3d. It must be below retention.ms.
+    /// Only records older than this are trimmed, so a consumer that starts later finds this much history; in
+    /// milliseconds or with a unit: 3d. It must be below retention.ms.
     #[schemars(schema_with = "schema::older_than")]
     pub older_than: ConfigValue,
 }
@@ -217,26 +220,26 @@ pub struct Readers {
     #[schemars(schema_with = "schema::choice::<OnLoss>")]
     pub on_loss: Option<OnLoss>,
 
-    /// No record that is unread when a change is checked is deleted within this time after it; in
-    /// milliseconds or with a unit: 10m. The default is the engine's check interval.
+    /// How long records that are unread when a change is checked must survive after it; in milliseconds or
+    /// with a unit: 10m. The default is the engine's check interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::headroom")]
     pub headroom: Option<ConfigValue>,
 
-    /// What happens to a lowering when no reader is known at all. Allow applies it, with reason
-    /// NoReadersKnown; Refuse blocks it. The default is Allow, and Refuse on a Kafka cluster, where readers
-    /// can be invisible.
+    /// What happens to a change that lowers retention when no reader is known at all. Allow applies it, with
+    /// reason NoReadersKnown; Refuse blocks it. The default is Allow on the engine, and Refuse on a Kafka
+    /// cluster, where readers can be invisible.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::choice::<WhenNone>")]
     pub when_none: Option<WhenNone>,
 
-    /// Consumer groups that always count as readers. On a partition without a commit, such a group counts from
-    /// the log start.
+    /// Consumer groups that always count as readers. On a partition without a commit, such a group is assumed
+    /// to be at the log start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::required_readers")]
     pub required: Option<Vec<String>>,
 
-    /// Consumer groups that do not count, by name.
+    /// Consumer groups that the guard does not protect, by name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::ignored_readers")]
     pub ignored: Option<Vec<IgnoredGroup>>,

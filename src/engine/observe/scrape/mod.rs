@@ -188,7 +188,7 @@ impl Collector for ScrapeCollector {
         trimmed.write_counters(&mut encoder)?;
         let mut left_out = Series::new(
             "tidemark_series_left_out",
-            "Series omitted by the cardinality limit, by metric; of tidemark_reader: partitions that a reader has no series for",
+            "Series omitted by the cardinality limit, by metric; for tidemark_reader, reader-partition pairs",
         );
         let mut missing = |name: &str, count: i64| {
             left_out.push(vec![("name", name.to_owned())], GaugeValue::Whole(count));

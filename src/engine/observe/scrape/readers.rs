@@ -38,23 +38,23 @@ pub(super) fn gauges(
     let mut lag = Series::new("tidemark_reader_lag_records", "Records a reader has not read");
     let mut unknown = Series::new(
         "tidemark_reader_position_unknown",
-        "1 if the position of a reader is not known, else 0; it has no lag then",
+        "1 if the position of a reader is unknown, else 0; its lag series is then absent",
     );
     let mut behind = Series::new(
         "tidemark_reader_behind_seconds",
-        "Age of the next record a reader will read; 0 where it has read all",
+        "Age of the next record a reader will read; 0 if it has read everything",
     );
     let mut seconds = Series::new(
         "tidemark_reader_headroom_seconds",
-        "How long a reader may stop before it loses a record, by age or by size at the present rate; absent for ever",
+        "How long a reader may stop before a loss by age or size (at the present rate); absent if unlimited",
     );
     let mut bytes = Series::new(
         "tidemark_reader_headroom_bytes",
-        "Bytes that may arrive before a reader loses a record; absent where size deletes nothing",
+        "Bytes that may arrive before a reader loses a record; absent if unlimited",
     );
     let mut at_risk = Series::new(
         "tidemark_reader_at_risk_records",
-        "Unread records that the next pass deletes",
+        "Unread records that the next retention pass deletes",
     );
     let mut kept = Series::new(
         "tidemark_reader_kept_bytes",
@@ -115,7 +115,7 @@ pub(super) fn lost(
         ),
         (
             "tidemark_loss_accepted_records",
-            "Unread records that a change with onLoss: Allow gave up",
+            "Unread records whose loss was accepted by a change with onLoss: Allow",
             scrape.guard.losses.sums(),
         ),
     ] {

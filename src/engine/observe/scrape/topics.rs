@@ -15,7 +15,7 @@ pub(super) fn series(scrape: &Scrape) -> ([Series<GaugeValue>; 7], Series<u64>) 
     );
     let mut last_success = Series::new(
         "tidemark_trim_last_success_timestamp_seconds",
-        "When trim last ran without an obstacle or error, else when it began, in seconds since 1970",
+        "When trim last ran unblocked and without error (until then, when it began), in seconds since 1970",
     );
     let mut trimmed = Series::new("tidemark_trimmed_records", "Records deleted by trim");
     let mut max_age = Series::new(
@@ -24,7 +24,7 @@ pub(super) fn series(scrape: &Scrape) -> ([Series<GaugeValue>; 7], Series<u64>) 
     );
     let mut overdue = Series::new(
         "tidemark_max_age_overdue",
-        "1 if MaxAgeOk was Overdue at the last pass, else 0; absent without maxAge",
+        "1 if condition MaxAgeOk was Overdue at the last retention pass, else 0; absent without maxAge",
     );
     let mut worst_case = Series::new(
         "tidemark_retention_worst_case_seconds",
