@@ -11,14 +11,14 @@ use serde::{Deserialize, Serialize};
 pub struct Note {
     /// Identifies the change.
     pub request_id: String,
-    /// When it was stored, ms since 1970.
+    /// When the note was stored, in ms since 1970.
     #[serde(default)]
     pub at_ms: i64,
-    /// Every override of the topic before it.
+    /// Every override of the topic before the change.
     pub before: BTreeMap<String, String>,
-    /// Every override of the topic after it.
+    /// Every override of the topic after the change.
     pub after: BTreeMap<String, String>,
-    /// The logs when it was checked, in the order of their partitions.
+    /// The logs when the change was checked, in the order of their partitions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logs: Vec<NotedLog>,
 }
@@ -29,6 +29,6 @@ pub struct Note {
 pub struct NotedLog {
     /// Log start offset.
     pub log_start: i64,
-    /// The least position that was proved safe.
+    /// The lowest position that was proved safe.
     pub safe_from: i64,
 }

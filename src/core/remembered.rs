@@ -17,10 +17,11 @@ pub struct Remembered {
     /// Whether the topic was compacted and has had no limit since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_compacted: bool,
-    /// Whether the pending change was blocked for want of a reader. Only a required or declared one lets it go on.
+    /// Whether the pending change was blocked because no reader was known. Only a required or declared reader
+    /// lets it go on.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub change_awaits_reader: bool,
-    /// The same of the pending deletion.
+    /// Whether the pending deletion was blocked because no reader was known.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deletion_awaits_reader: bool,
     /// The id that the topic had when its Topic was last valid. No other topic of that name is deleted for it.
@@ -29,24 +30,25 @@ pub struct Remembered {
     /// The id of the topic that the positions are on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic_id: Option<String>,
-    /// Where groups were last seen: those that are gone or beyond the end, and with trim all; up to an hour old.
+    /// Where groups were last seen, up to an hour ago. With trim it has all groups, and otherwise those that are
+    /// gone or beyond the end of the log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MOST_STORED_POSITIONS))]
     pub positions: Vec<RememberedPosition>,
-    /// The same in less space, where the positions are too many: one entry for each standing.
+    /// Bounds that replace the positions where those are too many, with one entry for each state of the commits.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 3))]
     pub position_bounds: Vec<PositionBounds>,
     /// With declared readers, where the logs ended at some moments, the earliest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log_ends: Vec<LogEnds>,
-    /// With trim, until when a wall clock that jumped ahead is in doubt; by that clock, ms since 1970.
+    /// With trim, the time until which a clock that jumped ahead is in doubt, in ms since 1970 by that clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_doubted_until_ms: Option<i64>,
 }
 
 impl Remembered {
-    /// Whether it has where any group was.
+    /// Whether the position of any group is remembered.
     pub fn has_positions(&self) -> bool {
         !self.positions.is_empty() || !self.position_bounds.is_empty()
     }
