@@ -95,7 +95,8 @@ impl EventsView {
         self.show_sources(&[client]).await
     }
 
-    /// The same for several: the history of each as one block, then their new events as they come.
+    /// Prints the events of several sources: the history of each as one block, then their new events as they
+    /// come.
     pub(crate) async fn show_sources(&self, sources: &[&ControlClient]) -> anyhow::Result<ExitStatus> {
         // Before the history, so that none is missed between the two.
         let live = try_join_all(sources.iter().filter(|_| self.watch).map(|source| source.watch())).await?;

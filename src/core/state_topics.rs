@@ -78,7 +78,8 @@ impl StateOwner {
         unmet.map(|(key, value)| format!("{key}={value}")).collect()
     }
 
-    /// The same for a new topic with these overrides, on brokers that have Kafka's defaults.
+    /// The required settings that a new topic with these overrides does not meet, as `key=value`, on brokers
+    /// that have Kafka's defaults.
     pub fn unmet_by_new(self, config: &Overrides) -> Vec<String> {
         let defaults = [
             (POLICY, "delete"),

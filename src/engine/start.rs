@@ -103,7 +103,8 @@ impl Starting {
 
 /// How often a data directory that cannot be used is tried again.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// The same for what is in one, which takes a whole start, where nothing changed.
+/// How often a data directory with unusable contents is tried again where nothing changed. Each try takes a
+/// whole start.
 const START_AGAIN: Duration = Duration::from_secs(300);
 
 /// What changes when an unreadable state store is replaced.

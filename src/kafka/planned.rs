@@ -142,7 +142,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             .await
     }
 
-    /// The same for a topic that is known otherwise, such as from an earlier manifest.
+    /// All that an apply of `desired` would report for a topic whose spec is known from elsewhere, such as an
+    /// earlier manifest.
     ///
     /// # Errors
     /// As [`Self::plan`].

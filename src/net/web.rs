@@ -45,7 +45,8 @@ pub fn foreign(headers: &HeaderMap) -> Option<&'static str> {
     refusal(headers, &[], false)
 }
 
-/// The same for a page that people open: it has further `hosts`, and other sites may link to it.
+/// Why a request for a page that people open is refused as one that another site may have made. Such a page
+/// has further `hosts`, and other sites may link to it.
 pub fn foreign_to_page(method: &Method, headers: &HeaderMap, hosts: &[String]) -> Option<&'static str> {
     let mode = text(headers, HeaderName::from_static("sec-fetch-mode"));
     refusal(headers, hosts, method == Method::GET && mode == Some("navigate"))

@@ -18,7 +18,8 @@ pub fn appended(storage: StorageKind, desired: &DesiredTopic) -> String {
     notes.map(|note| format!("{BEGIN}{note}")).collect()
 }
 
-/// The same for what the rules have to say about the trim of a topic, for as long as that is declared.
+/// Notes to append to a message: what the rules have to say about the trim of a topic, for as long as that is
+/// declared.
 pub fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> String {
     let Some(trim) = desired.trim else {
         return String::new();

@@ -40,7 +40,8 @@ impl ScramClient {
         Self::with_nonce(mechanism, username, password, BASE64.encode(random))
     }
 
-    /// The same for a delegation token (KIP-48), whose id and HMAC stand for name and password.
+    /// Returns the client and its first message for a delegation token (KIP-48), whose id and HMAC stand for
+    /// name and password.
     ///
     /// # Errors
     /// As for [`start`](Self::start).

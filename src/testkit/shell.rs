@@ -89,7 +89,7 @@ impl Shell {
             .spawn(self.home.path())
     }
 
-    /// The same for an engine, which is ready when this returns.
+    /// Runs a script whose last command starts an engine, which is ready when this returns.
     #[track_caller]
     pub fn serve_engine(&self, script: &str) -> ProcessGuard {
         let mut engine = self.serve(script);

@@ -27,8 +27,8 @@ const ALLOCATE_AT_ONCE: usize = 1 << 20;
 /// What the buffer of a producer has beyond one request, so that one system call reads several small ones.
 const READ_AHEAD: usize = 240 << 10;
 
-/// The same for a producer that has half of that waiting. What is read at once is written at once, and the page
-/// cache takes 1 MiB for two thirds of what it takes in writes of 128 KiB.
+/// The read-ahead of a producer that has half of `READ_AHEAD` waiting. What is read at once is written at
+/// once, and the page cache takes 1 MiB for two thirds of what it takes in writes of 128 KiB.
 const LONG_READ_AHEAD: usize = 1_000 << 10;
 
 #[derive(Debug, Default)]

@@ -49,7 +49,8 @@ impl TopicImages {
         authorizer.is_none_or(|authorizer| authorizer.may_subscribe(principal, group, topic))
     }
 
-    /// The same for a group without members, whose principals are unknown.
+    /// Whether the regular expression of a group without members, whose principals are unknown, may match the
+    /// topic.
     pub fn admits(&self, group: &str, topic: TopicRef<'_>) -> bool {
         let authorizer = self.authorizer.as_ref();
         authorizer.is_none_or(|authorizer| authorizer.names_group(topic, group))

@@ -247,7 +247,7 @@ impl Transactions {
         self.add_to(self.lock(id).await?, addition).await.map(drop)
     }
 
-    /// The same for a request that keeps the id's turn.
+    /// Adds all of `addition` to the transaction, or nothing, for a request that keeps the id's turn.
     async fn add_to(&self, mut locked: LockedId, addition: &Addition<'_>) -> Result<LockedId, ErrorCode> {
         let Some(mut next) = locked.known()?.add(addition, self.clock.wall_ms())? else {
             return Ok(locked);

@@ -15,8 +15,8 @@ use super::metadata::{TransactionMetadata, TransactionState};
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// `transactional.id.expiration.ms`
 const ID_EXPIRATION_MS: i64 = 7 * 24 * 3_600_000;
-/// The same for a client whose share of the memory runs out, as one does that takes an id for each
-/// transaction. Its oldest ids go first, and only until it has enough again.
+/// When an idle id expires for a client whose share of the memory runs out, as one does that takes an id for
+/// each transaction. Its oldest ids go first, and only until it has enough again.
 const SCARCE_ID_EXPIRATION_MS: i64 = 300_000;
 /// How long a Complete state waits for the next transaction, which saves its write.
 const STORE_DELAY_MS: i64 = 1_000;

@@ -38,7 +38,7 @@ impl GivenFlags {
         note(&self.among::<T>(except), when);
     }
 
-    /// The same for single fields, whose flags have their names.
+    /// Notes the typed flags of single fields, which have the fields' names, as having no effect `when`.
     pub fn note_ignored_fields(&self, fields: &[&str], when: &str) {
         let typed = fields.iter().filter(|field| self.has(field));
         let flags: Vec<String> = typed

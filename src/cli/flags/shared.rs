@@ -66,7 +66,7 @@ impl EngineAddress {
         self.with_tip(error, START_TIDEMARK.to_owned())
     }
 
-    /// The same for a command that can ask a Kafka cluster itself.
+    /// Adds what to do where nothing answers, for a command that can ask a Kafka cluster itself.
     pub(crate) fn helped_with_kafka(&self, error: anyhow::Error) -> anyhow::Error {
         self.with_tip(error, format!("{ASK_KAFKA}, or {START_TIDEMARK}"))
     }

@@ -44,7 +44,7 @@ pub fn columns() -> Option<usize> {
     columns_of(std::io::stdout())
 }
 
-/// The same for any stream; at least 1.
+/// The columns of the terminal that `stream` is, if it is one; at least 1.
 pub fn columns_of(stream: impl AsFd) -> Option<usize> {
     let size = termios::tcgetwinsize(stream).ok()?;
     (size.ws_col > 0).then_some(usize::from(size.ws_col))

@@ -150,7 +150,8 @@ impl ReadersView {
         .await
     }
 
-    /// The same for a poll that may not have read everything.
+    /// Prints the readers of a poll that may not have read everything, once or until there is a reason to
+    /// end.
     ///
     /// # Errors
     /// When `poll` fails, and when no reader is known to be below `--below` but one may be.

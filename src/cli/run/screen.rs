@@ -95,7 +95,7 @@ pub fn kafka_opening(opening: &KafkaOpening<'_>) -> String {
     text
 }
 
-/// The same for a pipe or a file.
+/// The first lines of `tidemark run --kafka` in a pipe or a file.
 pub fn kafka_lines(opening: &KafkaOpening<'_>) -> String {
     let console = opening
         .console

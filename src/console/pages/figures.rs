@@ -32,7 +32,7 @@ pub fn sentence(text: &str) -> Markup {
     breakable(&plain_sentence(text))
 }
 
-/// The same for an attribute.
+/// A message of a storage, truncated and escaped, as plain text for an attribute.
 pub fn plain_sentence(text: &str) -> String {
     escaped(&truncated(text, LONGEST_SENTENCE))
 }

@@ -203,7 +203,7 @@ pub fn first_row(address: &PageAddress) -> usize {
     first_row_of(address, "page")
 }
 
-/// The same for the list whose page is in this parameter.
+/// The number of rows before the page of a list that `parameter` of an address names.
 fn first_row_of(address: &PageAddress, parameter: &str) -> usize {
     address
         .number::<usize>(parameter)

@@ -24,7 +24,7 @@ pub struct PartitionPass {
     /// Why something past its limit was left, if so: `future_timestamp`, `clock_jump`, `error`, `unread`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left: Option<String>,
-    /// The same in a sentence.
+    /// Why something past its limit was left, as a sentence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }

@@ -48,7 +48,7 @@ impl PolicyRules {
         policy
     }
 
-    /// The same for a topic with a policy of its own, whose single values win.
+    /// A topic's own policy, completed by the rules for that topic; its own single values win.
     pub fn under(&self, topic: &str, own: ReadersPolicy) -> ReadersPolicy {
         own.with_defaults(&self.over(topic, ReadersPolicy::default()))
     }

@@ -55,7 +55,7 @@ pub struct ObservedTrim {
     pub older_than_ms: i64,
     /// `Trimming` or `KeptForReader` while trim is active; any other says why a partition is not trimmed.
     pub reason: Reason,
-    /// The same in a sentence, without figures that change.
+    /// The state of trim as a sentence, without figures that change.
     pub message: String,
     /// Every counted reader with what is kept for it on all partitions, the slowest first.
     #[serde(default)]
@@ -156,7 +156,7 @@ pub struct ObservedMaxAge {
     pub max_age_ms: i64,
     /// `WithinMaxAge`, `Overdue` or `WorstCaseExceedsMaxAge`; any other says why it was not checked.
     pub reason: Reason,
-    /// The same in a sentence, with advice.
+    /// The finding as a sentence, with advice.
     pub message: String,
     /// How long a record can stay under the settings, ms; absent where there is no bound.
     #[serde(default, skip_serializing_if = "Option::is_none")]

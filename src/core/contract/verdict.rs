@@ -302,7 +302,7 @@ pub struct InForce {
 pub struct Verdict {
     pub verdict: Outcome,
     pub reason: Reason,
-    /// The same in a sentence with the figures.
+    /// The reason for the verdict as a sentence, with the figures.
     pub message: String,
     /// The parts that the message is made of.
     #[serde(default)]

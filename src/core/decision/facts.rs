@@ -113,7 +113,7 @@ pub struct ReaderFacts {
     pub lowest_safe: Vec<SafeLimit>,
     /// What only this storage can say about the readers, such as a missing proof or an open transaction.
     pub remarks: Explanation,
-    /// The same for its warnings, such as offsets that will expire.
+    /// The warnings that only this storage can give, such as offsets that will expire.
     pub warnings: Vec<String>,
 }
 

@@ -274,7 +274,7 @@ impl Role {
         Self::named(reader.kind, &reader.name, policy)
     }
 
-    /// The same for a reader of which only kind and name are at hand.
+    /// What `policy` makes of a reader of which only kind and name are at hand.
     pub fn named(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> Self {
         if !kind.can_be_listed() {
             return Self::Counted;

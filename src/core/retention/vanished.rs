@@ -76,7 +76,7 @@ pub fn expiry_warning(group: &str, offsets_retention_ms: i64) -> String {
     expiry_after(group, "has stopped, and", offsets_retention_ms)
 }
 
-/// The same for a group that commits without members, which may run.
+/// The warning that offsets will expire, for a group that commits without members and so may still run.
 pub fn possible_expiry_warning(group: &str, offsets_retention_ms: i64) -> String {
     expiry_after(group, "has no members; if it has stopped,", offsets_retention_ms)
 }

@@ -25,7 +25,7 @@ pub enum StorageError {
     /// No answer in time. It is unknown whether a change was made: observe, then repeat the request.
     #[error("the engine is unreachable: {0}")]
     Unreachable(String),
-    /// The same of a Kafka cluster.
+    /// No answer in time from a Kafka cluster. It is unknown whether a change was made.
     #[error("{0}")]
     ClusterUnreachable(String),
     /// The engine answered with a problem.

@@ -360,7 +360,7 @@ impl ReaderSurvey {
         least(self.placed().map(|position| position.headroom_ms))
     }
 
-    /// The same in bytes.
+    /// The reader's least headroom where it has a position, bytes.
     pub fn headroom_bytes(&self) -> Option<i64> {
         least(self.placed().map(|position| position.headroom_bytes))
     }

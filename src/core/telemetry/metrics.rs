@@ -165,7 +165,7 @@ macro_rules! metrics {
                 Self::within(Arc::new(Mutex::new(registry)))
             }
 
-            /// The same in a registry that another set has: one process, one page.
+            /// Registers every metric, at zero, in a registry that another set has: one process, one page.
             pub fn within(shared: Arc<Mutex<Registry>>) -> Self {
                 let mut registry = shared.lock();
                 registry.register($build, "Version and commit of this build", $crate::telemetry::metrics::build());

@@ -119,7 +119,8 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         topics: Option<&BTreeMap<Arc<str>, Vec<i32>>>,
     ) -> impl Future<Output = Result<Answers<String, Vec<ReplicaOnDisk>>, ClusterError>> + Send;
 
-    /// The same for all topics, with the volume of each directory where the client knows it.
+    /// What a broker has on its disks of all topics, with the volume of each directory where the client knows
+    /// it.
     fn log_volumes(
         &self,
         broker: i32,

@@ -9,8 +9,8 @@ use super::{share_groups, streams_groups};
 /// Array elements that one response may hold; decoded they take about 100 bytes each.
 pub(super) const MAX_ELEMENTS: usize = 500_000;
 
-/// The same for metadata, which cannot be requested in parts. A partition with three replicas has seven
-/// elements, six of them of four bytes.
+/// Array elements that a metadata response may hold, which cannot be requested in parts. A partition with
+/// three replicas has seven elements, six of them of four bytes.
 const MAX_METADATA_ELEMENTS: usize = 2_500_000;
 
 /// The size of a response without records, bytes.

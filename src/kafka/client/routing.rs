@@ -131,7 +131,7 @@ impl Routing {
         description.ok_or_else(|| ErrorCode::BrokerNotAvailable.into())
     }
 
-    /// The same of the cluster that was described last.
+    /// The cluster that was described last and its brokers, requested again.
     pub async fn describe_again(&self, deadline: Instant) -> Result<DescribeClusterResponse, ClusterError> {
         let (_, description) = self.reach(deadline, Goal::Description).await?;
         description.ok_or_else(|| ErrorCode::BrokerNotAvailable.into())

@@ -15,7 +15,7 @@ use crate::observe::state::{ClusterState, log_offsets, remember};
 /// that writes in bursts; timestamps can only raise the rate.
 const STAMPED_WITHIN_S: i64 = 600;
 
-/// The same for a rate that has only just risen, seconds.
+/// How far back timestamps are taken as a sign of a rate that has only just risen, seconds.
 const LATELY_S: i64 = 60;
 
 /// The first offsets of a partition that are stamped within [`STAMPED_WITHIN_S`] and within [`LATELY_S`].

@@ -96,12 +96,12 @@ impl SettingsOnBroker {
         value.map(|value| value.trim())
     }
 
-    /// The same as a number.
+    /// The value in force as a number; `None` where it is not reported or is no number.
     pub fn number(&self, key: &str) -> Option<i64> {
         self.value(key)?.parse().ok()
     }
 
-    /// The same for a key without which nothing can be said.
+    /// The value in force of a key without which nothing can be said.
     ///
     /// # Errors
     /// Why it is not reported.
@@ -273,7 +273,7 @@ pub async fn describe(
     response
 }
 
-/// The same for one topic.
+/// These settings of one topic, or all without `keys`, from the first of `brokers` that answers.
 ///
 /// # Errors
 /// When no broker answers, or it does not return the topic.

@@ -141,7 +141,7 @@ impl Fault {
         }
     }
 
-    /// The same for paths that contain `part` only.
+    /// Limits the fault to paths that contain `part`.
     pub fn on(mut self, part: &str) -> Self {
         part.clone_into(&mut self.path_contains);
         self

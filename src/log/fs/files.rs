@@ -375,7 +375,7 @@ pub fn read_small(files: &dyn Files, path: &Path, limit: u64) -> Result<Option<V
     read_whole(handle.as_ref(), path, limit).map(Some)
 }
 
-/// The same for a file that is open.
+/// Reads the whole of an open file of at most `limit` bytes.
 pub(crate) fn read_whole(handle: &dyn FileHandle, path: &Path, limit: u64) -> Result<Vec<u8>, LogError> {
     let info = handle.info().at("access", path)?;
     if info.kind != FileKind::File {

@@ -67,7 +67,7 @@ pub fn inspect(files: &dyn Files, directory: &Path, depth: Depth) -> Result<Repo
 pub struct InspectProgress {
     /// The partition that is being read, from 1, and how many there are.
     pub partition: (usize, usize),
-    /// The same for its segments.
+    /// The segment of the partition that is being read, from 1, and how many the partition has.
     pub segment: (usize, usize),
 }
 

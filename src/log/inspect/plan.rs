@@ -40,7 +40,7 @@ pub struct SegmentPlan {
     /// The rule that takes it, or that keeps it: `Start`, `Size`, `Time`, `NotExpired`, `Unlimited`,
     /// `Behind`, `FutureTimestamp`, `Empty`.
     pub reason: &'static str,
-    /// The same in words, with the figures.
+    /// Why the segment is taken or kept, in words, with the figures.
     pub why: String,
     /// When the time rule alone would take it at the earliest, ms since the epoch; absent without a time
     /// rule.

@@ -33,7 +33,7 @@ impl LogSegments {
         self.view_at(self.profile.position_of(offset)?, wanted)
     }
 
-    /// The same for the segment at `index`.
+    /// The segment at `index`, prepared for a search for `wanted`.
     pub fn view_at(&self, index: usize, wanted: i64) -> Option<SegmentView> {
         let facts = self.profile.get(index)?;
         let active = facts.base_offset == self.active.base_offset;

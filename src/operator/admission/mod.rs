@@ -60,7 +60,7 @@ pub struct AdmissionSettings {
 pub struct Surroundings<S> {
     /// Answers what a change would do.
     pub storage: Arc<S>,
-    /// The same for Topics on Kafka clusters.
+    /// Finds the Kafka cluster that answers what a change of a Topic on it would do.
     pub clusters: ClusterLookup,
     /// The time of certificates.
     pub clock: Arc<dyn Clock>,

@@ -31,7 +31,7 @@ use super::storage::{Storage, StorageError};
 pub const DEADLINE: Duration = Duration::from_secs(10);
 /// The longest that observing a topic may take, which the engine does from memory: it hangs if it does not.
 const OBSERVED_WITHIN: Duration = Duration::from_secs(5);
-/// The same for the one call that finds out whether an engine that was silent answers again.
+/// The longest that the one call may take that finds out whether an engine that was silent answers again.
 const PROBED_WITHIN: Duration = Duration::from_secs(2);
 /// How long its failure counts for every other topic, so that however many there are, each status is put
 /// right within seconds.

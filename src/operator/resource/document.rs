@@ -59,7 +59,7 @@ pub struct InvalidDocument {
     /// Line in the file, counted from 1.
     pub line: usize,
     pub message: String,
-    /// The same for the same text, wherever it is.
+    /// A hash of the document's text, which does not depend on where the text is.
     pub fingerprint: u64,
 }
 
@@ -178,7 +178,7 @@ impl Node {
         }
     }
 
-    /// The same for the same fields and values, whatever the lines and comments.
+    /// A hash of the fields and values, which does not depend on lines and comments.
     pub fn fingerprint(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         match &self.value {

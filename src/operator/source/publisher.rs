@@ -50,7 +50,7 @@ impl EventPublisher {
             .await;
     }
 
-    /// The same for any resource, with this note.
+    /// Publishes an event about any resource, with this note.
     pub async fn publish_about(
         &self,
         resource: &ObjectReference,

@@ -97,7 +97,7 @@ pub(crate) fn unchecked(why: &NotApplied) -> Verdict {
     Verdict::of(Outcome::Refused, why.reason, message)
 }
 
-/// The same for a deletion, which cannot wait: with the ways out.
+/// The verdict on a deletion that could not be checked and cannot wait: blocked, with the ways out.
 pub(crate) fn unchecked_deletion(why: &NotApplied) -> Verdict {
     let mut verdict = unchecked(why);
     verdict.add_next_step(&format!(

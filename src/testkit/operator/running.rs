@@ -226,7 +226,7 @@ impl Operator {
         request(&self.probes, "GET", path, None, None).expect("an answer")
     }
 
-    /// The same for a client that accepts this media type only.
+    /// What the probes' port answers to a client that accepts this media type only.
     pub fn get_as(&self, path: &str, accept: &str) -> Reply {
         let accept = format!("accept: {accept}\r\n");
         request_with(&self.probes, "GET", path, &accept, None).expect("an answer")

@@ -31,7 +31,7 @@ const DELETE_DELAY_MS: i64 = 60_000;
 
 pub(super) struct EngineApplier {
     client: ControlClient,
-    /// The same for writes, whose outcome is unknown without an answer.
+    /// The client with a longer deadline, for writes, whose outcome is unknown without an answer.
     patient: ControlClient,
 }
 

@@ -23,7 +23,7 @@ const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
 const AWS_PACKAGE: &str = "software.amazon.msk.";
 const HANDLER_PACKAGES: [&str; 3] = ["org.apache.kafka.", "io.strimzi.kafka.oauth.", AWS_PACKAGE];
 
-/// The same for Kafka's sources of tokens.
+/// The endings of the class names of Kafka's token sources whose work is done here.
 const RETRIEVERS: [&str; 3] = [
     ".DefaultJwtRetriever",
     ".ClientCredentialsJwtRetriever",

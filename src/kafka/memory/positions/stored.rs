@@ -16,7 +16,8 @@ use super::{Commit, GroupPartition, LastPositions, OTHER_GROUPS};
 /// The most bytes of JSON in a list of positions, and the bytes of one beside its group.
 const MOST_BYTES: usize = 90 << 10;
 const POSITION_BYTES: usize = 80;
-/// The same for the groups whose commits are in one state.
+/// The most bytes of JSON for the groups whose commits are in one state, and the bytes of one beside its name
+/// and partitions.
 const MOST_GROUP_BYTES: usize = 20 << 10;
 const GROUP_BYTES: usize = 28;
 /// The partitions that have bounds. On the others, a group that vanishes unseen may have been anywhere.

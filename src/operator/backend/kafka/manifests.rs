@@ -151,7 +151,7 @@ async fn deleted_by_anybody<C: ClusterClient>(
         .or_else(condition)
 }
 
-/// The same for a KafkaTopic, which accepts a loss by a waiver.
+/// The verdict on the deletion of the topic of a KafkaTopic, which accepts a loss by a waiver.
 ///
 /// # Errors
 /// The cluster cannot be asked.

@@ -82,7 +82,7 @@ pub struct RenderObstacle {
     pub why: String,
 }
 
-/// The same for every path of a file.
+/// The canonical path, which all paths of a file share; `path` itself if it cannot be resolved.
 pub fn identity(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_| path.to_owned())
 }
