@@ -257,8 +257,21 @@ impl KubeApi {
     pub fn until_crds_are_served(&self) {
         let wait = self.kubectl(["wait", "--for=condition=Established", "crd", "--all"]);
         crate::wait::until("the CRDs to be served", crate::wait::TIMEOUT, || {
-            wait.output().status.success()
+            wait.output().status.success() && self.are_crds_discovered()
         });
+    }
+
+    /// Whether clients can find every CRD's resource, which they can only a moment after it is established.
+    fn are_crds_discovered(&self) -> bool {
+        let defined = self.kubectl(["get", "crd", "-o", "jsonpath={.items[*].metadata.name}"]);
+        let (defined, discovered) = (
+            defined.output(),
+            self.kubectl(["api-resources", "-o", "name"]).output(),
+        );
+        let discovered = String::from_utf8_lossy(&discovered.stdout);
+        String::from_utf8_lossy(&defined.stdout)
+            .split_whitespace()
+            .all(|name| discovered.lines().any(|line| line == name))
     }
 
     /// `kubectl apply -f -`.

@@ -5,6 +5,7 @@ use crate::support::kube::KubeApi;
 use crate::support::peers;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
+use crate::support::wait::TIMEOUT;
 
 #[test]
 fn chart_and_manifests_install_and_the_examples_become_ready() {
@@ -25,6 +26,10 @@ fn chart_and_manifests_install_and_the_examples_become_ready() {
         &kube,
         &format!("uninstall charted -n {NAMESPACE} --no-hooks --wait"),
     );
+    // Applying a definition that is still being deleted succeeds, and does not keep it.
+    kube.eventually("the CRDs to go", TIMEOUT, ["get", "crd", "-o", "name"], |names| {
+        !names.contains("tidemark.dev")
+    });
 
     install(&kube);
     kube.shell("kubectl apply -k deploy/policies");
