@@ -41,17 +41,17 @@ use tidemark_core::VERSION;
 
 const EXAMPLES: &str = "\
 Examples:
-  tidemark run --topics deploy/examples  run engine and operator in one process
-  tidemark status                        show settings in force, blocked changes and their readers
-  tidemark plan -f orders.yaml           check which unread records a change would delete
-  tidemark demo                          see a blocked change in under a minute
-
-On an existing Apache Kafka cluster:
+  tidemark demo
   tidemark topics --kafka localhost:9092
   tidemark readers --kafka localhost:9092
   tidemark plan --kafka localhost:9092 --topic orders --set retention.ms=1d
   tidemark apply --kafka localhost:9092 --topic orders --set retention.ms=1d
-  tidemark run --kafka localhost:9092 --topics ./topics";
+  tidemark run --kafka localhost:9092 --topics ./topics
+
+Without --kafka, commands use the engine, which is Tidemark's own storage in place of Kafka:
+  tidemark run --topics deploy/examples  run engine and operator in one process
+  tidemark status                        show settings in force, blocked changes and their readers
+  tidemark plan -f orders.yaml           check which unread records a change would delete";
 
 /// Blocks changes of Kafka topic retention that would delete unread records
 #[derive(Debug, Parser)]

@@ -90,7 +90,7 @@ async fn play(stage: &mut Stage) -> anyhow::Result<()> {
 }
 
 async fn refused_until_read(stage: &mut Stage) -> anyhow::Result<()> {
-    step("orders keeps 30 days. Ten days of records, a hundred a day, are in it: a segment a day, by age.")?;
+    step("orders keeps 30 days. It has a segment of 100 records for each of the last ten days.")?;
     stage.declare("orders", "30d", "", Reason::Applied).await?;
     stage.produce_ten_days("orders").await?;
     stage.read_and_commit("billing", "orders", 0, 250).await?;
@@ -189,7 +189,7 @@ async fn weekend_outage(stage: &mut Stage) -> anyhow::Result<()> {
     draw(&stage.picture("payments", &markers).await?)?;
 
     step(
-        "A retention pass deletes what ledger has read. Two segments are past the floor and stay for it; retention.ms 2d would have deleted their 200 unread records.",
+        "A retention pass deletes what ledger has read. Two segments are older than 2d, the floor, and are kept for ledger; retention.ms 2d would have deleted their 200 unread records.",
     )?;
     trim_to(stage, 700, Reason::KeptForReader).await?;
     draw(&stage.picture("payments", &markers).await?)?;

@@ -17,7 +17,7 @@ pub struct BackendFlags {
     given: GivenFlags,
     #[command(flatten)]
     engine: EngineAddress,
-    /// Ask an Apache Kafka cluster instead of an engine: its bootstrap servers, separated by commas
+    /// Use an Apache Kafka cluster instead of an engine: its bootstrap servers, separated by commas
     #[arg(
         long,
         visible_alias = "bootstrap-server",

@@ -30,7 +30,7 @@ const PARTITIONS: &str = "num.partitions";
 pub struct EngineFlags {
     #[command(flatten)]
     data: DataFlag,
-    /// Address of a PLAINTEXT listener for Kafka clients; default: 127.0.0.1:9092 unless --listener is given
+    /// Address of the engine's PLAINTEXT listener; default: 127.0.0.1:9092 unless --listener is given
     #[arg(long, env = "TIDEMARK_LISTEN", value_name = "ADDR", value_parser = address)]
     listen: Option<SocketAddr>,
     /// Address advertised to clients of --listen; default: the listen address

@@ -23,7 +23,7 @@ pub(crate) const ASK_KAFKA: &str = "ask a Kafka cluster itself with --kafka HOST
 /// Where the data directory is.
 #[derive(Debug, Clone, Args)]
 pub struct DataFlag {
-    /// The data directory
+    /// The directory of Tidemark's state, and of the engine's records
     #[arg(long, env = "TIDEMARK_DATA", default_value = "./data", value_name = "DIR")]
     pub data: PathBuf,
 }

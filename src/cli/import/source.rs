@@ -56,7 +56,7 @@ pub async fn read(backend: Backend<'_>, names: &[String]) -> anyhow::Result<Vec<
     let is_missing = |name: &&String| !topics.iter().any(|topic| selects(name, &topic.name));
     if let Some(missing) = names.iter().find(is_missing) {
         bail!(
-            "{backend} has no topic {}; `tidemark topics` lists them",
+            "{backend} has no topic {}; `tidemark topics` with the same address lists them",
             text::shell_word(missing)
         );
     }

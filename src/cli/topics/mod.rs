@@ -37,10 +37,10 @@ Examples:
 SIZE counts all replicas. HEADROOM is how long the reader closest to a loss may stop before it loses a
 record. ADVISED is a lower retention.ms under which every known reader may stop for --outage, and FREES is
 what it would free. Nothing is advised for a topic that seems to hold state, whose records are needed again
-after they are read. Piped output also has LOWEST SAFE, the lowest retention.ms that the guard allows now,
-with no time for an outage, and SAVING, what that would free. TRIM SAVES is what spec.trim would free now,
-with an olderThan of about a tenth of retention.ms; unread records still stay for the full retention.ms. ~
-marks an estimate. Readers that commit no offsets are invisible on a Kafka cluster.
+after they are read. Piped output also has LOWEST SAFE, a retention.ms a few minutes above the least that
+passes now, with no time for an outage, and SAVING, what that would free. TRIM SAVES is what spec.trim
+would free now, with an olderThan of about a tenth of retention.ms; unread records still stay for the full
+retention.ms. ~ marks an estimate. Readers that commit no offsets are invisible on a Kafka cluster.
 
 It changes nothing. Exit code: 0 done, 1 error, or readers may be missing; nothing is recommended then.";
 

@@ -184,7 +184,7 @@ impl ShortStop {
         };
         format!(
             "a consumer of partition {partition} that stops for {} loses records ({}{rate}); that is \
-             shorter than readers.headroom",
+             shorter than the safety margin",
             about_duration_ms(self.ms),
             self.limit
         )

@@ -94,6 +94,16 @@ fn value(node: &Node, schema: &JSONSchemaProps, path: &Path, violations: &mut Vi
         (Some("object"), Value::Map(fields)) => {
             Some(object(fields, node.line, (schema, None), path, violations))
         }
+        (Some("object"), Value::Scalar { .. }) if schema.required.is_some() => {
+            let fields = schema
+                .required
+                .iter()
+                .flatten()
+                .map(|field| format!("{field}: …"));
+            let example = fields.collect::<Vec<_>>().join(", ");
+            violations.add(|| refuse(format!("must be a map of fields, such as {{{example}}}")));
+            None
+        }
         (Some("array"), Value::List(items)) => list(items, schema, path, violations),
         (Some("string"), Value::Scalar { text, .. }) if node.as_text().is_some() => {
             match wrong_text(text, schema) {

@@ -116,7 +116,11 @@ pub async fn a_safe_change_says_how_long_the_closest_reader_has(lab: &mut Lab) {
     assert_eq!(verdict.warnings, [""; 0]);
     lab.commit("closest", 11).await;
     let verdict = lab.verdict("closest", "retention.ms=5m").await;
-    assert_says(&verdict, Reason::Applied, "that is shorter than readers.headroom");
+    assert_says(
+        &verdict,
+        Reason::Applied,
+        "that is shorter than the safety margin",
+    );
 }
 
 pub async fn an_unchanged_size_limit_blocks_no_shorter_time(lab: &mut Lab) {

@@ -136,7 +136,7 @@ impl SettingsFlags {
             let mut matching = listed.iter().filter(|topic| matches(pattern, topic)).peekable();
             anyhow::ensure!(
                 matching.peek().is_some(),
-                "--topic {} matches no topic; `tidemark topics` lists them",
+                "--topic {} matches no topic; `tidemark topics` with the same address lists them",
                 text::shell_word(pattern)
             );
             topics.extend(matching.cloned());
@@ -181,7 +181,7 @@ impl SettingsFlags {
                 let name = text::name(topic);
                 anyhow::ensure!(
                     was_planned || !self.topic.contains(topic),
-                    "{asked} has no topic {name}; `tidemark topics` lists them"
+                    "{asked} has no topic {name}; `tidemark topics` with the same address lists them"
                 );
                 note(&format!(
                     "topic {name} has been deleted meanwhile, and is left out"

@@ -18,7 +18,7 @@ pub(in crate::decision) fn warning(effect: &LoweringEffect) -> Option<String> {
         None => "is the first limit by age".to_owned(),
     };
     Some(format!(
-        "retention.ms {} {before}, and no reader could stop for longer",
+        "retention.ms {} {before}, so a reader that stops for longer loses records",
         show_duration_ms(to_ms)
     ))
 }

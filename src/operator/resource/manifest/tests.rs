@@ -108,6 +108,10 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
             ],
         ),
         (
+            "  readers: {ignored: [billing]}\n",
+            vec!["line 6: spec.readers.ignored[0]: \"billing\": must be a map of fields, such as {group: …}"],
+        ),
+        (
             "  readers: {required: [a, a], ignored: [{reason: why}]}\n",
             vec![
                 "line 6: spec.readers.ignored[0].group: is required in the map at line 6",
