@@ -1,7 +1,7 @@
 //! What `tidemark topics` and a poll of the exporter cost: `cargo bench --bench survey -- kafka|engine [TOPICS]`.
 //!
 //! `kafka`: three real brokers, 1,000 topics of 12 partitions, and 500 groups that read two topics each. Every
-//! partition holds an unread record.
+//! partition holds an unread record. `plan --default` is measured there too, with a default that every topic inherits.
 //!
 //! `engine`: our own engine as the broker, with 1,000 topics of 100 partitions against a tenth of them. A group
 //! for every second topic has a position on each partition; every tenth partition holds an unread record.
@@ -81,6 +81,19 @@ async fn on_kafka(topics: usize) {
         topics / 2
     );
     measure(bootstrap, topics).await;
+    for _ in 0..ROUNDS {
+        let (_, printed) = run(&[
+            "plan",
+            "--default",
+            "log.retention.hours=24",
+            "--kafka",
+            bootstrap,
+        ]);
+        assert!(
+            printed.contains(&format!("reaches {topics} of {topics} topics")),
+            "{printed}"
+        );
+    }
 }
 
 async fn on_the_engine(topics: usize) {
@@ -225,13 +238,13 @@ async fn measure(bootstrap: &str, topics: usize) -> [Cost; 2] {
     [least(commands), least(polls)]
 }
 
-/// Runs `tidemark topics`, which must recommend a value for every topic.
-fn command(bootstrap: &str, topics: usize) -> Cost {
+/// Runs a command, which must succeed. Returns its cost and what it has printed.
+fn run(arguments: &[&str]) -> (Cost, String) {
     let home = TempDir::new("output");
     let (cpu, began) = (cpu_seconds(OF_CHILDREN), Instant::now());
     let mut child = Command::new(binary())
-        .args(["topics", "-o", "json", "--kafka", bootstrap])
-        .stdout(std::fs::File::create(home.join("json")).unwrap())
+        .args(arguments)
+        .stdout(std::fs::File::create(home.join("output")).unwrap())
         .stderr(Stdio::from(std::fs::File::create(home.join("errors")).unwrap()))
         .spawn()
         .unwrap();
@@ -253,14 +266,21 @@ fn command(bootstrap: &str, topics: usize) -> Cost {
         cpu: cpu_seconds(OF_CHILDREN) - cpu,
     };
     println!(
-        "  topics: {:.2} s, {:.2} CPU s, {} MiB",
+        "  {}: {:.2} s, {:.2} CPU s, {} MiB",
+        arguments[0],
         cost.wall,
         cost.cpu,
         peak_kib / 1024
     );
     let read = |file: &str| std::fs::read_to_string(home.join(file)).unwrap();
     assert!(child.wait().unwrap().success(), "{}", read("errors"));
-    let report: Value = serde_json::from_str(&read("json")).unwrap();
+    (cost, read("output"))
+}
+
+/// Runs `tidemark topics`, which must recommend a value for every topic.
+fn command(bootstrap: &str, topics: usize) -> Cost {
+    let (cost, printed) = run(&["topics", "-o", "json", "--kafka", bootstrap]);
+    let report: Value = serde_json::from_str(&printed).unwrap();
     let advised = report["topics"]
         .as_array()
         .unwrap()
