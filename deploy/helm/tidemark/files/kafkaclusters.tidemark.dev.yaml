@@ -53,8 +53,8 @@ spec:
             properties:
               assumeApacheKafka:
                 description: |-
-                  Manage a cluster whose brokers are not Apache Kafka, or hide __consumer_offsets or sizes. The guard
-                  then assumes Apache Kafka's retention rules. Without it such a cluster is only observed.
+                  Manage a cluster whose brokers are not Apache Kafka, or hide __consumer_offsets or log sizes. The
+                  guard then assumes Apache Kafka's retention rules. Without it such a cluster is only observed.
                 nullable: true
                 type: boolean
               bindReaders:
@@ -64,9 +64,7 @@ spec:
                 nullable: true
                 type: boolean
               bootstrapServers:
-                description: >-
-                  Brokers to begin with, as HOST:PORT. They name the others. Without them,
-                  spec.strimzi finds them.
+                description: Bootstrap servers, as HOST:PORT. If absent, they are found through spec.strimzi.
                 items:
                   maxLength: 300
                   pattern: ^([a-zA-Z0-9._-]*://)?(\[[0-9a-fA-F:.]+\]|[a-zA-Z0-9._-]+):[0-9]{1,5}$
@@ -121,7 +119,7 @@ spec:
                     items:
                       properties:
                         behindAtMost:
-                          description: "It has read every record that is older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering and the deletion."
+                          description: "The reader has read every record older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering of retention and the deletion of the topic."
                           maxLength: 24
                           minimum: -1.0
                           x-kubernetes-int-or-string: true
@@ -149,8 +147,8 @@ spec:
                     x-kubernetes-list-type: map
                   headroom:
                     description: |-
-                      No record that is unread when a change is checked is deleted within this time after it; in
-                      milliseconds or with a unit: 10m. The default is the engine's check interval.
+                      How long records that are unread when a change is checked must survive after it; in milliseconds or
+                      with a unit: 10m. The default is the engine's check interval.
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -161,7 +159,7 @@ spec:
                       messageExpression: "'\"%s\": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
                       rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
                   ignored:
-                    description: Consumer groups that do not count, by name.
+                    description: Consumer groups that the guard does not protect, by name.
                     items:
                       properties:
                         group:
@@ -170,7 +168,7 @@ spec:
                           minLength: 1
                           type: string
                         reason:
-                          description: Why, for those who read it later.
+                          description: Why the group is ignored; a note for people.
                           maxLength: 1024
                           type: string
                       required:
@@ -194,8 +192,8 @@ spec:
                     type: string
                   required:
                     description: |-
-                      Consumer groups that always count as readers. On a partition without a commit, such a group counts from
-                      the log start.
+                      Consumer groups that always count as readers. On a partition without a commit, such a group is assumed
+                      to be at the log start.
                     items:
                       maxLength: 255
                       minLength: 1
@@ -205,9 +203,9 @@ spec:
                     x-kubernetes-list-type: set
                   whenNone:
                     description: |-
-                      What happens to a lowering when no reader is known at all. Allow applies it, with reason
-                      NoReadersKnown; Refuse blocks it. The default is Allow, and Refuse on a Kafka cluster, where readers
-                      can be invisible.
+                      What happens to a change that lowers retention when no reader is known at all. Allow applies it, with
+                      reason NoReadersKnown; Refuse blocks it. The default is Allow on the engine, and Refuse on a Kafka
+                      cluster, where readers can be invisible.
                     enum:
                     - Allow
                     - Refuse
@@ -216,13 +214,14 @@ spec:
                 type: object
               rules:
                 description: |-
-                  Defaults by patterns of topic names, as in the file of --readers. The readers of an entry come before
-                  spec.readers. Its minAge binds every namespace: a Topic or KafkaTopic can only set a longer one.
+                  Defaults by topic name pattern, as in the --readers file. An entry's readers take precedence over
+                  spec.readers. An entry's minAge binds every namespace: a Topic or KafkaTopic can only set a longer
+                  one.
                 items:
                   description: Defaults for the topics that some patterns match.
                   properties:
                     minAge:
-                      description: "The least spec.minAge; in milliseconds or with a unit: 365d."
+                      description: "Lower bound for spec.minAge of these topics; in milliseconds or with a unit: 365d."
                       maxLength: 24
                       minimum: 1000.0
                       x-kubernetes-int-or-string: true
@@ -233,9 +232,9 @@ spec:
                         messageExpression: "'\"%s\": allowed is a whole number from 1000 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
                         rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
                     readers:
-                      description: >-
-                        Defaults for spec.readers. Lists are joined; of a single value, that of the
-                        first entry counts.
+                      description: |-
+                        Defaults for spec.readers. Lists are joined; for a single value, the first matching entry that sets it
+                        wins.
                       nullable: true
                       properties:
                         commitLastRead:
@@ -256,7 +255,7 @@ spec:
                           items:
                             properties:
                               behindAtMost:
-                                description: "It has read every record that is older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering and the deletion."
+                                description: "The reader has read every record older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering of retention and the deletion of the topic."
                                 maxLength: 24
                                 minimum: -1.0
                                 x-kubernetes-int-or-string: true
@@ -284,8 +283,8 @@ spec:
                           x-kubernetes-list-type: map
                         headroom:
                           description: |-
-                            No record that is unread when a change is checked is deleted within this time after it; in
-                            milliseconds or with a unit: 10m. The default is the engine's check interval.
+                            How long records that are unread when a change is checked must survive after it; in milliseconds or
+                            with a unit: 10m. The default is the engine's check interval.
                           maxLength: 24
                           minimum: 0.0
                           x-kubernetes-int-or-string: true
@@ -296,7 +295,7 @@ spec:
                             messageExpression: "'\"%s\": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
                             rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
                         ignored:
-                          description: Consumer groups that do not count, by name.
+                          description: Consumer groups that the guard does not protect, by name.
                           items:
                             properties:
                               group:
@@ -305,7 +304,7 @@ spec:
                                 minLength: 1
                                 type: string
                               reason:
-                                description: Why, for those who read it later.
+                                description: Why the group is ignored; a note for people.
                                 maxLength: 1024
                                 type: string
                             required:
@@ -329,8 +328,8 @@ spec:
                           type: string
                         required:
                           description: |-
-                            Consumer groups that always count as readers. On a partition without a commit, such a group counts from
-                            the log start.
+                            Consumer groups that always count as readers. On a partition without a commit, such a group is assumed
+                            to be at the log start.
                           items:
                             maxLength: 255
                             minLength: 1
@@ -340,9 +339,9 @@ spec:
                           x-kubernetes-list-type: set
                         whenNone:
                           description: |-
-                            What happens to a lowering when no reader is known at all. Allow applies it, with reason
-                            NoReadersKnown; Refuse blocks it. The default is Allow, and Refuse on a Kafka cluster, where readers
-                            can be invisible.
+                            What happens to a change that lowers retention when no reader is known at all. Allow applies it, with
+                            reason NoReadersKnown; Refuse blocks it. The default is Allow on the engine, and Refuse on a Kafka
+                            cluster, where readers can be invisible.
                           enum:
                           - Allow
                           - Refuse
@@ -364,8 +363,8 @@ spec:
                 type: array
               sasl:
                 description: |-
-                  The user that the operator connects as. Absent, the listener must accept anybody, or take the TLS
-                  certificate.
+                  The user that the operator connects as. If absent, the listener must accept anonymous clients or the
+                  TLS client certificate.
                 nullable: true
                 properties:
                   aws:
@@ -456,12 +455,12 @@ spec:
                         type: string
                       caSecretRef:
                         description: >-
-                          The CAs of the endpoint, as PEM; absent, those of the system. The key is ca.crt
-                          unless it is set.
+                          The CAs of the endpoint, as PEM; absent, those of the system. The Secret key
+                          defaults to "ca.crt".
                         nullable: true
                         properties:
                           key:
-                            description: The key in it.
+                            description: The key in the Secret.
                             maxLength: 253
                             minLength: 1
                             nullable: true
@@ -480,10 +479,10 @@ spec:
                         minLength: 1
                         type: string
                       clientSecretRef:
-                        description: The client's secret. The key is clientSecret unless it is set.
+                        description: The client's secret. The Secret key defaults to "clientSecret".
                         properties:
                           key:
-                            description: The key in it.
+                            description: The key in the Secret.
                             maxLength: 253
                             minLength: 1
                             nullable: true
@@ -513,11 +512,11 @@ spec:
                     - tokenEndpoint
                     type: object
                   passwordSecretRef:
-                    description: The user's password. The key is password unless it is set.
+                    description: The user's password. The Secret key defaults to "password".
                     nullable: true
                     properties:
                       key:
-                        description: The key in it.
+                        description: The key in the Secret.
                         maxLength: 253
                         minLength: 1
                         nullable: true
@@ -547,9 +546,9 @@ spec:
                 - mechanism
                 type: object
               strimzi:
-                description: >-
-                  Guard the KafkaTopics of a Kafka of Strimzi. It needs the webhook for them, in
-                  either mode.
+                description: |-
+                  Guard the KafkaTopics of a Strimzi Kafka resource. This needs the admission webhook for KafkaTopics,
+                  in both Observe and Manage mode.
                 nullable: true
                 properties:
                   effect:
@@ -614,12 +613,12 @@ spec:
                 properties:
                   caPasswordSecretRef:
                     description: >-
-                      The password of a PKCS12 or JKS store in caSecretRef. The key is password
-                      unless it is set.
+                      The password of a PKCS12 or JKS store in caSecretRef. The Secret key defaults
+                      to "password".
                     nullable: true
                     properties:
                       key:
-                        description: The key in it.
+                        description: The key in the Secret.
                         maxLength: 253
                         minLength: 1
                         nullable: true
@@ -634,12 +633,12 @@ spec:
                     type: object
                   caSecretRef:
                     description: |-
-                      The certificate authorities that sign the brokers' certificates, as PEM, PKCS12 or JKS. The key is
-                      ca.crt unless it is set.
+                      The certificate authorities that sign the brokers' certificates, as PEM, PKCS12 or JKS. The Secret key
+                      defaults to "ca.crt".
                     nullable: true
                     properties:
                       key:
-                        description: The key in it.
+                        description: The key in the Secret.
                         maxLength: 253
                         minLength: 1
                         nullable: true
@@ -654,8 +653,8 @@ spec:
                     type: object
                   clientSecretRef:
                     description: |-
-                      The certificate that the operator shows (mutual TLS): a Secret with tls.crt and tls.key, or user.crt
-                      and user.key.
+                      The certificate that the operator presents (mutual TLS): a Secret with tls.crt and tls.key, or
+                      user.crt and user.key.
                     nullable: true
                     properties:
                       name:
@@ -668,12 +667,12 @@ spec:
                     type: object
                   keyPasswordSecretRef:
                     description: |-
-                      The password of an encrypted private key, if it is not that of the store. The key is password unless it
-                      is set.
+                      The password of an encrypted private key, if it is not that of the store. The Secret key defaults to
+                      "password".
                     nullable: true
                     properties:
                       key:
-                        description: The key in it.
+                        description: The key in the Secret.
                         maxLength: 253
                         minLength: 1
                         nullable: true
@@ -688,12 +687,12 @@ spec:
                     type: object
                   keystorePasswordSecretRef:
                     description: >-
-                      The password of the store in keystoreSecretRef. The key is password unless it
-                      is set.
+                      The password of the store in keystoreSecretRef. The Secret key defaults to
+                      "password".
                     nullable: true
                     properties:
                       key:
-                        description: The key in it.
+                        description: The key in the Secret.
                         maxLength: 253
                         minLength: 1
                         nullable: true
@@ -708,12 +707,12 @@ spec:
                     type: object
                   keystoreSecretRef:
                     description: |-
-                      Instead of clientSecretRef: the operator's certificate and key in one PKCS12, JKS or PEM store. The key
-                      is keystore.p12 unless it is set.
+                      Instead of clientSecretRef: the operator's certificate and key in one PKCS12, JKS or PEM store. The
+                      Secret key defaults to "keystore.p12".
                     nullable: true
                     properties:
                       key:
-                        description: The key in it.
+                        description: The key in the Secret.
                         maxLength: 253
                         minLength: 1
                         nullable: true
@@ -741,8 +740,8 @@ spec:
                 type: object
               topicsFrom:
                 description: |-
-                  Namespaces whose Topics may name this cluster: Same (the default) is its own, All is every one, or a
-                  list of names.
+                  Namespaces whose Topics may name this cluster: Same (the default) for the KafkaCluster's namespace,
+                  All, or a list of namespaces.
                 maxItems: 256
                 pattern: ^(Same|All)$
                 x-kubernetes-preserve-unknown-fields: true
@@ -799,7 +798,7 @@ spec:
                       - Unknown
                       type: string
                     type:
-                      description: Its type.
+                      description: Type of the condition.
                       maxLength: 316
                       type: string
                   required:
@@ -825,23 +824,23 @@ spec:
                 maxItems: 10
                 type: array
               observedGeneration:
-                description: Generation of the resource that this status is about; -1 before the first.
+                description: Generation of the resource that this status is about; -1 until first reconciled.
                 format: int64
                 nullable: true
                 type: integer
               overdueDeletions:
-                description: The first 20 of those whose delay is over, each with why it waits.
+                description: The first 20 pending deletions whose delay is over, each with what blocks it.
                 items:
                   description: A deletion that is due, and waits.
                   properties:
                     message:
-                      description: The same in words, with the way out.
+                      description: What blocks the deletion, and how to resolve it.
                       type: string
                     owner:
                       description: namespace/name of the deleted Topic.
                       type: string
                     reason:
-                      description: Why it waits, as in a condition.
+                      description: Why the deletion is blocked, as a condition's reason.
                       type: string
                     topic:
                       description: The name of the topic.
@@ -882,9 +881,9 @@ spec:
                   - remembered
                   - uid
                   type: object
-                description: >-
-                  By topic, the deletions of Topics with spec.deletionDelay that are still to
-                  come. If one is lost, its topic stays.
+                description: |-
+                  By topic, the deletions of Topics with spec.deletionDelay that are still to come. If an entry is lost,
+                  its topic is kept.
                 type: object
                 x-kubernetes-map-type: atomic
               topicOwners:

@@ -211,14 +211,14 @@ spec:
               adopt:
                 description: |-
                   Whether to take over a topic that was kept with its data when the Topic that declared it was deleted.
-                  By default only a Topic of the same namespace and name does. A topic that another Topic declares is
-                  never taken over.
+                  By default only a Topic of the same namespace and name takes it over. A topic that another Topic
+                  declares is never taken over.
                 nullable: true
                 type: boolean
               clusterRef:
-                description: >-
-                  The KafkaCluster that has the topic. Absent, it is in Tidemark's own engine. It
-                  cannot be changed.
+                description: |-
+                  The KafkaCluster that has the topic. If absent, the topic is in Tidemark's own engine. It cannot be
+                  changed.
                 nullable: true
                 properties:
                   name:
@@ -228,8 +228,8 @@ spec:
                     type: string
                   namespace:
                     description: |-
-                      Its namespace, if that is not the Topic's own. The cluster must admit Topics of this namespace
-                      (spec.topicsFrom).
+                      Namespace of the KafkaCluster, if that is not the Topic's own. The cluster must admit Topics of this
+                      namespace (spec.topicsFrom).
                     maxLength: 63
                     minLength: 1
                     nullable: true
@@ -241,9 +241,9 @@ spec:
                 description: |-
                   Settings of the topic by Kafka's own names. A number is written as an integer or, where it counts
                   milliseconds or bytes, as a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit.
-                  A key that is absent has the default that is named here, unless the engine was started with another.
-                  A key that is not a topic setting is refused. With spec.clusterRef only those that are listed here as
-                  none are; the condition Ready reports any other that is not understood, with reason Invalid.
+                  A key that is absent has the default that is named here, unless the engine was started with another. A
+                  key that is not a topic setting is refused. With spec.clusterRef, only keys described here as "Not a
+                  topic setting" are refused; the condition Ready reports any other unknown key, with reason Invalid.
                 properties:
                   cleanup.policy:
                     description: "How old data is removed: `delete` by age and size, `compact` by key, both, or neither when empty. Default: delete."
@@ -985,9 +985,10 @@ spec:
                   rule: "!dyn(self)[?'segmentMs'].hasValue() || oldSelf.hasValue() && dyn(oldSelf.value())[?'segmentMs'].hasValue()"
               deletionDelay:
                 description: |-
-                  With deletionPolicy Delete, this resource goes at once and its topic stays for this long, and after that until
-                  its readers allow the deletion; in milliseconds or with a unit: 24h. A Topic that declares it again meanwhile
-                  takes it back with its records.
+                  With deletionPolicy Delete, how long the Kafka topic is kept after this resource is deleted. The
+                  resource is removed at once; after the delay, the topic stays until its readers allow the deletion; in
+                  milliseconds or with a unit: 24h. A Topic that declares the topic again meanwhile takes it back with
+                  its records.
                 maxLength: 24
                 maximum: 31536000000.0
                 minimum: 1000.0
@@ -1009,8 +1010,9 @@ spec:
                 type: string
               maxAge:
                 description: |-
-                  The longest that a record may stay after it was written; in milliseconds or with a unit: 24h. It deletes
-                  nothing: the condition MaxAgeOk reports whether settings and records keep it, and which settings would.
+                  The longest that a record may stay after it was written; in milliseconds or with a unit: 24h. maxAge
+                  deletes nothing: the condition MaxAgeOk reports whether the settings and records meet this limit, and
+                  which settings would.
                 maxLength: 24
                 minimum: 1000.0
                 x-kubernetes-int-or-string: true
@@ -1022,9 +1024,9 @@ spec:
                   rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
               minAge:
                 description: |-
-                  The least that a record stays, wherever the readers are; in milliseconds or with a unit: 365d. It blocks a
-                  retention.ms or a trim below it, and any other change or deletion that would take a younger record. No accepted
-                  loss lifts it.
+                  The minimum time that a record is kept, even after every reader has read it; in milliseconds or with a
+                  unit: 365d. It blocks a retention.ms or a trim below it, and any other change or deletion that would
+                  remove a younger record. Accepting a loss does not override minAge.
                 maxLength: 24
                 minimum: 1000.0
                 x-kubernetes-int-or-string: true
@@ -1035,7 +1037,7 @@ spec:
                   messageExpression: "'\"%s\": allowed is a whole number from 1000 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
                   rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
               partitionConfig:
-                description: Settings of single partitions, over those of the topic.
+                description: Settings of single partitions, which override those of the topic.
                 items:
                   properties:
                     config:
@@ -1548,7 +1550,7 @@ spec:
                     items:
                       properties:
                         behindAtMost:
-                          description: "It has read every record that is older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering and the deletion."
+                          description: "The reader has read every record older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering of retention and the deletion of the topic."
                           maxLength: 24
                           minimum: -1.0
                           x-kubernetes-int-or-string: true
@@ -1576,8 +1578,8 @@ spec:
                     x-kubernetes-list-type: map
                   headroom:
                     description: |-
-                      No record that is unread when a change is checked is deleted within this time after it; in
-                      milliseconds or with a unit: 10m. The default is the engine's check interval.
+                      How long records that are unread when a change is checked must survive after it; in milliseconds or
+                      with a unit: 10m. The default is the engine's check interval.
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -1588,7 +1590,7 @@ spec:
                       messageExpression: "'\"%s\": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
                       rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
                   ignored:
-                    description: Consumer groups that do not count, by name.
+                    description: Consumer groups that the guard does not protect, by name.
                     items:
                       properties:
                         group:
@@ -1597,7 +1599,7 @@ spec:
                           minLength: 1
                           type: string
                         reason:
-                          description: Why, for those who read it later.
+                          description: Why the group is ignored; a note for people.
                           maxLength: 1024
                           type: string
                       required:
@@ -1621,8 +1623,8 @@ spec:
                     type: string
                   required:
                     description: |-
-                      Consumer groups that always count as readers. On a partition without a commit, such a group counts from
-                      the log start.
+                      Consumer groups that always count as readers. On a partition without a commit, such a group is assumed
+                      to be at the log start.
                     items:
                       maxLength: 255
                       minLength: 1
@@ -1632,9 +1634,9 @@ spec:
                     x-kubernetes-list-type: set
                   whenNone:
                     description: |-
-                      What happens to a lowering when no reader is known at all. Allow applies it, with reason
-                      NoReadersKnown; Refuse blocks it. The default is Allow, and Refuse on a Kafka cluster, where readers
-                      can be invisible.
+                      What happens to a change that lowers retention when no reader is known at all. Allow applies it, with
+                      reason NoReadersKnown; Refuse blocks it. The default is Allow on the engine, and Refuse on a Kafka
+                      cluster, where readers can be invisible.
                     enum:
                     - Allow
                     - Refuse
@@ -1644,7 +1646,7 @@ spec:
               replicas:
                 description: |-
                   Number of replicas of each partition, on a Kafka cluster, when the topic is created. If the topic has
-                  another number, Ready is False: replicas are not moved. Absent, the cluster has a default.
+                  another number, Ready is False: replicas are not moved. If absent, the cluster's default applies.
                 format: int32
                 maximum: 1000.0
                 minimum: 1.0
@@ -1667,14 +1669,14 @@ spec:
               trim:
                 description: |-
                   Deletes records before retention.ms once every counted reader has read them. retention.ms and
-                  retention.bytes stay the limits for unread records. Without a counted reader nothing is trimmed. It needs
-                  cleanup.policy delete. The condition TrimActive reports it.
+                  retention.bytes stay the limits for unread records. Without a counted reader nothing is trimmed. It
+                  needs cleanup.policy delete. The condition TrimActive reports whether trim runs.
                 nullable: true
                 properties:
                   olderThan:
                     description: |-
-                      No younger record is trimmed, so a consumer that starts later finds this much; in milliseconds or with a
-                      unit: 3d. It must be below retention.ms.
+                      Only records older than this are trimmed, so a consumer that starts later finds this much history; in
+                      milliseconds or with a unit: 3d. It must be below retention.ms.
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -1752,7 +1754,7 @@ spec:
             properties:
               access:
                 description: >-
-                  Who may do what, for people; it says so where the engine does not enforce
+                  A summary of who may do what, with a note if the engine does not enforce
                   spec.access.
                 nullable: true
                 type: string
@@ -1761,7 +1763,7 @@ spec:
                 nullable: true
                 properties:
                   volumeBytes:
-                    description: Size of the file system, as it says itself.
+                    description: Size that the volume's file system reports.
                     format: int64
                     type: integer
                   worstCaseBytes:
@@ -1777,7 +1779,9 @@ spec:
               clampedFrom:
                 additionalProperties:
                   type: string
-                description: "On a Kafka cluster, limits from before a clamped change: none is raised beyond them."
+                description: |-
+                  On a Kafka cluster, the retention limits from before a change under onLoss: Clamp. The clamp never
+                  raises a limit above them.
                 nullable: true
                 type: object
               conditions:
@@ -1813,7 +1817,7 @@ spec:
                       - Unknown
                       type: string
                     type:
-                      description: Its type.
+                      description: Type of the condition.
                       maxLength: 316
                       type: string
                   required:
@@ -1829,9 +1833,9 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               editDeferred:
-                description: >-
-                  Whether that generation has not reached storage yet, such as an edit during a
-                  pause.
+                description: |-
+                  Whether the spec of observedGeneration has yet to be sent to the engine or Kafka cluster, as after an
+                  edit during a pause.
                 nullable: true
                 type: boolean
               inForce:
@@ -1864,7 +1868,7 @@ spec:
                         config:
                           additionalProperties:
                             type: string
-                          description: What differs.
+                          description: The settings that differ from the topic's.
                           type: object
                         partition:
                           description: The partition.
@@ -1886,42 +1890,42 @@ spec:
                 format: date-time
                 type: string
               maxAge:
-                description: "With spec.maxAge: the promise, and how long the settings in force let a record stay."
+                description: "With spec.maxAge: the declared maximum age, and how long the settings in force let a record stay."
                 nullable: true
                 properties:
                   declared:
-                    description: "spec.maxAge, for people: 24h."
+                    description: "spec.maxAge, human-readable: 24h."
                     type: string
                   worstCase:
-                    description: "The longest that a record can stay, for people: 8d 1h 6m. Absent where no bound is known."
+                    description: "The longest that a record can stay, human-readable: 8d 1h 6m. Absent where no bound is known."
                     nullable: true
                     type: string
                 required:
                 - declared
                 type: object
               note:
-                description: >-
-                  On a Kafka cluster, a change that is being verified. A restart of the operator
-                  goes on with it.
+                description: |-
+                  On a Kafka cluster, a change that is being verified. The operator resumes the verification after a
+                  restart.
                 nullable: true
                 properties:
                   after:
                     additionalProperties:
                       type: string
-                    description: Every override of the topic after it.
+                    description: Every override of the topic after the change.
                     type: object
                   atMs:
                     default: 0
-                    description: When it was stored, ms since 1970.
+                    description: When the note was stored, in ms since 1970.
                     format: int64
                     type: integer
                   before:
                     additionalProperties:
                       type: string
-                    description: Every override of the topic before it.
+                    description: Every override of the topic before the change.
                     type: object
                   logs:
-                    description: The logs when it was checked, in the order of their partitions.
+                    description: The logs when the change was checked, in the order of their partitions.
                     items:
                       description: A log when a change was checked.
                       properties:
@@ -1930,7 +1934,7 @@ spec:
                           format: int64
                           type: integer
                         safeFrom:
-                          description: The least position that was proved safe.
+                          description: The lowest position that was proved safe.
                           format: int64
                           type: integer
                       required:
@@ -1947,12 +1951,14 @@ spec:
                 - requestId
                 type: object
               observedGeneration:
-                description: Generation of the resource that this status is about; -1 before the first.
+                description: Generation of the resource that this status is about; -1 until first reconciled.
                 format: int64
                 nullable: true
                 type: integer
               ownedKeys:
-                description: "On a Kafka cluster, the settings that this Topic made: one that leaves the spec is reset."
+                description: |-
+                  On a Kafka cluster, the settings that this Topic has set. A setting that is removed from the spec is
+                  reset.
                 items:
                   maxLength: 255
                   type: string
@@ -2042,7 +2048,7 @@ spec:
                       description: A reader that would lose records.
                       properties:
                         detail:
-                          description: Why the position does not count, if it does not.
+                          description: Why the reader's position cannot be used, if it cannot.
                           nullable: true
                           type: string
                         kind:
@@ -2082,7 +2088,7 @@ spec:
                     format: int32
                     type: integer
                   since:
-                    description: Since when.
+                    description: When the change became pending.
                     format: date-time
                     type: string
                 type: object
@@ -2093,26 +2099,26 @@ spec:
                 nullable: true
                 properties:
                   checked:
-                    description: How many readers count.
+                    description: How many readers the guard checks.
                     format: int32
                     type: integer
                   slowest:
-                    description: The one whose next record is oldest.
+                    description: The reader whose next record is oldest.
                     nullable: true
                     type: string
                   unknown:
-                    description: >-
-                      The first one whose position is not known, with the partition and the cause. It
-                      counts from the log start.
+                    description: |-
+                      The first reader whose position is unknown, with the partition and the cause. It is assumed to be at
+                      the log start.
                     nullable: true
                     type: string
                 required:
                 - checked
                 type: object
               remembered:
-                description: >-
-                  On a Kafka cluster, what the brokers may forget and a restart of the operator
-                  must not.
+                description: |-
+                  On a Kafka cluster, state that the brokers may discard, such as readers' positions, stored here to
+                  survive a restart of the operator.
                 nullable: true
                 properties:
                   applied:
@@ -2121,14 +2127,14 @@ spec:
                     description: The declared settings that decide what is deleted, as they were last applied.
                     type: object
                   changeAwaitsReader:
-                    description: >-
-                      Whether the pending change was blocked for want of a reader. Only a required or
-                      declared one lets it go on.
+                    description: |-
+                      Whether the pending change was blocked because no reader was known. Only a required or declared reader
+                      lets it go on.
                     type: boolean
                   clockDoubtedUntilMs:
                     description: >-
-                      With trim, until when a wall clock that jumped ahead is in doubt; by that
-                      clock, ms since 1970.
+                      With trim, the time until which a clock that jumped ahead is in doubt, in ms
+                      since 1970 by that clock.
                     format: int64
                     nullable: true
                     type: integer
@@ -2139,7 +2145,7 @@ spec:
                     nullable: true
                     type: string
                   deletionAwaitsReader:
-                    description: The same of the pending deletion.
+                    description: Whether the pending deletion was blocked because no reader was known.
                     type: boolean
                   logEnds:
                     description: With declared readers, where the logs ended at some moments, the earliest first.
@@ -2162,7 +2168,9 @@ spec:
                       type: object
                     type: array
                   positionBounds:
-                    description: "The same in less space, where the positions are too many: one entry for each standing."
+                    description: >-
+                      Bounds that replace the positions where those are too many, with one entry for
+                      each state of the commits.
                     items:
                       description: >-
                         Between which offsets some groups were. A partition that the lists lack has no
@@ -2217,7 +2225,9 @@ spec:
                     maxItems: 3
                     type: array
                   positions:
-                    description: "Where groups were last seen: those that are gone or beyond the end, and with trim all; up to an hour old."
+                    description: |-
+                      Where groups were last seen, up to an hour ago. With trim it has all groups, and otherwise those that are
+                      gone or beyond the end of the log.
                     items:
                       description: A group on one partition.
                       properties:
@@ -2262,15 +2272,15 @@ spec:
                     type: boolean
                 type: object
               retention:
-                description: "retention.ms in force, for people: 7d, unlimited, or compact where the topic only compacts."
+                description: "retention.ms in force, human-readable: 7d, unlimited, or compact where the topic only compacts."
                 nullable: true
                 type: string
               retentionSize:
-                description: "retention.bytes in force of each partition, for people: 2Gi, or unlimited."
+                description: "retention.bytes in force of each partition, human-readable: 2Gi, or unlimited."
                 nullable: true
                 type: string
               segment:
-                description: segment.ms in force, for people.
+                description: segment.ms in force, human-readable.
                 nullable: true
                 type: string
               topicId:
@@ -2282,7 +2292,9 @@ spec:
                 nullable: true
                 type: string
               trim:
-                description: "With spec.trim: the floor, and for whom older records are kept. The ceiling is retention and retentionSize."
+                description: |-
+                  With spec.trim: olderThan in force, and the readers for which older records are kept. retention and
+                  retentionSize remain the upper limits.
                 nullable: true
                 properties:
                   estimated:
@@ -2291,14 +2303,14 @@ spec:
                   keptBytes:
                     default: 0
                     description: |-
-                      Bytes of one replica that are older and kept; 0 where the brokers report no sizes. Updated together with the
-                      rest of the status; for live figures see the metrics.
+                      Bytes of one replica that are older than olderThan and kept; 0 where the brokers report no sizes.
+                      Updated together with the rest of the status; for live figures see the metrics.
                     format: int64
                     type: integer
                   keptFor:
-                    description: >-
-                      The readers that they are kept for, most bytes first. Readers overlap, so their
-                      bytes do not add up.
+                    description: |-
+                      The readers that keptBytes are kept for, most bytes first. Readers overlap, so their bytes do not add
+                      up.
                     items:
                       description: A reader for which records older than spec.trim.olderThan are kept.
                       properties:
@@ -2324,7 +2336,7 @@ spec:
                     format: int32
                     type: integer
                   olderThan:
-                    description: "spec.trim.olderThan in force, for people: 3d."
+                    description: "spec.trim.olderThan in force, human-readable: 3d."
                     type: string
                 required:
                 - olderThan
@@ -2333,7 +2345,7 @@ spec:
                 additionalProperties:
                   type: string
                 description: >-
-                  On a Kafka cluster, overrides of the topic that this Topic did not make. They
+                  On a Kafka cluster, overrides of the topic that this Topic did not set. They
                   stay as they are.
                 type: object
             type: object
