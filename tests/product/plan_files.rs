@@ -202,8 +202,13 @@ fn without_a_renderer_only_a_list_of_files_is_planned() {
         let command = "plan what it renders: kubectl kustomize new | tidemark plan -f -";
         let printed = repository.prints(&both, &with(kustomization), 1, command);
         assert!(!printed.contains("is deleted"), "{printed}");
-        let cannot_confine = printed.contains("is run only on Linux");
-        assert_eq!(cannot_confine, cfg!(feature = "portable"), "{printed}");
+        // A folder that is missing is refused before kustomize is looked for.
+        let cannot_confine = cfg!(feature = "portable") && !kustomization.contains("../more");
+        assert_eq!(
+            printed.contains("is run only on Linux"),
+            cannot_confine,
+            "{printed}"
+        );
     }
 
     let invalid = topic("clicks", "1.5d");
