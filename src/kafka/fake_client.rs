@@ -32,6 +32,7 @@ pub struct FakeClient {
     pub metadata_delay: Duration,
     /// The partitions that `DeleteRecords` was sent for.
     pub trims: AtomicUsize,
+    pub memory: Option<crate::LogMemory>,
 }
 
 #[derive(Debug, Clone)]
@@ -75,6 +76,7 @@ impl FakeClient {
             second_broker: None,
             metadata_delay: Duration::ZERO,
             trims: AtomicUsize::new(0),
+            memory: None,
         }
     }
 
@@ -117,6 +119,10 @@ fn batch(offset: i64, timestamp: i64) -> Vec<u8> {
 }
 
 impl ClusterClient for FakeClient {
+    fn memory(&self) -> Option<&crate::LogMemory> {
+        self.memory.as_ref()
+    }
+
     async fn describe_cluster(&self) -> Result<ClusterDescription, ClusterError> {
         Ok(ClusterDescription {
             id: "fake".to_owned(),

@@ -82,8 +82,8 @@ pub struct TopicLogs<'a, C> {
     pub prover: &'a Prover,
     /// The largest `min.insync.replicas`.
     pub min_in_sync: usize,
-    /// Whether the bytes that the change frees are estimated.
-    pub estimates: bool,
+    /// Whether the change has been made, and is being verified. The bytes that it frees are then not estimated.
+    pub is_in_force: bool,
 }
 
 impl<C: ClusterClient> TopicLogs<'_, C> {
@@ -97,7 +97,15 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
         let mut logs = self.by_time().await?;
         let is_limited = change.limits.size_limit_bytes.is_some();
         let growth = if is_limited {
-            Some(Growth::observe(self.client, self.state, (self.topic, self.metadata)).await)
+            Some(
+                Growth::observe(
+                    self.client,
+                    self.state,
+                    (self.topic, self.metadata),
+                    !self.is_in_force,
+                )
+                .await,
+            )
         } else {
             None
         };
@@ -107,7 +115,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
                 || (change.age && bounds.first_kept.unwrap_or(bounds.high_watermark) != bounds.log_start)
         };
         let mut size_error = None;
-        if !change.foreign && (is_limited || (self.estimates && logs.iter().any(frees))) {
+        if !change.foreign && (is_limited || (!self.is_in_force && logs.iter().any(frees))) {
             let (sizes, error) = largest_replicas(self.client, self.topic, self.metadata).await;
             size_error = error;
             // The size of a tiered log is that of its local part.

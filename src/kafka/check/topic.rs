@@ -114,7 +114,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             metadata: self.metadata,
             prover,
             min_in_sync: self.observed.settings.min_in_sync,
-            estimates: self.estimates(),
+            is_in_force: !self.estimates(),
         };
         let (logs, size_error) = logs.read().await?;
         let partitions = futures::stream::iter(logs).map(|log| self.partition(prover, counted, log));

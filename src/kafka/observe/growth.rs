@@ -18,6 +18,10 @@ const STAMPED_WITHIN_S: i64 = 600;
 /// How far back timestamps are taken as a sign of a rate that has only just risen, seconds.
 const LATELY_S: i64 = 60;
 
+/// How long the sample of a check must still count afterwards. A verification that had to wait for another one would
+/// delay its rollback.
+const UNTIL_VERIFIED: Duration = Duration::from_secs(10);
+
 /// The first offsets of a partition that are stamped within [`STAMPED_WITHIN_S`] and within [`LATELY_S`].
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Stamped([Option<i64>; 2]);
@@ -67,11 +71,17 @@ pub struct Growth(Vec<GrowthSample>);
 impl Growth {
     /// Returns when one of the samples is old enough for a rate, and none too old to show a recent rise. That is
     /// at once for a client that polls; otherwise it takes two seconds, once for all topics of `state`.
+    /// `is_verified_next` asks for a sample that still counts when the change is verified.
     pub async fn observe(
         client: &impl ClusterClient,
         state: &ClusterState,
         (topic, metadata): (&Arc<str>, &TopicMetadata),
+        is_verified_next: bool,
     ) -> Self {
+        let max_age = match is_verified_next {
+            true => SAMPLE_INTERVAL - UNTIL_VERIFIED,
+            false => SAMPLE_INTERVAL,
+        };
         let own = LogMemory::default();
         let memory = client.memory().unwrap_or(&own);
         let oldest_recent = || {
@@ -81,9 +91,7 @@ impl Growth {
                 let known = sample.high_watermarks.iter().filter(|offset| **offset >= 0);
                 known.count() >= metadata.partitions.len()
             });
-            samples
-                .map(|sample| sample.at)
-                .find(|at| at.elapsed() < SAMPLE_INTERVAL)
+            samples.map(|sample| sample.at).find(|at| at.elapsed() < max_age)
         };
         if oldest_recent().is_none() {
             let only = Answers::from([(Arc::clone(topic), Ok(metadata.clone()))]);
@@ -209,6 +217,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
+    use crate::fake_client::FakeClient;
 
     #[tokio::test(start_paused = true)]
     async fn the_rate_is_the_highest_growth_of_the_last_ten_minutes() {
@@ -226,6 +235,22 @@ mod tests {
         assert_eq!(after(100, 1_600).await, Some(5.0));
         assert_eq!(after(100, 1_600).await, Some(2.5));
         assert_eq!(after(590, 1_600).await, Some(0.0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_verification_waits_for_no_sample_however_old_that_of_its_check_was() {
+        for seconds in 0..70 {
+            let mut client = FakeClient::new(vec![1], Vec::new());
+            client.memory = Some(LogMemory::default());
+            let state = ClusterState::observe(&client, None).await.unwrap();
+            let topic = (&Arc::from("orders"), state.metadata("orders").unwrap());
+            tokio::time::advance(Duration::from_secs(seconds)).await;
+            Growth::observe(&client, &state, topic, true).await;
+            tokio::time::advance(Duration::from_secs(5)).await;
+            let began = Instant::now();
+            Growth::observe(&client, &state, topic, false).await;
+            assert_eq!(began.elapsed(), Duration::ZERO, "after {seconds} s");
+        }
     }
 
     /// A record every 15 s, of which a poll sees one or none.
