@@ -310,11 +310,8 @@ impl Commit {
             // Beyond the end, the log was cut since the commit was last seen.
             let is_unknown = self.is_doubted() || self.offset > log.high_watermark;
             self.offset = if is_unknown { first } else { self.offset.max(first) };
-            self.spread = if is_unknown {
-                0
-            } else {
-                (most - self.offset).max(0)
-            };
+            // A doubted position may be right, so trim waits until the log start has passed the commit itself.
+            self.spread = (most - self.offset).max(0);
             (self.is_beyond_epoch, self.is_dated) = (false, self.is_dated || is_unknown);
             self.end = log.high_watermark;
             let unread = self.end - self.offset - read_ahead;
@@ -336,7 +333,8 @@ impl Commit {
                 offset: committed.max(first),
                 unread,
             };
-            news.bounded.extend((self.spread > 0).then(|| Arc::clone(group)));
+            let is_bounded = self.spread > 0 && !is_unknown;
+            news.bounded.extend(is_bounded.then(|| Arc::clone(group)));
             news.vanished
                 .entry((Arc::clone(group), cause))
                 .or_default()

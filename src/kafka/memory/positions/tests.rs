@@ -245,3 +245,17 @@ fn a_commit_beyond_its_epoch_counts_from_the_log_start_once_it_is_gone() {
         assert_eq!(held_at(&known), Some(2));
     }
 }
+
+#[test]
+fn a_doubted_commit_that_is_gone_holds_trim_until_the_log_start_has_passed_it() {
+    let mut known = LastPositions::default();
+    let groups = [Reader::group("billing", [PositionState::BeyondEpoch(8)])];
+    poll_wide(&mut known, &groups, 1, 2..10);
+    poll_wide(&mut known, &[], 1, 2..10);
+    for mut known in [restarted(&known), known] {
+        for (log_start, held) in [(3, Some(3)), (8, Some(8)), (9, None)] {
+            poll_wide(&mut known, &[], 1, log_start..10);
+            assert_eq!(held_at(&known), held);
+        }
+    }
+}
