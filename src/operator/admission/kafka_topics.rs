@@ -88,7 +88,7 @@ impl Reviewed {
     }
 
     /// A hold would end by itself only if something changed in Kafka, and this needs an edit.
-    fn invalid(errors: &str, cluster: &KafkaCluster) -> Self {
+    fn invalid(errors: &check::InvalidKafkaTopic, cluster: &KafkaCluster) -> Self {
         let verdict = check::invalid(errors);
         Self::with_verdict(
             review::decide_deletion(&verdict, cluster.strimzi_effect()),

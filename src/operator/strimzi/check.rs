@@ -6,46 +6,70 @@ use tidemark_core::reason::Reason;
 
 use super::{api, denials};
 use crate::resource::bounded::{Readable as _, UNREADABLE};
-use crate::resource::desired;
+use crate::resource::desired::{self, Violation};
 use crate::resource::hold::HELD;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::kafka_topic::{self, MANAGED_ANNOTATION, READERS_ANNOTATION, StrimziTopic};
 use crate::resource::lifetime_annotations::{MAX_AGE_ANNOTATION, TRIM_ANNOTATION};
+use crate::resource::manifest::ValidationError;
 use crate::resource::reader_rules::TopicDefaults;
 use crate::resource::waiver::{WAIVER_ANNOTATION, Waiver};
 
 /// Errors of one KafkaTopic that are named.
 const MAX_ERRORS: usize = 5;
 
+/// Why a KafkaTopic cannot be checked until it or its KafkaCluster is edited.
+#[derive(Debug, Clone, thiserror::Error)]
+pub(crate) enum InvalidKafkaTopic {
+    /// Its KafkaCluster does not fit the definition.
+    #[error("{}", .0.message)]
+    UnreadableCluster(NotApplied),
+    /// It does not fit its own definition.
+    #[error("{0}")]
+    Unreadable(String),
+    #[error("{}", listed(.0.iter().map(|error| format!("{}: {}", error.field, error.message))))]
+    Fields(Vec<ValidationError>),
+    /// It weakens the readers that its KafkaCluster binds.
+    #[error("{0}")]
+    WeakensBinding(String),
+    /// Its readers are invalid together with those of its KafkaCluster.
+    #[error("{}", listed(.violations.iter().map(|violation| format!("KafkaCluster {cluster}: {violation}"))))]
+    Defaults {
+        cluster: String,
+        violations: Vec<Violation>,
+    },
+}
+
 /// Reads a KafkaTopic, with `spec.readers` of its cluster under its own readers.
-///
-/// # Errors
-/// Its invalid fields.
-pub(crate) fn read(object: &DynamicObject, cluster: &KafkaCluster) -> Result<StrimziTopic, String> {
-    cluster.check_readable().map_err(|invalid| invalid.message)?;
+pub(crate) fn read(
+    object: &DynamicObject,
+    cluster: &KafkaCluster,
+) -> Result<StrimziTopic, InvalidKafkaTopic> {
+    cluster
+        .check_readable()
+        .map_err(InvalidKafkaTopic::UnreadableCluster)?;
     if let Some(errors) = object.unreadable() {
-        return Err(errors.to_owned());
+        return Err(InvalidKafkaTopic::Unreadable(errors.to_owned()));
     }
     let namespace = object.namespace().unwrap_or_default();
-    let mut read = kafka_topic::read(&api::json(object), &namespace).map_err(|errors| {
-        let errors = errors.iter().take(MAX_ERRORS);
-        listed(errors.map(|error| format!("{}: {}", error.field, error.message)))
-    })?;
+    let mut read = kafka_topic::read(&api::json(object), &namespace).map_err(InvalidKafkaTopic::Fields)?;
+    let weakens = |what: &str| InvalidKafkaTopic::WeakensBinding(cluster.binding_message(what));
     if let Some(field) = cluster.weakened_field(&read.topic) {
-        return Err(cluster.binding_message(&format!("{field} in {READERS_ANNOTATION}")));
+        return Err(weakens(&format!("{field} in {READERS_ANNOTATION}")));
     }
     if cluster.binds_readers_in(Some(&namespace)) && object.annotations().contains_key(WAIVER_ANNOTATION) {
-        return Err(cluster.binding_message(WAIVER_ANNOTATION));
+        return Err(weakens(WAIVER_ANNOTATION));
     }
     let defaults = cluster.defaults_for(read.topic.topic_name());
     if defaults != TopicDefaults::default() {
         read.topic = defaults.under(read.topic);
         let readers = read.topic.spec.readers.clone().unwrap_or_default();
         let when_none = read.desired.readers.when_none;
-        read.desired.readers = desired::policy_of(&read.topic.spec).map_err(|violations| {
-            let violations = violations.iter().take(MAX_ERRORS);
-            listed(violations.map(|violation| format!("KafkaCluster {}: {violation}", cluster.name_any())))
-        })?;
+        read.desired.readers =
+            desired::policy_of(&read.topic.spec).map_err(|violations| InvalidKafkaTopic::Defaults {
+                cluster: cluster.name_any(),
+                violations,
+            })?;
         read.desired.readers.when_none = readers.when_none.unwrap_or(when_none);
         // Strimzi applies no clamp, and only a waiver accepts a loss.
         read.desired.readers.on_loss = OnLoss::Refuse;
@@ -58,7 +82,7 @@ pub(crate) fn read(object: &DynamicObject, cluster: &KafkaCluster) -> Result<Str
 pub(crate) fn read_for_deletion(
     object: &DynamicObject,
     cluster: &KafkaCluster,
-) -> Result<StrimziTopic, String> {
+) -> Result<StrimziTopic, InvalidKafkaTopic> {
     let mut object = object.clone();
     if let Some(spec) = object.data.get_mut("spec").and_then(|spec| spec.as_object_mut()) {
         spec.retain(|field, _| field == "topicName");
@@ -83,11 +107,11 @@ pub(crate) fn continue_hold(read: &mut StrimziTopic, stored: &DynamicObject) {
 }
 
 fn listed(errors: impl Iterator<Item = String>) -> String {
-    errors.collect::<Vec<_>>().join("; ")
+    errors.take(MAX_ERRORS).collect::<Vec<_>>().join("; ")
 }
 
 /// The verdict on a KafkaTopic with these errors.
-pub(crate) fn invalid(errors: &str) -> Verdict {
+pub(crate) fn invalid(errors: &InvalidKafkaTopic) -> Verdict {
     Verdict::of(Outcome::Refused, Reason::Invalid, format!("invalid: {errors}"))
 }
 

@@ -24,7 +24,7 @@ pub(crate) struct ListedKafkaTopics {
     /// The KafkaTopics that are held, or are duplicates and have to be.
     pub held: Vec<Hold>,
     /// The KafkaTopics whose spec Strimzi is about to apply, each as it was read, or with its errors.
-    pub unapplied: Vec<(Arc<DynamicObject>, Result<StrimziTopic, String>)>,
+    pub unapplied: Vec<(Arc<DynamicObject>, Result<StrimziTopic, check::InvalidKafkaTopic>)>,
     /// Each KafkaTopic with its topic, if its state is to be written on it.
     pub reported: Vec<(Arc<DynamicObject>, Option<String>)>,
 }

@@ -177,7 +177,7 @@ impl HoldReleaser {
         &self,
         live: &Result<LiveTopics<'_>, NotApplied>,
         object: &DynamicObject,
-        read: &Result<StrimziTopic, String>,
+        read: &Result<StrimziTopic, check::InvalidKafkaTopic>,
     ) {
         let checked = match (read, live) {
             (Err(errors), _) => Ok(check::invalid(errors)),
