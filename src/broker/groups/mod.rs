@@ -218,8 +218,9 @@ impl Groups {
     /// topic requires.
     pub fn expire(&self, required: &HashSet<(String, String)>) {
         if self.runtime.now().monotonic_ms >= self.expires_from_ms.load(Ordering::Relaxed) {
+            let log_start = |topic: &str, partition| self.log_ends.get()?.log_start(topic, partition);
             self.runtime
-                .step(|coordinator, step| coordinator.expire(required, step));
+                .step(|coordinator, step| coordinator.expire(required, log_start, step));
         }
         self.standalone.sweep();
     }

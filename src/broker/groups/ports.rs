@@ -8,6 +8,11 @@ use tidemark_net::principal::Principal;
 pub trait LogEnds: Send + Sync + 'static {
     /// The log end offset of a partition; `None` while its log is offline.
     fn log_end(&self, topic: &str, partition: i32) -> Option<i64>;
+
+    /// The log start offset of a partition; `None` while its log is offline.
+    fn log_start(&self, _topic: &str, _partition: i32) -> Option<i64> {
+        None
+    }
 }
 
 /// Notified of everything that could change a verdict, after the inventory shows it. Calls are cheap, never

@@ -246,6 +246,10 @@ impl LogEnds for Catalog {
     fn log_end(&self, topic: &str, partition: i32) -> Option<i64> {
         Some(self.by_name(topic)?.log(partition)?.bounds().log_end)
     }
+
+    fn log_start(&self, topic: &str, partition: i32) -> Option<i64> {
+        Some(self.by_name(topic)?.log(partition)?.bounds().log_start)
+    }
 }
 
 impl LogEnds for TopicState {

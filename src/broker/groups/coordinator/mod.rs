@@ -481,8 +481,14 @@ impl Coordinator {
     }
 
     /// Removes expired commits, groups and former positions (Kafka's `cleanupGroupMetadata`). `required`
-    /// holds topic and group of those that a topic requires; their former positions stay.
-    pub fn expire(&mut self, required: &HashSet<(String, String)>, step: &mut CoordinatorStep) {
+    /// holds topic and group of those that a topic requires; their former positions stay. `log_start` returns it by
+    /// topic and partition.
+    pub fn expire(
+        &mut self,
+        required: &HashSet<(String, String)>,
+        log_start: impl Fn(&str, i32) -> Option<i64>,
+        step: &mut CoordinatorStep,
+    ) {
         let (now_ms, retention_ms) = (step.now.wall_ms, self.config.offsets_retention_ms);
         let ids: Vec<Arc<str>> = self.group_ids().into_iter().cloned().collect();
         for id in ids {
@@ -496,6 +502,7 @@ impl Coordinator {
                 self.offsets
                     .expire(&id, condition, is_subscribed, now_ms, retention_ms);
             let is_unused = group.is_none_or(Group::is_unused);
+            let records = self.with_unknown_positions(records, &log_start, now_ms);
             self.emit(records, step);
             if none_left && is_unused {
                 self.remove_group(id, false, step);

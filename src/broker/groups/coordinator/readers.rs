@@ -13,7 +13,9 @@ use super::patterns::interest_name;
 use crate::group_coordinator::ClientIdentity;
 use crate::groups::classic::ClassicGroupState;
 use crate::groups::group::Group;
-use crate::groups::record::{CommittedOffset, CoordinatorRecord, FormerPosition, Interest, RemovalReason};
+use crate::groups::record::{
+    CommittedOffset, CoordinatorRecord, FormerPosition, Interest, PositionKey, RemovalReason,
+};
 
 /// The most patterns and names of absent topics that a group keeps after it has unsubscribed from them. A
 /// client can invent others with every heartbeat.
@@ -163,6 +165,82 @@ impl Coordinator {
                 .cloned()
                 .unwrap_or_default(),
         }
+    }
+
+    /// Completes the `records` of an expiry. Where a group had not begun a partition, or its commit lay beyond the end,
+    /// its former position is the log start, so that trim waits for it.
+    pub(super) fn with_unknown_positions(
+        &self,
+        mut records: Vec<CoordinatorRecord>,
+        log_start: impl Fn(&str, i32) -> Option<i64>,
+        now_ms: i64,
+    ) -> Vec<CoordinatorRecord> {
+        let mut not_begun = Vec::new();
+        for record in &mut records {
+            match record {
+                CoordinatorRecord::RemoveCommit {
+                    key,
+                    former: Some(FormerPosition { last, .. }),
+                } if last.beyond_end => {
+                    if let Some(start) = log_start(&key.topic, key.partition) {
+                        (last.offset, last.beyond_end) = (start, false);
+                    }
+                }
+                CoordinatorRecord::Interest {
+                    group,
+                    topic,
+                    interest: None,
+                } => {
+                    not_begun.extend(self.retire_not_begun(group, topic, &log_start, now_ms));
+                }
+                _ => {}
+            }
+        }
+        records.append(&mut not_begun);
+        records
+    }
+
+    /// Former positions on the partitions that a group reads without a commit. One that never committed leaves none.
+    fn retire_not_begun(
+        &self,
+        group: &Arc<str>,
+        topic: &Arc<str>,
+        log_start: impl Fn(&str, i32) -> Option<i64>,
+        now_ms: i64,
+    ) -> Vec<CoordinatorRecord> {
+        let (reader, image) = (self.reader(group, topic), self.topics.by_name(topic));
+        let former = reader.former.values().map(|former| &former.last);
+        let mut commits = reader.committed.values().chain(former);
+        let Some((image, commit)) =
+            image.and_then(|image| Some((image, commits.find(|commit| commit.is_on(image.id))?)))
+        else {
+            return Vec::new();
+        };
+        let not_begun = (0..image.partitions).filter(|partition| {
+            !reader.former.contains_key(partition)
+                && reader.position(image.id, *partition).state == PositionState::Assigned
+        });
+        let retired = not_begun.filter_map(|partition| {
+            let last = CommittedOffset {
+                offset: log_start(topic, partition)?,
+                leader_epoch: -1,
+                metadata: Arc::default(),
+                beyond_end: false,
+                ..commit.clone()
+            };
+            let key = PositionKey {
+                group: Arc::clone(group),
+                topic: Arc::clone(topic),
+                partition,
+            };
+            Some(CoordinatorRecord::retire(
+                key,
+                &last,
+                now_ms,
+                RemovalReason::Expired,
+            ))
+        });
+        retired.collect()
     }
 
     /// Topics that members of the group are known to subscribe to, and [`interest_name`] of the patterns by

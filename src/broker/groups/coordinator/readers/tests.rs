@@ -1,3 +1,5 @@
+use tidemark_core::retention::PositionState;
+
 use crate::groups::harness::*;
 
 #[test]
@@ -58,6 +60,34 @@ fn a_group_that_left_without_a_commit_is_a_reader_for_as_long_as_a_commit_would_
     assert_eq!(harness.coordinator.readers_of("orders"), []);
     assert_eq!((harness.state("left"), harness.state("killed")), (None, None));
     assert_eq!(harness.restarted().coordinator.readers_of("orders"), []);
+}
+
+#[test]
+fn an_expired_group_was_at_the_log_start_where_it_had_not_begun_or_was_beyond_the_end() {
+    let mut harness = Harness::default();
+    for (group, partition, offset) in [("g", 0, 5), ("g", 1, 500), ("simple", 0, 5)] {
+        assert_eq!(
+            harness.commit(commit_request(group, "orders", partition, offset)),
+            None
+        );
+    }
+    harness.step(|coordinator, step| coordinator.mark_beyond_end(|_, _| Some(100), step));
+    let (ids, _) = harness.stable("g", 1);
+    harness.leave("g", &[&ids[0]]).unwrap();
+    harness.advance(8 * DAY_MS);
+    harness.step(|coordinator, step| coordinator.expire(&Default::default(), |_, _| Some(2), step));
+    let coordinator = harness.restarted().coordinator;
+    let id = coordinator.topics.by_name("orders").unwrap().id;
+    let states = |group: &str| {
+        let reader = coordinator.reader(&group.into(), "orders").reader(id, 3);
+        Vec::from_iter(reader.positions.iter().map(|position| position.state))
+    };
+    let expired = |offset| PositionState::Expired(Some(offset));
+    assert_eq!(states("g"), [5, 2, 2].map(expired));
+    assert_eq!(
+        states("simple"),
+        [expired(5), PositionState::Absent, PositionState::Absent]
+    );
 }
 
 /// Two services under one group id, each with its own topic.
