@@ -122,8 +122,11 @@ pub struct RememberedPosition {
     pub group: String,
     /// The number of the partition.
     pub partition: i32,
-    /// What the group had committed.
+    /// What the group had committed, or the least position that it may have had.
     pub offset: i64,
+    /// How much greater the position may have been, where it is not known exactly.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spread: Option<i64>,
     /// The end of the log when the commit was last seen.
     pub end: i64,
     /// What has become of the commit.

@@ -196,3 +196,27 @@ fn a_group_that_vanishes_under_an_outdated_epoch_has_no_certain_loss() {
         });
     }
 }
+
+#[test]
+fn a_group_that_vanishes_under_an_outdated_epoch_holds_trim_beyond_a_small_purge() {
+    for is_down in [false, true] {
+        play(TRIMMED, async |simulation| {
+            outdate_epochs(simulation).await;
+            commit(simulation, "audit", 15);
+            simulation.wait(60).await;
+            if is_down {
+                simulation.kill();
+            }
+            simulation.world().remove_groups(&["billing".into()], true);
+            simulation.wait(30).await;
+            simulation.restart();
+            simulation.wait(30).await;
+            simulation.world().purge(0, 5);
+            simulation.wait(120).await;
+            assert_eq!(simulation.log_start(0), 5, "{}", simulation.trace());
+            simulation.world().purge(0, 13);
+            simulation.wait(120).await;
+            assert_eq!(simulation.log_start(0), 15, "{}", simulation.trace());
+        });
+    }
+}

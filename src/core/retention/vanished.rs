@@ -65,8 +65,10 @@ impl fmt::Display for VanishedGroup<'_> {
             text::name(self.group),
             self.unread(),
         )?;
+        // No offset says that a group which commits what it has read has not begun.
         self.positions
             .iter()
+            .filter(|last| last.offset >= 0)
             .try_for_each(|last| write!(formatter, " {topic},{},{}", last.partition, last.offset))
     }
 }

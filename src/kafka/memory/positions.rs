@@ -21,6 +21,9 @@ const MOST_GONE: usize = 200_000;
 /// It stands for the groups that are too many to remember by name. It never has a commit, so it counts as vanished.
 const OTHER_GROUPS: &str = "tidemark-unremembered-groups";
 
+/// The least offset of a commit. A group that commits the last record that it has read stands there before it begins.
+const BEFORE_ALL: i64 = -1;
+
 /// A group and a partition.
 pub type GroupPartition = (Arc<str>, i32);
 
@@ -35,6 +38,13 @@ pub struct PolledPositions<'a> {
     /// When the poll began, ms, if it has every log: what it does not show was committed later.
     pub has_all_since_ms: Option<i64>,
     pub now_ms: i64,
+}
+
+impl PolledPositions<'_> {
+    fn log(&self, partition: i32) -> Option<LogOffsets> {
+        let index = self.logs.binary_search_by_key(&partition, |(number, _)| *number);
+        Some(self.logs.get(index.ok()?)?.1)
+    }
 }
 
 /// What has happened since the poll before.
@@ -54,7 +64,7 @@ pub struct PositionNews {
 #[derive(Debug, Clone, Copy)]
 struct Commit {
     offset: i64,
-    /// How much greater the offset may be, where only bounds were stored.
+    /// How much greater the offset may be, where only bounds were stored or the commit was in doubt.
     spread: i64,
     /// Whether it lay beyond the end of its leader epoch. Each poll finds that out anew, while the commit is there.
     is_beyond_epoch: bool,
@@ -75,68 +85,57 @@ pub struct LastPositions {
     commits: BTreeMap<GroupPartition, Commit>,
     /// When the last poll with every log began, ms.
     polled_ms: Option<i64>,
+    /// The groups that were ignored at that poll or since, so that their commits may be older than it.
+    unwatched: BTreeSet<Arc<str>>,
     /// The groups of a stored list that was cut off, until the first poll. They may have had further commits.
     partly_stored: BTreeSet<Arc<str>>,
 }
 
 impl LastPositions {
     pub fn observe(&mut self, poll: PolledPositions<'_>) -> PositionNews {
-        let log = |partition: i32| {
-            let index = poll.logs.binary_search_by_key(&partition, |(number, _)| *number);
-            Some(poll.logs.get(index.ok()?)?.1)
-        };
-        let counts = |group: &str| {
-            !matches!(
-                Role::named(ReaderKind::Group, group, poll.policy),
-                Role::Ignored(_)
-            )
-        };
         let mut before = std::mem::take(&mut self.commits);
         let mut partly_stored = std::mem::take(&mut self.partly_stored);
-        let mut seen = Vec::new();
+        let (mut seen, mut ignored) = (Vec::new(), BTreeSet::new());
         let groups = poll
             .readers
             .iter()
             .filter(|reader| reader.kind == ReaderKind::Group);
-        for group in groups.filter(|group| counts(&group.name)) {
-            partly_stored.remove(&group.name);
-            for (partition, position) in (0..).zip(&group.positions) {
-                let (
-                    PositionState::At(offset)
-                    | PositionState::BeyondEnd(offset)
-                    | PositionState::BeyondEpoch(offset),
-                    Some(log),
-                ) = (position.state, log(partition))
-                else {
-                    continue;
-                };
-                let key = (Arc::clone(&group.name), partition);
-                let mut commit = Commit::seen(offset, log, before.remove(&key), self.polled_ms);
-                commit.is_beyond_epoch = matches!(position.state, PositionState::BeyondEpoch(_));
-                // An earlier poll has shown a cut that the log has outgrown.
-                if matches!(position.state, PositionState::BeyondEnd(_)) {
-                    commit.state = CommitState::BeyondEnd;
-                }
-                seen.push((key, commit));
+        for group in groups {
+            if !counts(&group.name, poll.policy) {
+                ignored.insert(Arc::clone(&group.name));
+                continue;
             }
+            partly_stored.remove(&group.name);
+            let polled_ms = self.polled_ms.filter(|_| !self.unwatched.contains(&group.name));
+            seen.extend(commits_of(group, &mut before, poll, polled_ms));
         }
         self.commits = BTreeMap::from_iter(seen);
         for group in partly_stored {
             for (partition, _) in poll.logs {
-                let anywhere = Commit::between(0, i64::MAX, CommitState::Committed);
+                let anywhere = Commit::between(BEFORE_ALL, i64::MAX, CommitState::Committed);
                 before.entry((Arc::clone(&group), *partition)).or_insert(anywhere);
             }
         }
-        self.polled_ms = poll.has_all_since_ms.or(self.polled_ms);
+        if poll.has_all_since_ms.is_some() {
+            self.polled_ms = poll.has_all_since_ms;
+            self.unwatched.clear();
+        }
+        self.unwatched.append(&mut ignored);
         let (mut news, mut gone) = (PositionNews::default(), Vec::new());
-        for (key, mut commit) in before.into_iter().filter(|((group, _), _)| counts(group)) {
+        for (key, mut commit) in before
+            .into_iter()
+            .filter(|((group, _), _)| counts(group, poll.policy))
+        {
             // The groups that have no name may all be there.
             let news = if *key.0 == *OTHER_GROUPS {
                 &mut PositionNews::default()
             } else {
                 &mut news
             };
-            if log(key.1).is_none_or(|log| commit.follow_gone(&key, log, poll, news)) {
+            if poll
+                .log(key.1)
+                .is_none_or(|log| commit.follow_gone(&key, log, poll, news))
+            {
                 gone.push((key, commit));
             }
         }
@@ -158,6 +157,7 @@ impl LastPositions {
             // The next poll shows which offset it is.
             CommitState::BeyondEnd if commit.spread > 0 => None,
             CommitState::BeyondEnd => Some((key.clone(), PositionState::BeyondEnd(commit.offset))),
+            CommitState::Vanished if commit.offset < 0 => Some((key.clone(), PositionState::Assigned)),
             CommitState::Vanished => Some((key.clone(), PositionState::Expired(Some(commit.offset)))),
             CommitState::Committed | CommitState::Released => None,
         };
@@ -191,6 +191,73 @@ impl LastPositions {
         });
         unread.filter(|(_, offsets)| !offsets.is_empty()).collect()
     }
+}
+
+fn counts(group: &str, policy: &ReadersPolicy) -> bool {
+    !matches!(Role::named(ReaderKind::Group, group, policy), Role::Ignored(_))
+}
+
+/// How far the next record of a group lies above its commit.
+fn read_ahead(group: &str, policy: &ReadersPolicy) -> i64 {
+    Reading::named(ReaderKind::Group, group, policy).next_offset(0)
+}
+
+fn committed(state: PositionState) -> Option<i64> {
+    match state {
+        PositionState::At(offset) | PositionState::BeyondEnd(offset) | PositionState::BeyondEpoch(offset) => {
+            Some(offset)
+        }
+        _ => None,
+    }
+}
+
+/// The commits that a poll shows of a group, each in the place of the one from `before`. A group that has any commit
+/// counts at the log start of the partitions that it has not begun.
+fn commits_of(
+    group: &Reader,
+    before: &mut BTreeMap<GroupPartition, Commit>,
+    poll: PolledPositions<'_>,
+    polled_ms: Option<i64>,
+) -> Vec<(GroupPartition, Commit)> {
+    let (mut seen, mut not_begun) = (Vec::new(), Vec::new());
+    for (partition, position) in (0..).zip(&group.positions) {
+        let Some(log) = poll.log(partition) else { continue };
+        let key = (Arc::clone(&group.name), partition);
+        if let Some(offset) = committed(position.state) {
+            let mut commit = Commit::seen(offset, log, before.remove(&key), polled_ms);
+            commit.is_beyond_epoch = matches!(position.state, PositionState::BeyondEpoch(_));
+            // An earlier poll has shown a cut that the log has outgrown.
+            if matches!(position.state, PositionState::BeyondEnd(_)) {
+                commit.state = CommitState::BeyondEnd;
+            }
+            seen.push((key, commit));
+        } else if position.state == PositionState::Assigned {
+            not_begun.push((key, log));
+        }
+    }
+    if !group
+        .positions
+        .iter()
+        .any(|position| committed(position.state).is_some())
+    {
+        return seen;
+    }
+    // These go with the last commit of the group.
+    let made_after_ms = seen.iter().filter_map(|(_, commit)| commit.made_after_ms).max();
+    for (key, log) in not_begun {
+        let first = log.log_start - read_ahead(&group.name, poll.policy);
+        let is_replaced = |commit: &Commit| match commit.state {
+            CommitState::Released => true,
+            // One that was further has vanished, and is followed as that.
+            CommitState::Committed => Some(commit.offset) <= commit.log_start.max(Some(log.log_start)),
+            CommitState::BeyondEnd | CommitState::Vanished => false,
+        };
+        if before.get(&key).is_none_or(is_replaced) {
+            before.remove(&key);
+            seen.push((key, Commit::seen(first, log, None, made_after_ms)));
+        }
+    }
+    seen
 }
 
 impl Commit {
@@ -251,24 +318,23 @@ impl Commit {
     }
 
     fn next(&self, group: &str, policy: &ReadersPolicy) -> i64 {
-        Reading::named(ReaderKind::Group, group, policy).next_offset(self.offset)
+        self.offset.saturating_add(read_ahead(group, policy))
     }
 
     fn first_unread(&self, group: &str, policy: &ReadersPolicy) -> i64 {
         match self.is_doubted() {
             true => 0,
-            false => self.next(group, policy),
+            false => self.next(group, policy).max(0),
         }
     }
 
-    /// Whether trim could pass unread records without it. A required group holds trim back by its absence.
+    /// Whether trim could pass unread records without it. That holds for a required group too, once it is required
+    /// no more.
     fn is_needed(&self, group: &str, policy: &ReadersPolicy) -> bool {
         match self.state {
             CommitState::BeyondEnd => true,
             CommitState::Released => false,
-            CommitState::Committed | CommitState::Vanished => {
-                Role::named(ReaderKind::Group, group, policy) == Role::Counted
-            }
+            CommitState::Committed | CommitState::Vanished => counts(group, policy),
         }
     }
 
@@ -304,7 +370,7 @@ impl Commit {
             if from < log.log_start {
                 news.possibly_lost.push((key.clone(), from..log.log_start));
             }
-            let read_ahead = self.next(group, poll.policy) - self.offset;
+            let read_ahead = read_ahead(group, poll.policy);
             let first = log.log_start - read_ahead;
             let most = self.most().min(log.high_watermark);
             // Beyond the end, the log was cut since the commit was last seen.
@@ -343,6 +409,11 @@ impl Commit {
         if self.end == i64::MAX {
             // No bounds were stored of this partition.
             self.end = log.high_watermark;
+        }
+        if self.state == CommitState::Vanished && self.offset > log.high_watermark {
+            // The log was cut, so other records will have the offsets that the group had read.
+            self.offset = log.log_start - read_ahead(group, poll.policy);
+            (self.spread, self.is_dated) = (log.high_watermark - self.offset, true);
         }
         let next = self.next(group, poll.policy);
         let lost = next..log.log_start.min(self.end);

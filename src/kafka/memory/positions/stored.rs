@@ -11,11 +11,12 @@ use tidemark_core::remembered::{
 };
 use tidemark_core::telemetry::defences::Defence;
 
-use super::{Commit, GroupPartition, LastPositions, OTHER_GROUPS};
+use super::{BEFORE_ALL, Commit, GroupPartition, LastPositions, OTHER_GROUPS};
 
-/// The most bytes of JSON in a list of positions, and the bytes of one beside its group.
+/// The most bytes of JSON in a list of positions, the bytes of one beside its group, and those of its spread.
 const MOST_BYTES: usize = 90 << 10;
 const POSITION_BYTES: usize = 80;
+const SPREAD_BYTES: usize = 24;
 /// The most bytes of JSON for the groups whose commits are in one state, and the bytes of one beside its name
 /// and partitions.
 const MOST_GROUP_BYTES: usize = 20 << 10;
@@ -65,9 +66,12 @@ impl LastPositions {
             {
                 self.partly_stored.insert(Arc::clone(&group));
             }
+            let most = position
+                .offset
+                .saturating_add(position.spread.unwrap_or(0).max(0));
             self.commits.entry((group, position.partition)).or_insert(Commit {
                 end: position.end,
-                ..Commit::between(position.offset, position.offset, position.standing)
+                ..Commit::between(position.offset, most, position.standing)
             });
         }
         let bounded = stored.position_bounds.iter().flat_map(|bounds| {
@@ -92,13 +96,10 @@ impl LastPositions {
             worth.partition(|((group, _), commit)| commit.is_needed(group, policy));
         let mut room = (MOST_STORED_POSITIONS - 1, MOST_BYTES);
         let mut fits = |((group, _), commit): &Entry<'_>| {
-            let left = room
-                .0
-                .checked_sub(1)
-                .zip(room.1.checked_sub(POSITION_BYTES + group.len()));
-            left.filter(|_| commit.spread == 0)
-                .map(|left| room = left)
-                .is_some()
+            let spread_bytes = commit.to_store().stored_spread().map_or(0, |_| SPREAD_BYTES);
+            let bytes = POSITION_BYTES + group.len() + spread_bytes;
+            let left = room.0.checked_sub(1).zip(room.1.checked_sub(bytes));
+            left.map(|left| room = left).is_some()
         };
         if !needed.iter().all(&mut fits) {
             let states = [
@@ -123,6 +124,7 @@ impl LastPositions {
                 group: group.to_string(),
                 partition: *partition,
                 offset: commit.to_store().offset,
+                spread: commit.to_store().stored_spread(),
                 end: commit.end,
                 standing: commit.state,
             });
@@ -134,12 +136,21 @@ impl LastPositions {
 }
 
 impl Commit {
-    /// The doubt about an epoch is not stored: the next process finds it again, or else counts from the log start.
+    /// The doubt about an epoch is stored as a position anywhere up to the commit. The next process finds the doubt
+    /// again if the commit is still there.
     fn to_store(self) -> Self {
         match self.is_beyond_epoch && self.state == CommitState::Committed {
-            true => Self { offset: 0, ..self },
+            true => Self {
+                offset: BEFORE_ALL,
+                spread: self.most().saturating_sub(BEFORE_ALL),
+                ..self
+            },
             false => self,
         }
+    }
+
+    fn stored_spread(self) -> Option<i64> {
+        (self.spread > 0).then_some(self.spread)
     }
 }
 
@@ -203,7 +214,7 @@ fn bounds(commits: &[Entry<'_>], state: CommitState) -> Option<PositionBounds> {
 /// What `bounds` say of a commit on one partition.
 fn bounded(bounds: &PositionBounds, partition: i32) -> Commit {
     let at = |figures: &[i64]| figures.get(usize::try_from(partition).ok()?).copied();
-    let least = at(&bounds.least).unwrap_or(0);
+    let least = at(&bounds.least).unwrap_or(BEFORE_ALL);
     let above = |figures: &[i64]| at(figures).map_or(i64::MAX, |more| least.saturating_add(more.max(0)));
     Commit {
         end: above(&bounds.lags),

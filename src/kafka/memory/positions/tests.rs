@@ -1,3 +1,4 @@
+use tidemark_core::contract::IgnoredReader;
 use tidemark_core::remembered::{Remembered, RememberedPosition};
 
 use super::stored::StoredPositions;
@@ -216,6 +217,7 @@ fn a_list_that_release_0_4_0_has_cut_off_still_counts() {
         group: format!("group-{}", index / 190),
         partition: 10 + index % 190,
         offset: 4,
+        spread: None,
         end: 10,
         standing: CommitState::Committed,
     };
@@ -248,14 +250,170 @@ fn a_commit_beyond_its_epoch_counts_from_the_log_start_once_it_is_gone() {
 
 #[test]
 fn a_doubted_commit_that_is_gone_holds_trim_until_the_log_start_has_passed_it() {
-    let mut known = LastPositions::default();
-    let groups = [Reader::group("billing", [PositionState::BeyondEpoch(8)])];
-    poll_wide(&mut known, &groups, 1, 2..10);
-    poll_wide(&mut known, &[], 1, 2..10);
-    for mut known in [restarted(&known), known] {
+    for (partitions, restarts_before, restarts_after) in [
+        (1, false, false),
+        (1, false, true),
+        (1, true, false),
+        (1, true, true),
+        (1_200, true, true),
+    ] {
+        let mut known = LastPositions::default();
+        let doubted = (0..partitions).map(|_| PositionState::BeyondEpoch(8));
+        poll_wide(
+            &mut known,
+            &[Reader::group("billing", doubted)],
+            partitions,
+            2..10,
+        );
+        if restarts_before {
+            known = restarted(&known);
+        }
+        poll_wide(&mut known, &[], partitions, 2..10);
+        // Release 0.4.0 reads no bounds.
+        assert_eq!(stored(&known).position_bounds.is_empty(), partitions == 1);
+        if restarts_after {
+            known = restarted(&known);
+        }
         for (log_start, held) in [(3, Some(3)), (8, Some(8)), (9, None)] {
-            poll_wide(&mut known, &[], 1, log_start..10);
+            poll_wide(&mut known, &[], partitions, log_start..10);
             assert_eq!(held_at(&known), held);
+        }
+    }
+}
+
+#[test]
+fn a_group_that_vanishes_holds_trim_on_a_partition_that_it_had_not_begun() {
+    let groups = [Reader::group(
+        "billing",
+        [PositionState::Assigned, PositionState::At(10)],
+    )];
+    let mut known = LastPositions::default();
+    poll_wide(&mut known, &groups, 2, 2..10);
+    let mut still_there = restarted(&known);
+    assert_eq!(
+        poll_wide(&mut still_there, &groups, 2, 3..10),
+        PositionNews::default()
+    );
+    for mut known in [restarted(&known), known, still_there] {
+        let news = poll_wide(&mut known, &[], 2, 3..10);
+        assert_eq!(news.vanished.len(), 1);
+        poll_wide(&mut known, &[], 2, 3..10);
+        assert_eq!(held_at(&known), Some(3));
+    }
+}
+
+#[test]
+fn a_group_that_has_never_committed_is_not_remembered() {
+    let mut known = LastPositions::default();
+    poll_wide(
+        &mut known,
+        &[Reader::group("look", [PositionState::Assigned])],
+        1,
+        0..10,
+    );
+    assert_eq!(poll_wide(&mut known, &[], 1, 0..10), PositionNews::default());
+}
+
+#[test]
+fn a_commit_that_goes_while_its_group_stays_has_vanished() {
+    let mut known = LastPositions::default();
+    poll_wide(&mut known, &[group_at("billing", 4, 2)], 2, 0..10);
+    let groups = [Reader::group(
+        "billing",
+        [PositionState::Assigned, PositionState::At(4)],
+    )];
+    assert_eq!(poll_wide(&mut known, &groups, 2, 0..10).vanished.len(), 1);
+}
+
+#[test]
+fn a_commit_is_not_young_because_its_group_was_ignored_until_now() {
+    let mut known = LastPositions::default();
+    let log = LogOffsets {
+        log_start: 0,
+        high_watermark: 10,
+    };
+    known.observe(PolledPositions {
+        readers: &[group_at("billing", 4, 1)],
+        logs: &[(0, log)],
+        policy: &ReadersPolicy {
+            ignored: vec![IgnoredReader {
+                group: "billing".to_owned(),
+                reason: String::new(),
+            }],
+            ..ReadersPolicy::default()
+        },
+        offsets_retention_ms: Some(7 * DAY),
+        has_all_since_ms: Some(5 * DAY),
+        now_ms: 5 * DAY,
+    });
+    poll(&mut known, 5, Some(4), 0..10);
+    poll(&mut known, 7, None, 0..10);
+    assert_eq!(held_at(&known), Some(4));
+}
+
+#[test]
+fn a_required_group_is_among_the_bounds_because_it_may_cease_to_be_required() {
+    let mut known = LastPositions::default();
+    let groups = [group_at("billing", 4, 1_200), group_at("audit", 10, 1_200)];
+    poll_wide(&mut known, &groups, 1_200, 0..10);
+    let policy = ReadersPolicy {
+        required: vec!["billing".to_owned()],
+        ..ReadersPolicy::default()
+    };
+    let stored = Remembered {
+        position_bounds: known.to_store(&policy, true).bounds,
+        ..Remembered::default()
+    };
+    let mut known = LastPositions::default();
+    known.recall(&stored);
+    poll_wide(&mut known, &groups[1..], 1_200, 0..10);
+    assert_eq!(held_at(&known), Some(4));
+}
+
+#[test]
+fn a_group_does_not_vanish_where_it_has_not_begun_while_the_log_of_its_commit_is_unknown() {
+    let groups = [Reader::group(
+        "billing",
+        [PositionState::Assigned, PositionState::At(10)],
+    )];
+    let mut known = LastPositions::default();
+    for known_logs in [2, 1, 2] {
+        assert_eq!(
+            poll_wide(&mut known, &groups, known_logs, 2..10),
+            PositionNews::default()
+        );
+    }
+}
+
+#[test]
+fn a_vanished_group_that_commits_what_it_has_read_keeps_the_first_record_of_all() {
+    let policy = ReadersPolicy {
+        commit_last_read: vec!["billing".to_owned()],
+        ..ReadersPolicy::default()
+    };
+    let log = LogOffsets {
+        log_start: 0,
+        high_watermark: 10,
+    };
+    let poll = |known: &mut LastPositions, readers: &[Reader]| {
+        known.observe(PolledPositions {
+            readers,
+            logs: &[(0, log), (1, log)],
+            policy: &policy,
+            offsets_retention_ms: None,
+            has_all_since_ms: None,
+            now_ms: 0,
+        })
+    };
+    for state in [PositionState::Assigned, PositionState::BeyondEpoch(8)] {
+        let mut known = LastPositions::default();
+        poll(
+            &mut known,
+            &[Reader::group("billing", [state, PositionState::At(9)])],
+        );
+        for mut known in [restarted(&known), known] {
+            assert_eq!(poll(&mut known, &[]).possibly_lost, []);
+            assert_eq!(correction(&known), Some(PositionState::Assigned));
         }
     }
 }
