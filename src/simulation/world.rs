@@ -294,7 +294,8 @@ impl World {
             (commit.offset > end).then(|| (Arc::clone(group), *commit))
         });
         let beyond: Vec<_> = beyond.collect();
-        self.ledgers[partition.topic].cut(partition.number, &beyond, now_ms);
+        let last_kept = self.cluster.log(partition).between(0, end).last().copied();
+        self.ledgers[partition.topic].cut(partition.number, last_kept, &beyond, now_ms);
         self.cluster.elect_unclean(partition, end);
     }
 
@@ -308,6 +309,9 @@ impl World {
         let min_age = |managed: &Option<ManagedTopic>| managed.as_ref().map(|one| one.readers.min_age_ms);
         if min_age(&managed) != min_age(&self.stored[topic]) {
             self.ledgers[topic].redeclare();
+        }
+        if managed.as_ref().is_some_and(|managed| managed.note.is_some()) {
+            self.may_be_in_force(self.leader, topic);
         }
         self.stored[topic] = managed;
     }

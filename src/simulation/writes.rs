@@ -83,7 +83,20 @@ impl World {
                 Err(Breach::WroteInObserve.because(format_args!("{write:?}"))),
             );
         }
+        let validated = &self.processes[process].topics[topic].validated;
+        if matches!((write, validated), (Write::Alter(edits), Some((_, validated))) if edits == validated) {
+            self.may_be_in_force(process, topic);
+        }
         self.processes[process].topics[topic].terms_now()
+    }
+
+    /// A process has noted the edits that it validated, or has handed them to its client. From now on it cannot know
+    /// whether they have arrived, so it may take them back.
+    pub(crate) fn may_be_in_force(&mut self, process: usize, topic: usize) {
+        if let Some((began_ms, edits)) = &self.processes[process].topics[topic].validated {
+            let sent = Sent::new(self.now_ms(), process, *began_ms, Vec::new());
+            self.ledgers[topic].allow_rollback(&sent, edits);
+        }
     }
 
     /// A write leaves its process, which had these `terms` when it handed it over.
@@ -300,9 +313,14 @@ pub fn arrive(
         (Write::Alter(edits), Some(present)) => {
             let (logs, defaults) = (&world.cluster.logs[topic], world.cluster.image.defaults);
             // One that arrives after it was withdrawn is like a change by another client.
+            let facts = &world.processes[process];
+            let is_noted = world.stored[topic]
+                .as_ref()
+                .is_some_and(|stored| stored.note.is_some());
+            let is_followed = facts.is_running && (facts.is_command || process == world.leader || is_noted);
             let sent = in_flight
                 .checked_ms
-                .filter(|_| is_awaited && world.processes[process].is_running)
+                .filter(|_| is_awaited && is_followed)
                 .map(|checked_ms| Sent::new(now_ms, process, checked_ms, Vec::new()));
             let ledger = &world.ledgers[topic];
             let owed = sent.and_then(|sent| {

@@ -4,8 +4,10 @@ use std::time::Duration;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
+use tidemark_kafka::apply::clamp_mark::marked;
 use tidemark_kafka::manage::once::ChangeEnd;
 use tidemark_simulation::cluster::{Health, ORDERS, PARTITIONS};
+use tidemark_simulation::log::{DAY_MS, RETENTION_MS, SEGMENT_MS};
 use tidemark_simulation::{Command, Fault, Moment, Simulation, Spec};
 
 use crate::common::commit;
@@ -190,5 +192,22 @@ fn a_trim_ends_with_the_reason_where_readers_may_be_missing() {
         });
         assert!(ends[0].obstacle.is_some(), "{ends:?}");
         assert_eq!((ends[0].records, simulation.log_start(0)), (0, 0));
+    });
+}
+
+#[test]
+fn a_change_of_another_setting_leaves_the_limit_of_a_clamp_alone() {
+    play(async |simulation, _| {
+        let clamp_ms = marked(40 * DAY_MS);
+        simulation.world().set(ORDERS, RETENTION_MS, clamp_ms);
+        simulation.wait(5).await;
+        let command = simulation.command(ORDERS, Spec::days(40)).unwrap();
+        let config = Overrides::from([
+            (RETENTION_MS.to_owned(), clamp_ms.to_string()),
+            (SEGMENT_MS.to_owned(), (200 * DAY_MS).to_string()),
+        ]);
+        let verdict = verdict(command.change(config).await);
+        assert_eq!(verdict.verdict, Outcome::Applied, "{}", verdict.message);
+        assert_eq!(simulation.retention_days(), Some(40));
     });
 }

@@ -3,12 +3,13 @@ use std::time::Duration;
 
 use tidemark_core::contract::EventKind;
 use tidemark_simulation::cluster::{BROKERS, Health, ORDERS};
-use tidemark_simulation::log::DAY_MS;
+use tidemark_simulation::log::{DAY_MS, RETENTION_BYTES};
 use tidemark_simulation::{Fault, Moment, Simulation, Spec};
 
 use crate::common::{
     LOWERED, TRIMMED, UNTRIMMED, after_requests, commit, play, replace_topic, spoil_next_write,
 };
+use crate::ten_days::setting;
 
 #[test]
 fn positions_are_stored_while_a_change_is_pending() {
@@ -412,5 +413,151 @@ fn a_size_limit_is_checked_against_the_log_that_a_pass_has_left() {
                 simulation.wait(30).await;
             },
         );
+    }
+}
+
+#[test]
+fn a_clock_that_is_ahead_for_a_moment_of_a_check_lifts_no_min_age() {
+    let kept = Spec {
+        min_age_days: Some(30),
+        ..UNTRIMMED
+    };
+    for requests in 1..60 {
+        play(kept, async |simulation| {
+            commit(simulation, "billing", 10);
+            simulation.wait(20).await;
+            simulation.declare(Spec {
+                retention_bytes: Some(200),
+                ..kept
+            });
+            after_requests(simulation, requests).await;
+            simulation.world().set_clock_ahead(15 * DAY_MS);
+            after_requests(simulation, 1).await;
+            simulation.world().set_clock_ahead(0);
+            simulation.wait(40).await;
+            assert_eq!(simulation.events(EventKind::Resumed), [""; 0]);
+            assert_ne!(simulation.condition("Ready").unwrap().0, "Reconciled");
+        });
+    }
+}
+
+#[test]
+fn a_cut_below_a_group_that_has_vanished_holds_trim_at_the_log_start() {
+    play(TRIMMED, async |simulation| {
+        commit(simulation, "audit", 4);
+        commit(simulation, "billing", 8);
+        simulation.wait(120).await;
+        simulation.world().remove_groups(&["billing".into()], true);
+        simulation.wait(30).await;
+        simulation.world().cut(0, 5, &["audit".into()]);
+        simulation.wait(30).await;
+        simulation.world().produce(0, 7, 20);
+        simulation.world().catch_up("audit", ORDERS);
+        simulation.wait(120).await;
+        assert_eq!((simulation.log_start(0), simulation.log_start(1)), (4, 8));
+    });
+}
+
+#[test]
+fn a_loss_is_reported_although_the_poll_fails_after_its_repair_and_the_group_goes() {
+    for requests in 20..110 {
+        play(UNTRIMMED, async |simulation| {
+            simulation.world().alter(ORDERS, 8);
+            simulation.world().purge(0, 6);
+            after_requests(simulation, requests).await;
+            for _ in 0..6 {
+                simulation.world().network.next_read = Some(Fault::Refused);
+                after_requests(simulation, 1).await;
+            }
+            simulation.world().remove_groups(&["billing".into()], true);
+            simulation.wait(60).await;
+            assert_ne!(simulation.events(EventKind::RecordsLost), [""; 0], "{requests}");
+        });
+    }
+}
+
+#[test]
+fn a_late_trim_is_reported_after_a_second_recreation() {
+    play(TRIMMED, async |simulation| {
+        commit(simulation, "billing", 9);
+        spoil_next_write(simulation, Fault::Late(Duration::from_secs(65))).await;
+        replace_topic(simulation);
+        (0..2).for_each(|partition| simulation.world().purge(partition, 10));
+        simulation.wait(55).await;
+        replace_topic(simulation);
+        simulation.wait(60).await;
+        assert_eq!(simulation.log_start(0).max(simulation.log_start(1)), 9);
+    });
+}
+
+#[test]
+fn a_broker_that_lags_stops_neither_a_second_raise_nor_a_repair() {
+    for broker in BROKERS {
+        play(UNTRIMMED, async |simulation| {
+            simulation.world().cluster.set_health(broker, Health::Lagging);
+            for days in [60, 70] {
+                simulation.declare(Spec::days(days));
+                simulation.wait(40).await;
+                assert_eq!(simulation.retention_days(), Some(days), "{broker}");
+            }
+            assert_eq!(simulation.events(EventKind::LoweredBehindReader), [""; 0]);
+            simulation.world().alter(ORDERS, 8);
+            simulation.wait(40).await;
+            assert_eq!(simulation.retention_days(), Some(70), "{broker}");
+        });
+    }
+}
+
+#[test]
+fn a_broker_that_lags_makes_no_raise_look_like_a_lowering() {
+    for (broker, restarts) in BROKERS
+        .into_iter()
+        .flat_map(|broker| [(broker, false), (broker, true)])
+    {
+        play(UNTRIMMED, async |simulation| {
+            simulation.world().cluster.set_health(broker, Health::Lagging);
+            simulation.declare(Spec::days(60));
+            simulation.wait(40).await;
+            match restarts {
+                true => simulation.restart(),
+                false => simulation.world().alter(ORDERS, 70),
+            }
+            simulation.wait(60).await;
+            assert_eq!(
+                simulation.events(EventKind::LoweredBehindReader),
+                [""; 0],
+                "{broker} {restarts}"
+            );
+        });
+    }
+}
+
+#[test]
+fn a_blocked_limit_that_came_into_force_while_no_process_ran_is_set_back() {
+    play(UNTRIMMED, async |simulation| {
+        simulation.declare(Spec {
+            retention_bytes: Some(200),
+            ..UNTRIMMED
+        });
+        simulation.wait(30).await;
+        simulation.kill();
+        simulation.world().set(ORDERS, RETENTION_BYTES, 200);
+        simulation.start();
+        simulation.wait(30).await;
+        assert_eq!(simulation.events(EventKind::LoweredBehindReader).len(), 1);
+        assert_eq!(simulation.condition("Ready").unwrap().0, "SlowReader");
+    });
+}
+
+#[test]
+fn one_failed_read_leaves_no_size_limit_of_another_client_in_force() {
+    for requests in 1..50 {
+        play(UNTRIMMED, async |simulation| {
+            simulation.world().set(ORDERS, RETENTION_BYTES, 200);
+            after_requests(simulation, requests).await;
+            simulation.world().network.next_read = Some(Fault::Refused);
+            simulation.wait(40).await;
+            assert_eq!(setting(simulation, RETENTION_BYTES), None, "{requests}");
+        });
     }
 }

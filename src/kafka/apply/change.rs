@@ -175,8 +175,9 @@ impl<C: ClusterClient> Changing<'_, C> {
             Step::Check => {
                 member.wait_for_others().await;
                 let (edits, checked_at) = (change.edits(), Instant::now());
+                let now_ms = || run.sender.authority.time_of_check(self.clock);
                 let (decision, state) = self
-                    .decision(polls, CheckedChange::Proposed(&edits), managed)
+                    .decision(polls, CheckedChange::Proposed(&edits), managed, now_ms)
                     .await?;
                 let verdict = verdict_on(&decision, &state);
                 changed.logs = noted_logs(&state, self.topic, &verdict);
@@ -329,16 +330,19 @@ impl<C: ClusterClient> Changing<'_, C> {
         change: CheckedChange<'_>,
         managed: &ManagedTopic,
     ) -> Result<(Verdict, Arc<ClusterState>), PlanError> {
-        let (decision, state) = self.decision(polls, change, managed).await?;
+        let (decision, state) = self
+            .decision(polls, change, managed, || self.clock.wall_ms())
+            .await?;
         Ok((verdict_on(&decision, &state), state))
     }
 
-    /// Decides on a change by a poll that begins after this call.
+    /// Decides on a change by a poll that begins after this call, and by the time at its end.
     async fn decision(
         &self,
         polls: &SharedPolls,
         change: CheckedChange<'_>,
         managed: &ManagedTopic,
+        now_ms: impl FnOnce() -> i64,
     ) -> Result<(Decision, Arc<ClusterState>), PlanError> {
         let state = polls
             .states
@@ -346,7 +350,7 @@ impl<C: ClusterClient> Changing<'_, C> {
                 self.observe(topics, &polls.noted)
             })
             .await?;
-        let (asked, now_ms) = ((self.topic, change), self.clock.wall_ms());
+        let (asked, now_ms) = ((self.topic, change), now_ms());
         let facts = Box::pin(gather(self.client, &state, asked, &managed.policy(), now_ms)).await?;
         Ok((decide(facts), state))
     }
@@ -436,6 +440,18 @@ impl<C: ClusterClient> Changing<'_, C> {
         edits: &[ConfigEdit],
         is_expected: impl Fn(&Overrides) -> bool,
     ) -> Result<Overrides, ClusterError> {
+        match <[Overrides; 1]>::try_from(self.reported_overrides(edits, &is_expected).await?) {
+            Ok([agreed]) if is_expected(&agreed) => Ok(agreed),
+            _ => Err(disagreement()),
+        }
+    }
+
+    /// The same without failing where the brokers keep disagreeing: each of their answers once.
+    pub(crate) async fn reported_overrides(
+        &self,
+        edits: &[ConfigEdit],
+        is_expected: impl Fn(&Overrides) -> bool,
+    ) -> Result<Vec<Overrides>, ClusterError> {
         let until = Instant::now() + BROKERS_AGREE_WITHIN;
         let (_, up) = self.brokers().await?;
         let keys: Vec<&str> = edits.iter().map(|edit| edit.name.as_str()).collect();
@@ -446,12 +462,11 @@ impl<C: ClusterClient> Changing<'_, C> {
                 Ok::<_, ClusterError>(overrides(&settings))
             });
             let mut found = try_join_all(answers).await?;
-            let last = found.pop().ok_or(ErrorCode::BrokerNotAvailable)?;
-            if found.iter().all(|other| *other == last) && is_expected(&last) {
-                return Ok(last);
-            }
-            if Instant::now() >= until {
-                return Err(disagreement());
+            found.sort();
+            found.dedup();
+            let first = found.first().ok_or(ErrorCode::BrokerNotAvailable)?;
+            if (found.len() == 1 && is_expected(first)) || Instant::now() >= until {
+                return Ok(found);
             }
             tokio::time::sleep(READ_AGAIN_AFTER).await;
         }
@@ -487,7 +502,7 @@ fn step_result(sent: Result<(), WriteError>, changed: &mut Changed) -> Result<St
     }
 }
 
-fn disagreement() -> ClusterError {
+pub(crate) fn disagreement() -> ClusterError {
     ClusterError::Kafka {
         code: ErrorCode::UnknownServerError.code(),
         message: Some("the brokers do not confirm the settings of the topic".to_owned()),

@@ -102,7 +102,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
                     self.client,
                     self.state,
                     (self.topic, self.metadata),
-                    !self.is_in_force,
+                    self.is_in_force,
                 )
                 .await,
             )

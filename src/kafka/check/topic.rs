@@ -114,7 +114,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             metadata: self.metadata,
             prover,
             min_in_sync: self.observed.settings.min_in_sync,
-            is_in_force: !self.estimates(),
+            is_in_force: self.is_in_force(),
         };
         let (logs, size_error) = logs.read().await?;
         let partitions = futures::stream::iter(logs).map(|log| self.partition(prover, counted, log));
@@ -151,8 +151,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     }
 
     /// A change that is in force needs figures only if it is not safe.
-    fn estimates(&self) -> bool {
-        !matches!(self.observed.change, CheckedChange::Made(_))
+    fn is_in_force(&self) -> bool {
+        matches!(self.observed.change, CheckedChange::Made(_))
     }
 
     async fn readers(&self) -> Result<Vec<Reader>, PlanError> {
@@ -230,7 +230,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             prover,
             positions,
             figures_bytes: share(figures_bytes).max(MIN_FIGURES_BYTES),
-            estimates: self.estimates(),
+            estimates: !self.is_in_force(),
             is_certain: observed.is_certain(&prover.change),
         };
         let outcome = check.run().await;

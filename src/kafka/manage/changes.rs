@@ -145,7 +145,8 @@ impl<C: ClusterClient> Changes<'_, C> {
         }
         .check_overrides(topic, managed)
         .await?;
-        if recognise_clamp(managed, &before, declared.config) {
+        // A single change is not about the keys that it leaves out.
+        if managed.owner.is_some() && recognise_clamp(managed, &before, declared.config) {
             let message = format!(
                 "{topic}: retention.ms was set by onLoss: Clamp, and the record of that is lost; the limit from before \
                  is unknown, so none is assumed"

@@ -85,7 +85,7 @@ impl<C: ClusterClient> Changes<'_, C> {
         };
         let changing = self.cluster.changing(topic);
         let read_at = Instant::now();
-        let before = changing.overrides().await?;
+        let before = self.cluster.newest_overrides(topic).await?;
         let after = self
             .former_limits(topic, &clamped.before)
             .await?

@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{EngineEvent, EventKind, NotApplied};
 use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
 
 use super::declarations::DeclaredTopics;
@@ -11,8 +12,8 @@ use super::locks::TopicLocks;
 use super::mode::ManagingMode;
 use super::other_writers::{OtherWriters, Rival};
 use crate::apply::batching_client::BatchingClient;
-use crate::apply::change::{Changing, SharedPolls};
-use crate::client::ClusterClient;
+use crate::apply::change::{Changing, SharedPolls, disagreement};
+use crate::client::{ClusterClient, ClusterError};
 use crate::event_facts::{EventFacts, EventListener, TopicEvent};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::memory::managed::{ManagedTopic, ManagedTopics};
@@ -90,6 +91,13 @@ impl<C: ClusterClient> Cluster<C> {
             topic,
             verdicts: self.metrics.verdicts(),
         }
+    }
+
+    /// The overrides of a topic, also while one broker lags: that must not stop a raise or a repair. A lowering is
+    /// still not sent unless every broker has them.
+    pub async fn newest_overrides(&self, topic: &Arc<str>) -> Result<Overrides, ClusterError> {
+        let reported = self.changing(topic).reported_overrides(&[], |_| true).await?;
+        self.writers.newest(topic, &reported).ok_or_else(disagreement)
     }
 
     pub fn is_read_only(&self) -> bool {

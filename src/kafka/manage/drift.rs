@@ -97,7 +97,7 @@ impl<C: ClusterClient> Drift<'_, C> {
     ) -> Result<Overrides, StorageError> {
         let writers = &self.cluster.writers;
         let read_at = Instant::now();
-        let mut present = self.cluster.changing(topic).overrides().await?;
+        let mut present = self.cluster.newest_overrides(topic).await?;
         let expected = writers.expected(topic, || managed.as_left(&present));
         let undo = undo_of_drift(&expected, &present, managed);
         let admitted = self
@@ -232,10 +232,27 @@ impl<C: ClusterClient> Drift<'_, C> {
         let present = change.present;
         let undo = undo_of_drift(change.former, present, managed);
         let settings = changing.settings().await?;
-        let lowers = SettingsChange::from_edits(&settings, &undo)
+        // On a broker that lags, a raise may look like a lowering.
+        let has_laggard = settings
+            .brokers
+            .iter()
+            .any(|broker| *broker.overrides != *present);
+        let newest = has_laggard.then(|| settings.with_overrides(&Arc::new(present.clone())));
+        let lowers = SettingsChange::from_edits(newest.as_ref().unwrap_or(&settings), &undo)
             .map_err(PlanError::from)?
             .raises();
         let repair = Permit::repair(topic, (change.former, present), &undo, &settings, change.read_at)?;
+        if has_laggard && !lowers && repair.is_none() {
+            return Ok(None);
+        }
+        if let Some((_, error)) = &settings.silent
+            && lowers
+            && repair.is_none()
+            && self.repairs(topic, managed)
+        {
+            // With the default of that broker, the next poll can set it back.
+            return Err(error.clone().into());
+        }
         let verdict = self.verdict(topic, managed, &undo).await;
         let has_cost = lowers && verdict.losses.is_some() && managed.readers.on_loss != OnLoss::Allow;
         let action = decide_repair(OutsideFacts {

@@ -3,6 +3,7 @@ use tidemark_core::contract::{NotApplied, Outcome, Owner, PendingChange, Readers
 use tidemark_core::decision::Doubt;
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::clock::Clock;
 
 use super::cluster::Cluster;
 use super::lifetimes::LifetimeMemory;
@@ -67,6 +68,11 @@ impl<C: ClusterClient> Authority for LoweringBasis<'_, C> {
             against_lowering: self.objection(),
             ..self.cluster.write_conditions(topic)
         }
+    }
+
+    /// A clock that is ahead for the check alone may be back before anything else looks at it.
+    fn time_of_check(&self, clock: &dyn Clock) -> i64 {
+        self.lifetimes.trimmer.watched_wall_ms(clock)
     }
 }
 

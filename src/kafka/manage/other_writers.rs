@@ -45,6 +45,8 @@ impl Rival {
 struct History {
     /// The overrides that were last set or accepted here.
     expected: Option<Overrides>,
+    /// The overrides that a broker reports if it has lagged since they were last read.
+    of_laggard: Option<Overrides>,
     /// The defaults under which its readers were last known to be safe, or were reported.
     defaults: Option<SettingsByBroker>,
     /// Where its logs began before a change by others that is not checked yet.
@@ -78,6 +80,27 @@ impl OtherWriters {
             history.expected = Some(overrides.clone());
             history.is_postponed = false;
         });
+    }
+
+    /// The newest among the distinct overrides that the brokers report, if that can be told. Kafka gives settings no
+    /// version, but a broker that lags reports those that were known before.
+    pub fn newest(&self, topic: &str, reported: &[Overrides]) -> Option<Overrides> {
+        self.with_history(topic, |history| {
+            let (older, newest) = match reported {
+                [agreed] => (agreed, agreed),
+                [one, other] => {
+                    let mut known = std::iter::once(history.of_laggard.as_ref()?).chain(&history.expected);
+                    known.find_map(|known| {
+                        [(one, other), (other, one)]
+                            .into_iter()
+                            .find(|(older, _)| *older == known)
+                    })?
+                }
+                _ => return None,
+            };
+            history.of_laggard = Some(older.clone());
+            Some(newest.clone())
+        })
     }
 
     /// Whether the check of a change by others may wait for the next poll. It may once.

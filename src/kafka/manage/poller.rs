@@ -165,8 +165,15 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let has_resumed = Box::pin(self.resume_all(&topics, &now)).await;
         self.cluster.locks.prune();
         if has_repaired || has_resumed {
-            let read = Box::pin(self.cluster.observer.with_settings(now.state)).await;
-            now = read.inspect_err(|_| self.cluster.metrics.poll_failed())?;
+            match Box::pin(self.cluster.observer.with_settings(Arc::clone(&now.state))).await {
+                Ok(read) => now = read,
+                Err(error) => {
+                    self.cluster.metrics.poll_failed();
+                    // What is remembered takes the losses up to the log starts of this poll as reported.
+                    Box::pin(self.readers.measure(&lifetimes, &topics, &now)).await;
+                    return Err(error);
+                }
+            }
         }
         lifetimes.report_late_trims(&now.state);
         Box::pin(self.readers.measure(&lifetimes, &topics, &now)).await;

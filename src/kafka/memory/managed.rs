@@ -8,9 +8,10 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{
-    ChangeHistory, DeletionPolicy, OwnedTopic, Owner, PendingChange, ReadersPolicy, TrimPolicy, Verdict,
+    ChangeHistory, DeletionPolicy, OwnedTopic, Owner, PendingChange, ReadersPolicy, SettingChange,
+    TrimPolicy, Verdict,
 };
-use tidemark_core::keys::effects::{LIMIT_KEYS, decide_alike, is_deciding};
+use tidemark_core::keys::effects::{LIMIT_KEYS, decide_alike, is_deciding, keeps_as_long};
 use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
@@ -122,6 +123,16 @@ impl ManagedTopic {
     pub fn as_left(&self, present: &Overrides) -> Overrides {
         let mut left = present.clone();
         if self.guarded_for().is_some() && !self.paused && self.note.is_none() {
+            // Only a blocked change says what the limits of a clamp were, or a key that it adds.
+            let blocked = self.pending.iter().flat_map(|pending| &pending.verdict.changes);
+            for SettingChange { key, from, to, .. } in blocked {
+                if present.get(key) == Some(to)
+                    && !from.is_empty()
+                    && !keeps_as_long(key, Some(from), Some(to))
+                {
+                    left.insert(key.clone(), from.clone());
+                }
+            }
             let applied = self.remembered.applied.clone().into_iter();
             left.extend(
                 applied.filter(|(key, _)| self.clamped.is_none() || !LIMIT_KEYS.contains(&key.as_str())),

@@ -34,6 +34,8 @@ struct SentTrims {
     offsets: RangeInclusive<i64>,
     /// When one last went without a response.
     unanswered_at: Option<Instant>,
+    /// The later topic for which they were last reported, and its log start then.
+    reported: Option<(Uuid, i64)>,
 }
 
 fn is_refused(result: &Result<(), ClusterError>) -> bool {
@@ -84,6 +86,7 @@ impl SentWrites {
         let known = self.trims.entry((key.clone(), id)).or_insert(SentTrims {
             offsets: offset..=offset,
             unanswered_at: None,
+            reported: None,
         });
         known.offsets = offset.min(*known.offsets.start())..=offset.max(*known.offsets.end());
         known.unanswered_at = result.is_err().then_some(now).or(known.unanswered_at);
@@ -100,11 +103,13 @@ impl SentWrites {
             let (Some(topic), Some(Ok(log))) = (state.metadata(&key.topic), state.logs.get(key)) else {
                 return is_in_flight || !state.lacks(&key.topic);
             };
-            if topic.id != *id && *sent.offsets.start() <= log.log_start {
+            let reported = sent.reported.filter(|(id, _)| *id == topic.id);
+            let least = reported.map_or(*sent.offsets.start(), |(_, log_start)| log_start + 1);
+            if topic.id != *id && least <= log.log_start.min(*sent.offsets.end()) {
                 late.push((key.clone(), log.log_start.min(*sent.offsets.end())));
-                sent.offsets = log.log_start + 1..=*sent.offsets.end();
+                sent.reported = Some((topic.id, log.log_start));
             }
-            (is_in_flight || state.groups.is_unconfirmed()) && !sent.offsets.is_empty()
+            is_in_flight || state.groups.is_unconfirmed()
         });
         late
     }

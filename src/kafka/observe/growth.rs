@@ -71,16 +71,16 @@ pub struct Growth(Vec<GrowthSample>);
 impl Growth {
     /// Returns when one of the samples is old enough for a rate, and none too old to show a recent rise. That is
     /// at once for a client that polls; otherwise it takes two seconds, once for all topics of `state`.
-    /// `is_verified_next` asks for a sample that still counts when the change is verified.
+    /// Unless the change `is_in_force`, the sample has to count still when the change is verified.
     pub async fn observe(
         client: &impl ClusterClient,
         state: &ClusterState,
         (topic, metadata): (&Arc<str>, &TopicMetadata),
-        is_verified_next: bool,
+        is_in_force: bool,
     ) -> Self {
-        let max_age = match is_verified_next {
-            true => SAMPLE_INTERVAL - UNTIL_VERIFIED,
-            false => SAMPLE_INTERVAL,
+        let max_age = match is_in_force {
+            true => SAMPLE_INTERVAL,
+            false => SAMPLE_INTERVAL - UNTIL_VERIFIED,
         };
         let own = LogMemory::default();
         let memory = client.memory().unwrap_or(&own);
@@ -245,10 +245,10 @@ mod tests {
             let state = ClusterState::observe(&client, None).await.unwrap();
             let topic = (&Arc::from("orders"), state.metadata("orders").unwrap());
             tokio::time::advance(Duration::from_secs(seconds)).await;
-            Growth::observe(&client, &state, topic, true).await;
+            Growth::observe(&client, &state, topic, false).await;
             tokio::time::advance(Duration::from_secs(5)).await;
             let began = Instant::now();
-            Growth::observe(&client, &state, topic, false).await;
+            Growth::observe(&client, &state, topic, true).await;
             assert_eq!(began.elapsed(), Duration::ZERO, "after {seconds} s");
         }
     }

@@ -359,6 +359,13 @@ impl Trimmer {
         watch.trusted_period()
     }
 
+    /// The wall time, ms. If it has jumped ahead, that ends the trusted period.
+    pub(crate) fn watched_wall_ms(&self, clock: &dyn Clock) -> i64 {
+        let now = TrimTime::now(clock);
+        self.clock.lock().observe(now);
+        now.wall_ms
+    }
+
     /// Goes on with the doubt of an earlier process about the wall clock.
     pub fn recall_clock_doubt(&self, until_ms: i64) {
         self.clock.lock().recall(until_ms);

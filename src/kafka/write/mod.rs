@@ -16,6 +16,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
@@ -52,6 +53,11 @@ impl From<ClusterError> for WriteError {
 /// Knows the present conditions for a write to a topic.
 pub(crate) trait Authority: Sync {
     fn write_conditions(&self, topic: &str) -> WriteConditions;
+
+    /// Reads the time that the check of a lowering goes by, ms. The conditions may depend on that very reading.
+    fn time_of_check(&self, clock: &dyn Clock) -> i64 {
+        clock.wall_ms()
+    }
 }
 
 /// What a process that may write keeps between its writes.

@@ -19,7 +19,7 @@ pub(crate) use self::deletions::Trim;
 use self::positions::Positions;
 use self::reports::Reports;
 use crate::cluster::{Commit, PARTITIONS};
-use crate::log::Log;
+use crate::log::{Log, Record};
 use crate::spec::{Spec, Terms};
 
 /// The guarantee's limit on the age of the evidence of a write.
@@ -229,8 +229,14 @@ impl Ledger {
     }
 
     /// An unclean election has cut a log below the commits of these groups.
-    pub fn cut(&mut self, partition: usize, beyond: &[(Arc<str>, Commit)], now_ms: i64) {
-        self.positions[partition].cut(beyond, now_ms);
+    pub fn cut(
+        &mut self,
+        partition: usize,
+        last_kept: Option<Record>,
+        beyond: &[(Arc<str>, Commit)],
+        now_ms: i64,
+    ) {
+        self.positions[partition].cut(last_kept, beyond, now_ms);
         self.reports.cut(partition, now_ms);
         self.cut_ms[partition] = now_ms;
     }

@@ -157,7 +157,8 @@ impl Positions {
         self.0.values_mut().for_each(|position| position.polls.clear());
     }
 
-    pub fn cut(&mut self, beyond: &[(Arc<str>, Commit)], now_ms: i64) {
+    /// An expired group goes on counting if its next record is among those up to `last_kept`.
+    pub fn cut(&mut self, last_kept: Option<Record>, beyond: &[(Arc<str>, Commit)], now_ms: i64) {
         for (group, commit) in beyond {
             let position = self.0.get_mut(group).unwrap();
             // What is remembered has no epoch, so a poll has to see the cut before the commit expires.
@@ -167,7 +168,7 @@ impl Positions {
                 position.history.push((now_ms, Progress::Misled));
             }
         }
-        self.release(now_ms, |_, _| true);
+        self.release(now_ms, |_, next| last_kept.is_none_or(|last| last.serial < next));
     }
 
     /// A complete poll under `trim`, which began at `began_ms`, has ended.
@@ -176,7 +177,7 @@ impl Positions {
             let is_seen = position
                 .history
                 .last()
-                .is_some_and(|(at_ms, _)| *at_ms < began_ms);
+                .is_some_and(|(at_ms, progress)| *at_ms < began_ms && matches!(progress, Progress::Reads(_)));
             position.polls.extend(is_seen.then_some(began_ms));
         }
     }

@@ -347,7 +347,10 @@ fn recalled(topic: &Topic, us: &Owner) -> ManagedTopic {
             deletion: false,
             config: desired.config.clone(),
             partition_config: Vec::new(),
-            verdict: Verdict::of(Outcome::Refused, reason, message),
+            verdict: Verdict {
+                changes: plan.changes.clone(),
+                ..Verdict::of(Outcome::Refused, reason, message)
+            },
         }
     });
     ManagedTopic {
