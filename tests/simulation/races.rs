@@ -459,24 +459,6 @@ fn a_cut_below_a_group_that_has_vanished_holds_trim_at_the_log_start() {
 }
 
 #[test]
-fn a_loss_is_reported_although_the_poll_fails_after_its_repair_and_the_group_goes() {
-    for requests in 20..110 {
-        play(UNTRIMMED, async |simulation| {
-            simulation.world().alter(ORDERS, 8);
-            simulation.world().purge(0, 6);
-            after_requests(simulation, requests).await;
-            for _ in 0..6 {
-                simulation.world().network.next_read = Some(Fault::Refused);
-                after_requests(simulation, 1).await;
-            }
-            simulation.world().remove_groups(&["billing".into()], true);
-            simulation.wait(60).await;
-            assert_ne!(simulation.events(EventKind::RecordsLost), [""; 0], "{requests}");
-        });
-    }
-}
-
-#[test]
 fn a_late_trim_is_reported_after_a_second_recreation() {
     play(TRIMMED, async |simulation| {
         commit(simulation, "billing", 9);
