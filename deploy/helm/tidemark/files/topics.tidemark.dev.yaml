@@ -2239,12 +2239,17 @@ spec:
                           description: The id of the group.
                           type: string
                         offset:
-                          description: What the group had committed.
+                          description: What the group had committed, or the least position that it may have had.
                           format: int64
                           type: integer
                         partition:
                           description: The number of the partition.
                           format: int32
+                          type: integer
+                        spread:
+                          description: How much greater the position may have been, where it is not known exactly.
+                          format: int64
+                          nullable: true
                           type: integer
                         standing:
                           description: What has become of the commit.
