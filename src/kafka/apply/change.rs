@@ -25,6 +25,7 @@ use crate::check::plan::{CheckedChange, gather, verdict_on};
 use crate::check::settings::SettingsChange;
 use crate::client::{ClusterClient, ClusterError};
 use crate::memory::managed::{ManagedTopic, ManagedTopics};
+use crate::observe::newest::{OverridesByBroker, agreed};
 use crate::observe::noted::NotedTopics;
 pub use crate::observe::settings::overrides;
 use crate::observe::settings::{SettingsByBroker, describe_topic};
@@ -440,18 +441,19 @@ impl<C: ClusterClient> Changing<'_, C> {
         edits: &[ConfigEdit],
         is_expected: impl Fn(&Overrides) -> bool,
     ) -> Result<Overrides, ClusterError> {
-        match <[Overrides; 1]>::try_from(self.reported_overrides(edits, &is_expected).await?) {
-            Ok([agreed]) if is_expected(&agreed) => Ok(agreed),
-            _ => Err(disagreement()),
-        }
+        let reported = self.reported_overrides(edits, &is_expected).await?;
+        agreed(&reported)
+            .filter(|agreed| is_expected(agreed))
+            .cloned()
+            .ok_or_else(disagreement)
     }
 
-    /// The same without failing where the brokers keep disagreeing: each of their answers once.
+    /// The same by broker, also where they keep disagreeing.
     pub(crate) async fn reported_overrides(
         &self,
         edits: &[ConfigEdit],
         is_expected: impl Fn(&Overrides) -> bool,
-    ) -> Result<Vec<Overrides>, ClusterError> {
+    ) -> Result<OverridesByBroker, ClusterError> {
         let until = Instant::now() + BROKERS_AGREE_WITHIN;
         let (_, up) = self.brokers().await?;
         let keys: Vec<&str> = edits.iter().map(|edit| edit.name.as_str()).collect();
@@ -459,13 +461,13 @@ impl<C: ClusterClient> Changing<'_, C> {
             let answers = up.iter().map(async |broker| {
                 let settings =
                     describe_topic(self.client, std::slice::from_ref(broker), self.topic, &keys).await?;
-                Ok::<_, ClusterError>(overrides(&settings))
+                Ok::<_, ClusterError>((*broker, overrides(&settings)))
             });
-            let mut found = try_join_all(answers).await?;
-            found.sort();
-            found.dedup();
-            let first = found.first().ok_or(ErrorCode::BrokerNotAvailable)?;
-            if (found.len() == 1 && is_expected(first)) || Instant::now() >= until {
+            let found = OverridesByBroker::from_iter(try_join_all(answers).await?);
+            if found.is_empty() {
+                return Err(ErrorCode::BrokerNotAvailable.into());
+            }
+            if agreed(&found).is_some_and(&is_expected) || Instant::now() >= until {
                 return Ok(found);
             }
             tokio::time::sleep(READ_AGAIN_AFTER).await;

@@ -97,7 +97,7 @@ impl<C: ClusterClient> Cluster<C> {
     /// still not sent unless every broker has them.
     pub async fn newest_overrides(&self, topic: &Arc<str>) -> Result<Overrides, ClusterError> {
         let reported = self.changing(topic).reported_overrides(&[], |_| true).await?;
-        self.writers.newest(topic, &reported).ok_or_else(disagreement)
+        self.writers.newest(topic, reported).ok_or_else(disagreement)
     }
 
     pub fn is_read_only(&self) -> bool {

@@ -7,6 +7,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use uuid::Uuid;
 
+use crate::observe::newest::{OverridesByBroker, ReportedOverrides};
 use crate::observe::settings::SettingsByBroker;
 use crate::outside::{LogStarts, LoweredDefaults, lowered_defaults};
 
@@ -45,8 +46,7 @@ impl Rival {
 struct History {
     /// The overrides that were last set or accepted here.
     expected: Option<Overrides>,
-    /// The overrides that a broker reports if it has lagged since they were last read.
-    of_laggard: Option<Overrides>,
+    reported: ReportedOverrides,
     /// The defaults under which its readers were last known to be safe, or were reported.
     defaults: Option<SettingsByBroker>,
     /// Where its logs began before a change by others that is not checked yet.
@@ -82,25 +82,9 @@ impl OtherWriters {
         });
     }
 
-    /// The newest among the distinct overrides that the brokers report, if that can be told. Kafka gives settings no
-    /// version, but a broker that lags reports those that were known before.
-    pub fn newest(&self, topic: &str, reported: &[Overrides]) -> Option<Overrides> {
-        self.with_history(topic, |history| {
-            let (older, newest) = match reported {
-                [agreed] => (agreed, agreed),
-                [one, other] => {
-                    let mut known = std::iter::once(history.of_laggard.as_ref()?).chain(&history.expected);
-                    known.find_map(|known| {
-                        [(one, other), (other, one)]
-                            .into_iter()
-                            .find(|(older, _)| *older == known)
-                    })?
-                }
-                _ => return None,
-            };
-            history.of_laggard = Some(older.clone());
-            Some(newest.clone())
-        })
+    /// The newest of the overrides that the brokers report now, if that can be told.
+    pub fn newest(&self, topic: &str, reported: OverridesByBroker) -> Option<Overrides> {
+        self.with_history(topic, |history| history.reported.newest(reported))
     }
 
     /// Whether the check of a change by others may wait for the next poll. It may once.

@@ -8,6 +8,7 @@ pub(crate) mod groups;
 pub(crate) mod growth;
 pub(crate) mod memory;
 pub(crate) mod mirrors;
+pub(crate) mod newest;
 pub(crate) mod noted;
 pub mod observed;
 pub mod observer;
