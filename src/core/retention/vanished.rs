@@ -60,8 +60,8 @@ impl fmt::Display for VanishedGroup<'_> {
         };
         write!(
             formatter,
-            "group {} vanished with up to {} unread records of topic {topic}: {cause}. Its last positions, as the \
-             lines of a file for kafka-consumer-groups.sh --reset-offsets --from-file:",
+            "group {} vanished with up to {} unread records of topic {topic}: {cause}. Its last positions, each a \
+             line of a file for kafka-consumer-groups.sh --reset-offsets --from-file:",
             text::name(self.group),
             self.unread(),
         )?;

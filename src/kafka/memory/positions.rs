@@ -83,6 +83,8 @@ struct Commit {
 #[derive(Debug, Default)]
 pub struct LastPositions {
     commits: BTreeMap<GroupPartition, Commit>,
+    /// The partitions that the topic is known to have.
+    partitions: i32,
     /// When the last poll with every log began, ms.
     polled_ms: Option<i64>,
     /// The groups that were ignored at that poll or since, so that their commits may be older than it.
@@ -95,6 +97,10 @@ impl LastPositions {
     pub fn observe(&mut self, poll: PolledPositions<'_>) -> PositionNews {
         let mut before = std::mem::take(&mut self.commits);
         let mut partly_stored = std::mem::take(&mut self.partly_stored);
+        let mut known_partitions = before
+            .keys()
+            .map(|(_, partition)| partition.saturating_add(1))
+            .fold(self.partitions, i32::max);
         let (mut seen, mut ignored) = (Vec::new(), BTreeSet::new());
         let groups = poll
             .readers
@@ -110,7 +116,10 @@ impl LastPositions {
             seen.extend(commits_of(group, &mut before, poll, polled_ms));
         }
         self.commits = BTreeMap::from_iter(seen);
+        let polled_partitions = poll.logs.last().map_or(0, |(partition, _)| partition + 1);
+        self.partitions = known_partitions.max(polled_partitions);
         for group in partly_stored {
+            known_partitions = self.partitions;
             for (partition, _) in poll.logs {
                 let anywhere = Commit::between(BEFORE_ALL, i64::MAX, CommitState::Committed);
                 before.entry((Arc::clone(&group), *partition)).or_insert(anywhere);
@@ -121,7 +130,7 @@ impl LastPositions {
             self.unwatched.clear();
         }
         self.unwatched.append(&mut ignored);
-        let (mut news, mut gone) = (PositionNews::default(), Vec::new());
+        let (mut news, mut gone, mut read_to_end) = (PositionNews::default(), Vec::new(), Vec::new());
         for (key, mut commit) in before
             .into_iter()
             .filter(|((group, _), _)| counts(group, poll.policy))
@@ -137,6 +146,24 @@ impl LastPositions {
                 .is_none_or(|log| commit.follow_gone(&key, log, poll, news))
             {
                 gone.push((key, commit));
+            } else if commit.state != CommitState::Released {
+                read_to_end.push((key, commit));
+            }
+        }
+        let added = poll
+            .logs
+            .iter()
+            .filter(|(partition, _)| *partition >= known_partitions);
+        keep_for_awaited_groups(read_to_end, &mut gone, &mut news);
+        for group in groups_in(&gone, CommitState::Vanished) {
+            for (partition, log) in added.clone() {
+                let first = log.log_start - read_ahead(&group, poll.policy);
+                let commit = Commit {
+                    end: log.high_watermark,
+                    ..Commit::between(first, first, CommitState::Vanished)
+                };
+                let key = (Arc::clone(&group), *partition);
+                gone.extend((!self.commits.contains_key(&key)).then_some((key, commit)));
             }
         }
         gone.sort_by_cached_key(|((group, _), commit)| commit.importance(group, poll.policy));
@@ -258,6 +285,47 @@ fn commits_of(
         }
     }
     seen
+}
+
+fn groups_in(commits: &[(GroupPartition, Commit)], state: CommitState) -> BTreeSet<Arc<str>> {
+    let commits = commits.iter().filter(|(_, commit)| commit.state == state);
+    commits.map(|((group, _), _)| Arc::clone(group)).collect()
+}
+
+/// Adds to the `gone` commits those that were `read_to_end`, if trim waits for their group on another partition: it
+/// has not finished, so it will want the records that come later. Its last positions name these partitions too.
+fn keep_for_awaited_groups(
+    read_to_end: Vec<(GroupPartition, Commit)>,
+    gone: &mut Vec<(GroupPartition, Commit)>,
+    news: &mut PositionNews,
+) {
+    let awaited = groups_in(gone, CommitState::Vanished);
+    // Their logs are unknown, so a later poll decides.
+    let undecided = groups_in(gone, CommitState::Committed);
+    for ((group, partition), mut commit) in read_to_end {
+        let event = [VanishCause::Unknown, VanishCause::Deleted]
+            .map(|cause| (Arc::clone(&group), cause))
+            .into_iter()
+            .find(|event| !commit.is_gone() && news.vanished.contains_key(event));
+        if let Some(positions) = event.and_then(|event| news.vanished.get_mut(&event)) {
+            let place = positions.partition_point(|last| last.partition < partition);
+            positions.insert(
+                place,
+                LastPosition {
+                    partition,
+                    offset: commit.offset,
+                    unread: 0,
+                },
+            );
+        }
+        if awaited.contains(&group) {
+            // Whether it would have come back for later records is unknown.
+            (commit.state, commit.is_dated) = (CommitState::Vanished, true);
+        } else if !undecided.contains(&group) {
+            continue;
+        }
+        gone.push(((group, partition), commit));
+    }
 }
 
 impl Commit {
@@ -382,6 +450,9 @@ impl Commit {
             self.end = log.high_watermark;
             let unread = self.end - self.offset - read_ahead;
             if unread <= 0 {
+                if committed < first {
+                    self.state = CommitState::Released;
+                }
                 return false;
             }
             // Half of it leaves room for clocks that differ.
@@ -406,8 +477,9 @@ impl Commit {
                 .or_default()
                 .push(last);
         }
-        if self.end == i64::MAX {
-            // No bounds were stored of this partition.
+        let had_read_all = self.state == CommitState::Vanished && self.next(group, poll.policy) >= self.end;
+        // Without an end, no bounds were stored of this partition.
+        if self.end == i64::MAX || had_read_all {
             self.end = log.high_watermark;
         }
         if self.state == CommitState::Vanished && self.offset > log.high_watermark {

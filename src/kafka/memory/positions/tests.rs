@@ -417,3 +417,40 @@ fn a_vanished_group_that_commits_what_it_has_read_keeps_the_first_record_of_all(
         }
     }
 }
+
+#[test]
+fn a_group_that_trim_waits_for_also_keeps_what_comes_later_on_other_partitions() {
+    let groups = [Reader::group(
+        "billing",
+        [PositionState::At(10), PositionState::At(4)],
+    )];
+    let mut known = LastPositions::default();
+    poll_wide(&mut known, &groups, 2, 0..10);
+    let news = poll_wide(&mut known, &[], 2, 0..10);
+    let last = news.vanished.values().flatten();
+    assert_eq!(
+        Vec::from_iter(last.map(|last| (last.offset, last.unread))),
+        [(10, 0), (4, 6)]
+    );
+    poll_wide(&mut known, &[], 2, 0..10);
+    for mut known in [restarted(&known), known] {
+        for (log_start, held) in [(0, &[10, 4, 0][..]), (5, &[10]), (11, &[])] {
+            poll_wide(&mut known, &[], 3, log_start..20);
+            let held = held.iter().map(|offset| PositionState::Expired(Some(*offset)));
+            assert!(known.corrections().into_values().eq(held), "{log_start}");
+        }
+    }
+}
+
+#[test]
+fn a_partition_that_was_read_to_its_end_is_forgotten_with_its_group() {
+    let groups = [Reader::group(
+        "billing",
+        [PositionState::At(10), PositionState::At(4)],
+    )];
+    let mut known = LastPositions::default();
+    poll_wide(&mut known, &groups, 2, 0..10);
+    poll_wide(&mut known, &[], 2, 0..10);
+    poll_wide(&mut known, &[], 2, 10..10);
+    assert_eq!(stored(&known), Remembered::default());
+}
