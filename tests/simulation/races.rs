@@ -543,3 +543,41 @@ fn one_failed_read_leaves_no_size_limit_of_another_client_in_force() {
         });
     }
 }
+
+#[test]
+fn a_broker_that_dies_while_the_others_start_makes_no_topic_look_deleted() {
+    for requests in 1..8 {
+        play(UNTRIMMED, async |simulation| {
+            simulation.world().cluster.set_health(2, Health::Down);
+            simulation.world().cluster.start_empty(9_600);
+            simulation.world().connect_to(3);
+            after_requests(simulation, requests).await;
+            simulation.world().cluster.set_health(3, Health::Down);
+            simulation.wait(30).await;
+            assert_eq!(simulation.events(EventKind::DeletedOutside), [""; 0]);
+        });
+    }
+}
+
+#[test]
+fn the_end_of_an_epoch_in_an_earlier_topic_is_not_remembered() {
+    for requests in 1..30 {
+        play(UNTRIMMED, async |simulation| {
+            simulation.world().cluster.elect_leader(0.into());
+            simulation.wait(20).await;
+            simulation.world().cluster.set_health(2, Health::Lagging);
+            simulation.world().connect_to(1);
+            replace_topic(simulation);
+            simulation.world().cluster.elect_leader(0.into());
+            simulation.world().catch_up("billing", ORDERS);
+            simulation.wait(20).await;
+            after_requests(simulation, requests).await;
+            simulation.world().cluster.set_health(2, Health::Up);
+            simulation.world().catch_up("billing", ORDERS);
+            simulation.wait(40).await;
+            simulation.declare(LOWERED);
+            simulation.wait(40).await;
+            assert_eq!(simulation.retention_days(), Some(10), "{requests}");
+        });
+    }
+}

@@ -78,6 +78,7 @@ impl OtherWriters {
     pub fn expect(&self, topic: &str, overrides: &Overrides) {
         self.with_history(topic, |history| {
             history.expected = Some(overrides.clone());
+            history.reported.expect(overrides);
             history.is_postponed = false;
         });
     }
@@ -150,9 +151,12 @@ impl OtherWriters {
         });
     }
 
-    /// Others changed a setting that is set back.
+    /// Others changed a setting that is set back. That is no sign of a rival while the brokers disagree.
     pub fn flipped(&self, topic: &str, now_ms: i64) {
         self.with_history(topic, |history| {
+            if history.reported.is_disputed() {
+                return;
+            }
             history.flips.insert(0, now_ms);
             history.flips.truncate(FLIPS);
         });

@@ -19,12 +19,20 @@ pub(crate) struct ReportedOverrides {
     /// The last answers, each with the brokers that gave it. One copy for each broker would be much on a large cluster.
     answers: Vec<(Overrides, Vec<i32>)>,
     newest: Option<Overrides>,
+    /// Whether Tidemark has altered the topic since the newest were read.
+    is_altered: bool,
+    is_disputed: bool,
 }
 
 impl ReportedOverrides {
-    /// Takes in what the brokers report `now`. `None` if the newest cannot be told, which lasts until they agree.
+    /// Takes in what the brokers report `now`. `None` if the newest cannot be told.
     pub fn newest(&mut self, now: OverridesByBroker) -> Option<Overrides> {
-        self.newest = agreed(&now).or_else(|| self.after_changes(&now)).cloned();
+        let newest = agreed(&now).or_else(|| self.after_changes(&now)).cloned();
+        self.is_disputed = agreed(&now).is_none();
+        if self.is_altered && self.is_disputed && newest == self.newest {
+            return None;
+        }
+        (self.newest, self.is_altered) = (newest, false);
         for (_, brokers) in &mut self.answers {
             brokers.retain(|broker| !now.contains_key(broker));
         }
@@ -36,6 +44,16 @@ impl ReportedOverrides {
         }
         self.answers.retain(|(_, brokers)| !brokers.is_empty());
         self.newest.clone()
+    }
+
+    /// Tidemark has given the topic these `overrides`, so a broker that does not change lags.
+    pub fn expect(&mut self, overrides: &Overrides) {
+        self.is_altered |= self.newest.as_ref() != Some(overrides);
+    }
+
+    /// Whether the brokers disagreed at the last read.
+    pub fn is_disputed(&self) -> bool {
+        self.is_disputed
     }
 
     fn after_changes<'a>(&self, now: &'a OverridesByBroker) -> Option<&'a Overrides> {
@@ -83,6 +101,20 @@ mod tests {
     fn a_stale_broker_is_not_believed_because_it_was_left_out() {
         assert_eq!(newest(&[[5, 5, 5], [0, 7, 7], [5, 7, 7]]), [5, 7, 7].map(Some));
         assert_eq!(newest(&[[0, 7, 7], [5, 7, 7]]), [7, 7].map(Some));
+    }
+
+    #[test]
+    fn a_value_that_was_overwritten_is_not_the_newest() {
+        let overrides = |value: &str| Overrides::from([("retention.ms".to_owned(), value.to_owned())]);
+        let mut reported = ReportedOverrides::default();
+        let read = |reported: &mut ReportedOverrides, values: [&str; 2]| {
+            reported.newest((1..).zip(values.map(overrides)).collect())
+        };
+        read(&mut reported, ["5", "5"]);
+        assert_eq!(read(&mut reported, ["1", "5"]), Some(overrides("1")));
+        reported.expect(&overrides("5"));
+        assert_eq!(read(&mut reported, ["1", "5"]), None);
+        assert_eq!(read(&mut reported, ["5", "5"]), Some(overrides("5")));
     }
 
     #[test]

@@ -11,6 +11,7 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::groups::OFFSETS_TOPIC;
 use super::state::is_unknown;
+use super::truncation::is_unsupported;
 use crate::client::{ClusterClient, ClusterDescription, ClusterError};
 
 /// The log of a KRaft controller, which is on disk and no topic.
@@ -28,7 +29,7 @@ pub(super) async fn confirm_absent(
     let mut found = client.metadata(None).await?;
     let mut exists = None;
     if found.is_empty()
-        && let Some(topic) = existing_topic(client, cluster, missing.first()).await
+        && let Some(topic) = existing_topic(client, cluster, missing.first()).await?
     {
         // The list leaves out what this client may not see, which has another error by its name.
         let names = missing
@@ -50,11 +51,14 @@ pub(super) async fn confirm_absent(
 }
 
 /// A topic that a broker has on disk. Where none shows its disks, the controller is asked whether it has `wanted`.
+///
+/// # Errors
+/// When neither answers.
 async fn existing_topic(
     client: &impl ClusterClient,
     cluster: &ClusterDescription,
     wanted: Option<&Arc<str>>,
-) -> Option<Arc<str>> {
+) -> Result<Option<Arc<str>>, ClusterError> {
     let brokers = cluster.brokers.iter();
     let disks = join_all(brokers.map(|broker| client.log_directories(broker.id, None))).await;
     if disks.iter().any(Result::is_ok) {
@@ -63,16 +67,24 @@ async fn existing_topic(
             .flatten()
             .flat_map(|directories| directories.values().flatten().flatten());
         let mut topics = replicas.map(|replica| &replica.partition.topic);
-        return topics.find(|topic| ***topic != *METADATA_LOG).cloned();
+        return Ok(topics.find(|topic| ***topic != *METADATA_LOG).cloned());
     }
+    let Some(wanted) = wanted else { return Ok(None) };
     let new = NewTopic {
-        name: wanted?.to_string(),
+        name: wanted.to_string(),
         partitions: None,
         config: Vec::new(),
         made_by: None,
     };
-    let refusal = client.validate_topic(&new, None).await.err()?;
-    wanted
-        .filter(|_| refusal.code() == Some(ErrorCode::TopicAlreadyExists))
-        .cloned()
+    match client.validate_topic(&new, None).await {
+        Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(Some(Arc::clone(wanted))),
+        Err(error) if !is_answer(&error) => Err(error),
+        _ => Ok(None),
+    }
+}
+
+/// Whether asking again would not tell more.
+fn is_answer(error: &ClusterError) -> bool {
+    let passing = [ErrorCode::BrokerNotAvailable, ErrorCode::NotController];
+    is_unsupported(error) || (error.is_refusal() && error.code().is_some_and(|code| !passing.contains(&code)))
 }

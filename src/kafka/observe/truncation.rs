@@ -37,9 +37,17 @@ struct PastEpoch {
     epoch: i32,
 }
 
-/// Where past epochs end. Only an election can cut a log, so each is requested once for each leader.
+/// Where past epochs end. Only an election can cut a log, so each is requested for each leader until two answers agree.
+/// One is not enough: a leader that lags answers for an earlier topic of the name, and may catch up before a poll
+/// confirms it.
 #[derive(Debug, Default)]
-pub(crate) struct EpochEnds(Mutex<HashMap<PastEpoch, Option<i64>>>);
+pub(crate) struct EpochEnds(Mutex<HashMap<PastEpoch, KnownEnd>>);
+
+#[derive(Debug, Clone, Copy)]
+struct KnownEnd {
+    end: Option<i64>,
+    is_repeated: bool,
+}
 
 impl EpochEnds {
     /// Forgets what a poll could not confirm. A broker that lags may have answered from the log of an earlier term.
@@ -133,7 +141,12 @@ async fn read_ends(
     for (partition, epochs) in wanted {
         let mut round = 0;
         for past in epochs {
-            if let Some(end) = known.and_then(|known| known.lock().get(&past).copied()) {
+            let answered = known.and_then(|known| known.lock().get(&past).copied());
+            if let Some(KnownEnd {
+                end,
+                is_repeated: true,
+            }) = answered
+            {
                 ends.insert((partition.clone(), past), Ok(end));
                 continue;
             }
@@ -158,7 +171,14 @@ async fn read_ends(
                 if known.len() >= MAX_ENDS {
                     known.clear();
                 }
-                known.insert(past, *end);
+                let is_repeated = known.get(&past).is_some_and(|earlier| earlier.end == *end);
+                known.insert(
+                    past,
+                    KnownEnd {
+                        end: *end,
+                        is_repeated,
+                    },
+                );
             }
             ends.insert((partition, past), end);
         }
