@@ -548,12 +548,15 @@ fn one_failed_read_leaves_no_size_limit_of_another_client_in_force() {
 fn a_broker_that_dies_while_the_others_start_makes_no_topic_look_deleted() {
     for requests in 1..8 {
         play(UNTRIMMED, async |simulation| {
-            simulation.world().cluster.set_health(2, Health::Down);
-            simulation.world().cluster.start_empty(9_600);
-            simulation.world().connect_to(3);
+            let set_health = |broker, health| simulation.world().cluster.set_health(broker, health);
+            set_health(1, Health::Down);
+            set_health(2, Health::Down);
+            simulation.world().cluster.start_empty(30_000);
+            after_requests(simulation, 3).await;
+            set_health(1, Health::Up);
             after_requests(simulation, requests).await;
-            simulation.world().cluster.set_health(3, Health::Down);
-            simulation.wait(30).await;
+            set_health(3, Health::Down);
+            simulation.wait(60).await;
             assert_eq!(simulation.events(EventKind::DeletedOutside), [""; 0]);
         });
     }

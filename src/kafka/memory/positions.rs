@@ -83,8 +83,8 @@ struct Commit {
 #[derive(Debug, Default)]
 pub struct LastPositions {
     commits: BTreeMap<GroupPartition, Commit>,
-    /// The partitions that the topic is known to have.
-    partitions: i32,
+    /// The most partitions that a poll has shown.
+    partitions: Option<i32>,
     /// When the last poll with every log began, ms.
     polled_ms: Option<i64>,
     /// The groups that were ignored at that poll or since, so that their commits may be older than it.
@@ -95,12 +95,9 @@ pub struct LastPositions {
 
 impl LastPositions {
     pub fn observe(&mut self, poll: PolledPositions<'_>) -> PositionNews {
+        let known_partitions = self.known_partitions();
         let mut before = std::mem::take(&mut self.commits);
         let mut partly_stored = std::mem::take(&mut self.partly_stored);
-        let mut known_partitions = before
-            .keys()
-            .map(|(_, partition)| partition.saturating_add(1))
-            .fold(self.partitions, i32::max);
         let (mut seen, mut ignored) = (Vec::new(), BTreeSet::new());
         let groups = poll
             .readers
@@ -116,10 +113,10 @@ impl LastPositions {
             seen.extend(commits_of(group, &mut before, poll, polled_ms));
         }
         self.commits = BTreeMap::from_iter(seen);
-        let polled_partitions = poll.logs.last().map_or(0, |(partition, _)| partition + 1);
-        self.partitions = known_partitions.max(polled_partitions);
+        self.partitions = self
+            .partitions
+            .max(poll.logs.last().map(|(partition, _)| partition + 1));
         for group in partly_stored {
-            known_partitions = self.partitions;
             for (partition, _) in poll.logs {
                 let anywhere = Commit::between(BEFORE_ALL, i64::MAX, CommitState::Committed);
                 before.entry((Arc::clone(&group), *partition)).or_insert(anywhere);
@@ -153,7 +150,7 @@ impl LastPositions {
         let added = poll
             .logs
             .iter()
-            .filter(|(partition, _)| *partition >= known_partitions);
+            .filter(|(partition, _)| known_partitions.is_some_and(|known| *partition >= known));
         keep_for_awaited_groups(read_to_end, &mut gone, &mut news);
         for group in groups_in(&gone, CommitState::Vanished) {
             for (partition, log) in added.clone() {
@@ -176,6 +173,19 @@ impl LastPositions {
             }
         }
         news
+    }
+
+    /// How many partitions the topic had before this poll, if that is known. What was stored tells it only if it is
+    /// whole and has the groups that are still there.
+    fn known_partitions(&self) -> Option<i32> {
+        let is_whole = self.partly_stored.is_empty() && self.commits.values().any(|commit| !commit.is_gone());
+        let followed = self
+            .commits
+            .keys()
+            .map(|(_, partition)| partition.saturating_add(1))
+            .max();
+        self.partitions
+            .max(followed.filter(|_| is_whole || self.partitions.is_some()))
     }
 
     /// What trim is to take instead of the positions of a poll.

@@ -63,7 +63,8 @@ impl ReportedOverrides {
                 .answers
                 .iter()
                 .find(|(_, brokers)| brokers.contains(broker))?;
-            (former != present).then_some((former, present))
+            // One that catches up tells nothing new.
+            (former != present && present != newest).then_some((former, present))
         });
         match Vec::from_iter(changes).as_slice() {
             [] => now.values().find(|present| *present == newest),
@@ -95,6 +96,8 @@ mod tests {
     fn the_brokers_that_have_changed_are_believed() {
         let reads = [[5, 5, 5], [5, 6, 6], [5, 6, 6], [5, 1, 1], [5, 6, 6]];
         assert_eq!(newest(&reads), [5, 6, 6, 1, 6].map(Some));
+        let reads = [[5, 5, 5], [5, 7, 5], [5, 7, 7], [5, 1, 1]];
+        assert_eq!(newest(&reads), [5, 7, 7, 1].map(Some));
     }
 
     #[test]

@@ -53,7 +53,7 @@ pub(super) async fn confirm_absent(
 /// A topic that a broker has on disk. Where none shows its disks, the controller is asked whether it has `wanted`.
 ///
 /// # Errors
-/// When neither answers.
+/// When a broker that might show its disks does not answer, or the controller does not.
 async fn existing_topic(
     client: &impl ClusterClient,
     cluster: &ClusterDescription,
@@ -68,6 +68,13 @@ async fn existing_topic(
             .flat_map(|directories| directories.values().flatten().flatten());
         let mut topics = replicas.map(|replica| &replica.partition.topic);
         return Ok(topics.find(|topic| ***topic != *METADATA_LOG).cloned());
+    }
+    if let Some(error) = disks
+        .into_iter()
+        .filter_map(Result::err)
+        .find(|error| !is_answer(error))
+    {
+        return Err(error);
     }
     let Some(wanted) = wanted else { return Ok(None) };
     let new = NewTopic {

@@ -432,10 +432,11 @@ fn a_group_that_trim_waits_for_also_keeps_what_comes_later_on_other_partitions()
         Vec::from_iter(last.map(|last| (last.offset, last.unread))),
         [(10, 0), (4, 6)]
     );
-    poll_wide(&mut known, &[], 2, 0..10);
+    let audit = [group_at("audit", 10, 2)];
+    poll_wide(&mut known, &audit, 2, 0..10);
     for mut known in [restarted(&known), known] {
         for (log_start, held) in [(0, &[10, 4, 0][..]), (5, &[10]), (11, &[])] {
-            poll_wide(&mut known, &[], 3, log_start..20);
+            poll_wide(&mut known, &audit, 3, log_start..20);
             let held = held.iter().map(|offset| PositionState::Expired(Some(*offset)));
             assert!(known.corrections().into_values().eq(held), "{log_start}");
         }
