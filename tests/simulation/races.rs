@@ -546,18 +546,19 @@ fn one_failed_read_leaves_no_size_limit_of_another_client_in_force() {
 
 #[test]
 fn a_broker_that_dies_while_the_others_start_makes_no_topic_look_deleted() {
-    for requests in 1..8 {
+    for requests in 1..40 {
         play(UNTRIMMED, async |simulation| {
             let set_health = |broker, health| simulation.world().cluster.set_health(broker, health);
             set_health(1, Health::Down);
             set_health(2, Health::Down);
-            simulation.world().cluster.start_empty(30_000);
-            after_requests(simulation, 3).await;
-            set_health(1, Health::Up);
+            simulation.delete(ORDERS);
             after_requests(simulation, requests).await;
+            simulation.world().cluster.start_empty(30_000);
+            simulation.wait(1).await;
+            set_health(1, Health::Up);
             set_health(3, Health::Down);
             simulation.wait(60).await;
-            assert_eq!(simulation.events(EventKind::DeletedOutside), [""; 0]);
+            assert!(simulation.world().resources[ORDERS].is_some());
         });
     }
 }
@@ -567,16 +568,17 @@ fn the_end_of_an_epoch_in_an_earlier_topic_is_not_remembered() {
     for requests in 1..30 {
         play(UNTRIMMED, async |simulation| {
             simulation.world().cluster.elect_leader(0.into());
+            simulation.world().produce(0, 15, 0);
             simulation.wait(20).await;
             simulation.world().cluster.set_health(2, Health::Lagging);
             simulation.world().connect_to(1);
-            replace_topic(simulation);
-            simulation.world().cluster.elect_leader(0.into());
+            simulation.world().replace_topic(ORDERS);
+            simulation.world().produce(0, 20, 20);
             simulation.world().catch_up("billing", ORDERS);
+            simulation.world().cluster.elect_leader(0.into());
             simulation.wait(20).await;
             after_requests(simulation, requests).await;
             simulation.world().cluster.set_health(2, Health::Up);
-            simulation.world().catch_up("billing", ORDERS);
             simulation.wait(40).await;
             simulation.declare(LOWERED);
             simulation.wait(40).await;
