@@ -320,7 +320,7 @@ impl World {
         let min_age_ms = after
             .min_age_ms
             .filter(|_| is_calm && before == after && facts.ahead_ms == 0 && facts.clock_set_ms < began_ms);
-        let can_store = facts.writing_until_ms < began_ms;
+        let can_store = facts.waiting_until_ms < began_ms;
         let polled = self.ledgers[topic].polled(
             process,
             began_ms,

@@ -31,8 +31,8 @@ pub struct ProcessFacts {
     pub clock_set_ms: i64,
     /// When one of its reads last met a fault.
     pub spoiled_read_ms: i64,
-    /// Until when it waits for the response to a write that has met a fault. It stores no positions meanwhile.
-    pub writing_until_ms: i64,
+    /// Until when it waits for a write that has met a fault, or a fetch under a quota. It may store no positions meanwhile.
+    pub waiting_until_ms: i64,
     pub polls: Vec<Poll>,
     pub topics: [TopicFacts; TOPICS.len()],
 }

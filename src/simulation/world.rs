@@ -1,6 +1,7 @@
 //! All that is outside Tidemark. Whatever changes the cluster goes through here, so that the ledger sees it.
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidemark_core::contract::EngineEvent;
 use tidemark_core::random::Random;
@@ -297,6 +298,13 @@ impl World {
         let last_kept = self.cluster.log(partition).between(0, end).last().copied();
         self.ledgers[partition.topic].cut(partition.number, last_kept, &beyond, now_ms);
         self.cluster.elect_unclean(partition, end);
+    }
+
+    /// A broker holds up a request, which may be one of a change.
+    pub(crate) fn keep_waiting(&mut self, process: usize, time: Duration) {
+        let until_ms = self.now_ms() + time.as_millis() as i64;
+        let facts = &mut self.processes[process];
+        facts.waiting_until_ms = facts.waiting_until_ms.max(until_ms);
     }
 
     pub(crate) fn store(&mut self, topic: usize, managed: Option<ManagedTopic>) {

@@ -220,3 +220,20 @@ fn a_group_that_vanishes_under_an_outdated_epoch_holds_trim_beyond_a_small_purge
         });
     }
 }
+
+/// The guarantee names this exception, and the ledger has to know it.
+#[test]
+fn positions_are_not_stored_while_a_quota_holds_up_a_change() {
+    play(UNTRIMMED, async |simulation| {
+        simulation.world().cluster.throttle(Some(Duration::from_secs(29)));
+        simulation.declare(LOWERED.trimmed_after(5));
+        simulation.wait(25).await;
+        simulation.kill();
+        simulation.world().cluster.throttle(None);
+        simulation.world().remove_groups(&["billing".into()], true);
+        commit(simulation, "audit", 10);
+        simulation.start();
+        simulation.wait(90).await;
+        assert_eq!(simulation.log_start(0), 10, "{}", simulation.trace());
+    });
+}

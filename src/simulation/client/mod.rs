@@ -158,6 +158,7 @@ impl ClusterClient for SimulatedClient {
         let throttle = self.world.lock().cluster.fetch_throttle;
         if let Some(throttle) = throttle {
             *self.throttled_at.lock() = Some(Instant::now());
+            self.world.lock().keep_waiting(self.process, throttle);
             sleep(throttle).await;
         }
         let one = std::iter::once(partition);

@@ -63,7 +63,7 @@ impl SimulatedClient {
                 let now_ms = world.now_ms();
                 let process = &mut world.processes[self.process];
                 match is_write {
-                    true => process.writing_until_ms = now_ms + time.min(TIMEOUT).as_millis() as i64,
+                    true => process.waiting_until_ms = now_ms + time.min(TIMEOUT).as_millis() as i64,
                     false => process.spoiled_read_ms = now_ms,
                 }
             }
