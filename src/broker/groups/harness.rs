@@ -356,7 +356,7 @@ impl Harness {
             .iter()
             .map(|(topic, group)| ((*topic).to_owned(), (*group).to_owned()))
             .collect();
-        self.step(|coordinator, step| coordinator.expire(&required, |_, _| None, step));
+        self.step(|coordinator, step| coordinator.expire(&required, step));
     }
 
     pub fn delete_topic(&mut self, name: &str) {

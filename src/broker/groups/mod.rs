@@ -220,7 +220,7 @@ impl Groups {
         if self.runtime.now().monotonic_ms >= self.expires_from_ms.load(Ordering::Relaxed) {
             let log_start = |topic: &str, partition| self.log_ends.get()?.log_start(topic, partition);
             self.runtime
-                .step(|coordinator, step| coordinator.expire(required, log_start, step));
+                .step(|coordinator, step| coordinator.expire_with_logs(required, log_start, step));
         }
         self.standalone.sweep();
     }

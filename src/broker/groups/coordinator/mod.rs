@@ -481,9 +481,14 @@ impl Coordinator {
     }
 
     /// Removes expired commits, groups and former positions (Kafka's `cleanupGroupMetadata`). `required`
-    /// holds topic and group of those that a topic requires; their former positions stay. `log_start` returns it by
-    /// topic and partition.
-    pub fn expire(
+    /// holds topic and group of those that a topic requires; their former positions stay.
+    pub fn expire(&mut self, required: &HashSet<(String, String)>, step: &mut CoordinatorStep) {
+        self.expire_with_logs(required, |_, _| None, step);
+    }
+
+    /// As [`expire`](Self::expire), and remembers a group at the log start where its position is unknown. `log_start`
+    /// returns that by topic and partition.
+    pub fn expire_with_logs(
         &mut self,
         required: &HashSet<(String, String)>,
         log_start: impl Fn(&str, i32) -> Option<i64>,

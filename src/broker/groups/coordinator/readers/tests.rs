@@ -75,7 +75,7 @@ fn an_expired_group_was_at_the_log_start_where_it_had_not_begun_or_was_beyond_th
     let (ids, _) = harness.stable("g", 1);
     harness.leave("g", &[&ids[0]]).unwrap();
     harness.advance(8 * DAY_MS);
-    harness.step(|coordinator, step| coordinator.expire(&Default::default(), |_, _| Some(2), step));
+    harness.step(|coordinator, step| coordinator.expire_with_logs(&Default::default(), |_, _| Some(2), step));
     let coordinator = harness.restarted().coordinator;
     let id = coordinator.topics.by_name("orders").unwrap().id;
     let states = |group: &str| {
