@@ -32,6 +32,13 @@ impl RemovedCommits {
                 };
                 if let Some(last) = offsets.get(&key.group, TopicRef(&key.topic), key.partition) {
                     self.push(key.clone(), last, cause);
+                } else if let Some(former) = former {
+                    // The group had not begun this partition, so its offset is no commit.
+                    let unknown = CommittedOffset {
+                        beyond_end: true,
+                        ..former.last.clone()
+                    };
+                    self.push(key.clone(), &unknown, cause);
                 }
             }
             CoordinatorRecord::RemoveGroup { group, .. } => {

@@ -22,10 +22,43 @@ pub fn recall_expired(
                 _ => continue,
             };
             let next = Reading::named(reader.kind, &reader.name, policy).next_offset(last);
-            let has_next = log(partition).is_some_and(|log| (log.start..=log.end).contains(&next));
-            if has_next && Role::named(reader.kind, &reader.name, policy) == Role::Counted {
-                position.state = PositionState::At(last);
+            let Some(log) =
+                log(partition).filter(|log| (log.start..=log.end).contains(&next) || last == log.start)
+            else {
+                continue;
+            };
+            if Role::named(reader.kind, &reader.name, policy) == Role::Counted {
+                // Where a group had not begun, the log start stands for its commit, and is no record that it has read.
+                position.state = match last == log.start && next > last {
+                    true => PositionState::Assigned,
+                    false => PositionState::At(last),
+                };
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_expired_group_that_commits_what_it_has_read_keeps_the_first_record_where_it_had_not_begun() {
+        let policy = ReadersPolicy {
+            commit_last_read: vec!["billing".to_owned()],
+            ..ReadersPolicy::default()
+        };
+        let expired = [4, 5, 3, 2].map(|last| PositionState::Expired(Some(last)));
+        let mut readers = [Reader::group("billing", expired)];
+        recall_expired(&mut readers, &policy, |_| Some(4..10));
+        assert_eq!(
+            [0, 1, 2, 3].map(|partition| readers[0].position(partition).state),
+            [
+                PositionState::Assigned,
+                PositionState::At(5),
+                PositionState::At(3),
+                expired[3]
+            ]
+        );
     }
 }

@@ -264,7 +264,11 @@ impl VanishedReaders {
             positions.push(LastPosition {
                 partition: key.partition,
                 // Restoring a commit that was no position would skip records.
-                offset: if is_known { last.offset } else { bounds.log_start },
+                offset: if is_known {
+                    last.offset
+                } else {
+                    bounds.log_start - reading.next_offset(0)
+                },
                 unread: unread.end.saturating_sub(unread.next),
             });
             partitions.insert(key.partition, unread);
