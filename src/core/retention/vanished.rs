@@ -49,13 +49,13 @@ impl fmt::Display for VanishedGroup<'_> {
         let topic = self.topic;
         let cause = match self.cause {
             VanishCause::Expired => {
-                "its offsets expired (offsets.retention.minutes); under spec.readers.required it would go on \
+                "its offsets expired (offsets.retention.minutes); only a group under spec.readers.required goes on \
                  blocking changes"
             }
             VanishCause::Deleted => "a client deleted its offsets",
             VanishCause::Unknown => {
-                "its offsets expired (offsets.retention.minutes) or were deleted; under spec.readers.required it \
-                 would go on blocking changes"
+                "its offsets expired (offsets.retention.minutes) or were deleted; only a group under \
+                 spec.readers.required goes on blocking changes"
             }
         };
         write!(
