@@ -440,25 +440,19 @@ impl<'a> Counted<'a> {
 
 /// Whether `pattern`, in which `*` matches any characters, matches the whole `name`.
 pub fn matches(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let first = parts.next().unwrap_or_default();
-    let Some(mut rest) = name.strip_prefix(first) else {
-        return false;
+    let is_star = |byte: u8| byte == b'*';
+    let (Some(first), Some(last)) = (
+        pattern.bytes().position(is_star),
+        pattern.bytes().rposition(is_star),
+    ) else {
+        return pattern == name;
     };
-    let mut parts = parts.peekable();
-    if parts.peek().is_none() {
-        return rest.is_empty();
-    }
-    while let Some(part) = parts.next() {
-        if parts.peek().is_none() {
-            return rest.ends_with(part);
-        }
-        match rest.find(part) {
-            Some(at) => rest = rest.get(at + part.len()..).unwrap_or_default(),
-            None => return false,
-        }
-    }
-    true
+    let between = name
+        .strip_prefix(&pattern[..first])
+        .and_then(|rest| rest.strip_suffix(&pattern[last + 1..]));
+    let Some(mut rest) = between else { return false };
+    let mut parts = pattern[first..last].split('*').skip(1);
+    parts.all(|part| rest.split_once(part).map(|(_, after)| rest = after).is_some())
 }
 
 #[cfg(test)]

@@ -66,7 +66,10 @@ impl LifetimeSettings {
             headroom_ms: settings.headroom_ms(),
             ..Self::default()
         };
-        for on_broker in &settings.brokers {
+        let are_alike = |one: &SettingsOnBroker, next: &SettingsOnBroker| {
+            one.overrides == next.overrides && one.broker == next.broker
+        };
+        for on_broker in settings.brokers.chunk_by(are_alike).filter_map(<[_]>::last) {
             if let Err(error) = found.add(&on_broker.edited(edits)) {
                 found.silent = Some((on_broker.id, error));
             }

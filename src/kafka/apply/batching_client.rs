@@ -30,8 +30,8 @@ type TopicEdits = (Arc<str>, Vec<ConfigEdit>);
 
 #[derive(Debug, Clone)]
 struct SettingsQuery {
-    resources: Vec<ConfigResource>,
-    keys: Vec<String>,
+    resources: Arc<[ConfigResource]>,
+    keys: Arc<[String]>,
 }
 
 /// The requests for one broker: one that does not answer delays no other.
@@ -119,17 +119,17 @@ impl<C: ClusterClient> BatchingClient<C> {
     /// One request for each list of keys.
     async fn send_settings(&self, broker: i32, queries: Vec<SettingsQuery>) -> Vec<SettingsOrError> {
         let mut responses: Vec<SettingsOrError> = vec![Ok(Vec::new()); queries.len()];
-        let lists: BTreeSet<Vec<String>> = queries.iter().map(|query| query.keys.clone()).collect();
+        let lists: BTreeSet<&[String]> = queries.iter().map(|query| &*query.keys).collect();
         for keys in lists {
             let same: Vec<usize> = (0..queries.len())
-                .filter(|at| queries[*at].keys == keys)
+                .filter(|at| *queries[*at].keys == *keys)
                 .collect();
             let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
             if let [only] = same[..] {
                 responses[only] = self.inner.settings(broker, &queries[only].resources, &keys).await;
                 continue;
             }
-            let (resources, places) = distinct(same.iter().map(|at| queries[*at].resources.as_slice()));
+            let (resources, places) = distinct(same.iter().map(|at| &*queries[*at].resources));
             let found = self.inner.settings(broker, &resources, &keys).await;
             for (at, places) in same.into_iter().zip(places) {
                 let part = |found: &Vec<_>| {
@@ -283,7 +283,7 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
 
     async fn settings(&self, broker: i32, resources: &[ConfigResource], keys: &[&str]) -> SettingsOrError {
         let query = SettingsQuery {
-            resources: resources.to_vec(),
+            resources: resources.into(),
             keys: keys.iter().map(ToString::to_string).collect(),
         };
         let batchers = self.broker(broker);
