@@ -5,7 +5,7 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 use parking_lot::Mutex;
 use tidemark_core::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, EngineEvent, Health, InForce, ObservedPartition,
-    ObservedTopic, OnLoss, Outcome, OwnedTopic, PartitionInForce, PendingChange, Problem, ProblemCode,
+    ObservedTopic, OnLoss, Outcome, OwnedTopic, Owner, PartitionInForce, PendingChange, Problem, ProblemCode,
     ReaderAtRisk, ReaderKind, ReadersSummary, Verdict, Volume,
 };
 use tidemark_core::reason::Reason;
@@ -40,6 +40,8 @@ pub struct FakeStorage {
     pub topics: Mutex<BTreeMap<String, ObservedTopic>>,
     /// Every change that was asked for.
     pub calls: Mutex<Vec<String>>,
+    /// By topic, whether its Topic was last reported as valid.
+    pub confirmed: Mutex<BTreeMap<String, bool>>,
 }
 
 fn retention_ms(config: &Overrides) -> i64 {
@@ -157,6 +159,10 @@ impl Storage for FakeStorage {
             topic.volume.total_bytes = bytes;
         }
         Ok(found)
+    }
+
+    fn confirm_trim(&self, topic: &str, _: &Owner, desired: Option<&DesiredTopic>) {
+        self.confirmed.lock().insert(topic.to_owned(), desired.is_some());
     }
 
     async fn plan(&self, _: &str, _: &DesiredTopic) -> Result<Verdict, StorageError> {

@@ -55,7 +55,8 @@ pub fn topic(found: ObservedTopic) -> Topic {
             ready.status = ConditionStatus::Unknown.text().to_owned();
             ready.reason = Reason::Paused.to_string();
             ready.message =
-                "its Topic is paused, invalid or missing, so what it declares may not be in force".to_owned();
+                "its Topic is paused, invalid or missing, so what it declares may not be in force; the Topic's own status \
+                 says which, as does `tidemark status --data`".to_owned();
         }
     }
     topic.status = Some(status);

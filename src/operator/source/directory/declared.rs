@@ -52,3 +52,12 @@ impl Owners for DeclaredTopics<'_> {
         self.kept.get(&key)?.doubt.as_ref().or(self.doubt).cloned()
     }
 }
+
+/// A Topic of the directory as the owner of a topic.
+pub(super) fn owner(key: &Key) -> Owner {
+    Owner {
+        uid: uid(key),
+        namespace: key.0.clone(),
+        name: key.1.clone(),
+    }
+}

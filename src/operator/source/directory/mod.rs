@@ -31,13 +31,13 @@ use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use kube::ResourceExt as _;
 use parking_lot::Mutex;
-use tidemark_core::contract::{EngineEvent, EventKind, Owner};
+use tidemark_core::contract::{EngineEvent, EventKind};
 use tidemark_core::telemetry::clock::Clock;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use self::declared::{DeclaredTopics, uid};
+use self::declared::{DeclaredTopics, owner};
 use self::presence::Presence;
 use self::queue::ReconcileQueue;
 use self::reading::DirectoryReader;
@@ -371,11 +371,7 @@ impl<S: Storage> DirectorySource<S> {
         let figures_after = entry.figures.map_or(Duration::ZERO, |at| {
             self.settings.figures_every.saturating_sub(at.elapsed())
         });
-        let us = Owner {
-            uid: uid(key),
-            namespace: key.0.clone(),
-            name: key.1.clone(),
-        };
+        let us = owner(key);
         let owners = DeclaredTopics {
             named: &self.named,
             kept: &self.topics,

@@ -8,11 +8,11 @@ use std::time::Duration;
 use tidemark_core::reason::Reason;
 use tokio::time::Instant;
 
-use super::declared::uid;
+use super::declared::owner;
 use super::scan::Key;
 use crate::backend::storage::Storage;
 use crate::events::TopicEvent;
-use crate::reconcile::suspension::suspend;
+use crate::reconcile::suspension::{owned_name, suspend};
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED, TRIM_ACTIVE};
 use crate::resource::topic::Topic;
 use crate::status;
@@ -47,7 +47,10 @@ impl UndeclaredTopics {
             return paused;
         }
         for (key, mut topic) in std::mem::take(&mut self.stored) {
-            match suspend(storage, &topic, &uid(&key)).await {
+            let owner = owner(&key);
+            // On a Kafka cluster this ends a clamp, which would stand still while the unread records age.
+            storage.confirm_trim(owned_name(&topic), &owner, None);
+            match suspend(storage, &topic, &owner.uid).await {
                 Ok(_) => {
                     mark_paused(&mut topic, &status::time(now_ms));
                     paused.push((key, topic));
