@@ -30,6 +30,20 @@ struct WrittenTopic {
     status: Box<str>,
 }
 
+impl WrittenTopic {
+    /// Whether a version is from before this write. Another write may lie between it and the version that it replaced.
+    fn is_after(&self, watched: Option<&str>) -> bool {
+        let number = |version: Option<&str>| version?.parse::<u128>().ok();
+        let between = || {
+            Some(
+                (number(self.replaced.as_deref())?..number(self.version.as_deref())?)
+                    .contains(&number(watched)?),
+            )
+        };
+        self.replaced.as_deref() == watched || between() == Some(true)
+    }
+}
+
 /// A Topic with what was last written to it.
 #[derive(Debug)]
 pub(super) struct LatestTopic {
@@ -48,8 +62,11 @@ impl LastWrites {
         let last = all.get(topic.metadata.uid.as_ref()?);
         let watched_version = topic.metadata.resource_version.clone();
         let written = last.and_then(|last| last.written.as_ref());
-        if let Some(written) = written.filter(|written| written.replaced == watched_version) {
+        if let Some(written) = written.filter(|written| written.is_after(watched_version.as_deref())) {
             topic.status = serde_json::from_str(&written.status).unwrap_or(topic.status);
+        }
+        // A write in between may have edited the metadata.
+        if let Some(written) = written.filter(|written| written.replaced == watched_version) {
             topic.metadata.finalizers.clone_from(&written.finalizers);
             topic.metadata.labels.clone_from(&written.labels);
             topic.metadata.resource_version.clone_from(&written.version);
@@ -84,11 +101,43 @@ impl LastWrites {
         let mut all = self.0.lock();
         if let Some(last) = topic.metadata.uid.as_ref().and_then(|uid| all.get_mut(uid)) {
             last.written
-                .take_if(|written| written.replaced != topic.metadata.resource_version);
+                .take_if(|written| !written.is_after(topic.metadata.resource_version.as_deref()));
         }
     }
 
     pub fn retain(&self, exists: impl Fn(&str) -> bool) {
         self.0.lock().retain(|uid, _| exists(uid));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn topic(version: &str, retention: &str) -> Topic {
+        let mut topic = Topic::new("orders", Default::default());
+        topic.metadata.uid = Some("uid".to_owned());
+        topic.metadata.resource_version = Some(version.to_owned());
+        topic.status.get_or_insert_default().retention = Some(retention.to_owned());
+        topic
+    }
+
+    #[test]
+    fn a_status_outlasts_the_version_of_a_write_that_came_before_it() {
+        let writes = LastWrites::default();
+        writes.remember(&LatestTopic {
+            topic: topic("11", "written"),
+            watched_version: Some("8".to_owned()),
+            written_at: None,
+        });
+        for (version, expected) in [("8", "written"), ("9", "written"), ("12", "watched")] {
+            writes.watched(&topic(version, "watched"));
+            let latest = writes.latest(|| Some(topic(version, "watched"))).unwrap();
+            assert_eq!(
+                latest.topic.status.unwrap().retention.unwrap(),
+                expected,
+                "{version}"
+            );
+        }
     }
 }
