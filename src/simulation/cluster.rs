@@ -208,6 +208,12 @@ impl Cluster {
         &mut self.logs[partition.topic][partition.number]
     }
 
+    /// The serial number of the record at an offset, or else of the next record that is produced.
+    pub(crate) fn serial_at(&self, partition: Partition, offset: i64) -> u64 {
+        let record = self.log(partition).records.get(offset as usize);
+        record.map_or(self.next_serial, |record| record.serial)
+    }
+
     /// Something is out of order from now on, for so many ms.
     pub fn unsettle(&mut self, for_ms: i64) {
         self.unrest_until_ms = self.unrest_until_ms.max(self.now_ms() + for_ms);

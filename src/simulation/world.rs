@@ -45,6 +45,8 @@ pub struct World {
     pub observes_only: bool,
     /// The group that commits the first leader epoch with every offset, as some clients for Go do.
     pub outdated_group: Option<&'static str>,
+    /// Whether the groups have had members, so that each also reads the partitions on which it has no commit.
+    pub groups_subscribe: bool,
     /// Whether managers hold a lease, as operators do.
     pub has_election: bool,
     /// Every process that ever ran, and which of them is the last manager.
@@ -77,6 +79,7 @@ impl World {
             longest_min_age_days: 0,
             observes_only: false,
             outdated_group: None,
+            groups_subscribe: false,
             has_election: false,
             processes: Vec::new(),
             leader: 0,
@@ -154,16 +157,28 @@ impl World {
         });
         for group in groups.iter().filter(|_| is_taken) {
             self.has_read(group, partition, offset);
+            if self.groups_subscribe {
+                self.assign_uncommitted(group, partition.topic);
+            }
+        }
+    }
+
+    /// A group has yet to begin the partitions of a topic on which it has no commit.
+    fn assign_uncommitted(&mut self, group: &Arc<str>, topic: usize) {
+        let (cluster, commits) = (&self.cluster, self.cluster.commits_of(group).unwrap());
+        for partition in partitions(topic)
+            .into_iter()
+            .filter(|one| !commits.contains_key(one))
+        {
+            let start = cluster.log(partition).start;
+            let first = (start, cluster.serial_at(partition, start));
+            self.ledgers[topic].assign(group, partition.number, first, cluster.now_ms());
         }
     }
 
     /// A reader has read the records of a partition below `offset`.
     pub(crate) fn has_read(&mut self, reader: &Arc<str>, partition: Partition, offset: i64) {
-        let next = self.cluster.log(partition).records.get(offset as usize);
-        let (next, now_ms) = (
-            next.map_or(self.cluster.next_serial, |next| next.serial),
-            self.now_ms(),
-        );
+        let (next, now_ms) = (self.cluster.serial_at(partition, offset), self.now_ms());
         self.ledgers[partition.topic].commit(reader, partition.number, (offset, next), now_ms);
     }
 

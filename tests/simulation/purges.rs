@@ -125,3 +125,19 @@ fn a_purge_during_the_first_poll_after_an_election_is_reported() {
         });
     }
 }
+
+#[test]
+fn a_purge_is_reported_if_its_group_starts_over_on_another_partition() {
+    play(UNTRIMMED, async |simulation| {
+        {
+            let mut world = simulation.world();
+            world.groups_subscribe = true;
+            world.purge(1, 8);
+            world.remove_groups(&["billing".into()], false);
+            world.commit(&["billing".into()], 0, 10, true);
+        }
+        simulation.wait(30).await;
+        let lost = simulation.events(EventKind::RecordsLost);
+        assert!(matches!(&lost[..], [only] if only.contains("4-7")), "{lost:?}");
+    });
+}

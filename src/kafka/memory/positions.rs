@@ -45,6 +45,11 @@ impl PolledPositions<'_> {
         let index = self.logs.binary_search_by_key(&partition, |(number, _)| *number);
         Some(self.logs.get(index.ok()?)?.1)
     }
+
+    /// The commit of a group whose next record is the first one of `log`.
+    fn commit_at_start(&self, group: &str, log: LogOffsets) -> i64 {
+        log.log_start - read_ahead(group, self.policy)
+    }
 }
 
 /// What has happened since the poll before.
@@ -77,6 +82,8 @@ struct Commit {
     made_after_ms: Option<i64>,
     /// Whether the group may have read further: this process has not seen the commit, or has doubted it.
     is_dated: bool,
+    /// Whether it stands for the log start of a partition on which its group has no commit.
+    is_assumed: bool,
 }
 
 /// The commits on one topic.
@@ -98,7 +105,7 @@ impl LastPositions {
         let known_partitions = self.known_partitions();
         let mut before = std::mem::take(&mut self.commits);
         let mut partly_stored = std::mem::take(&mut self.partly_stored);
-        let (mut seen, mut ignored) = (Vec::new(), BTreeSet::new());
+        let (mut seen, mut ignored, mut news) = (Vec::new(), BTreeSet::new(), PositionNews::default());
         let groups = poll
             .readers
             .iter()
@@ -110,7 +117,7 @@ impl LastPositions {
             }
             partly_stored.remove(&group.name);
             let polled_ms = self.polled_ms.filter(|_| !self.unwatched.contains(&group.name));
-            seen.extend(commits_of(group, &mut before, poll, polled_ms));
+            seen.extend(commits_of(group, &mut before, poll, polled_ms, &mut news));
         }
         self.commits = BTreeMap::from_iter(seen);
         self.partitions = self
@@ -127,7 +134,7 @@ impl LastPositions {
             self.unwatched.clear();
         }
         self.unwatched.append(&mut ignored);
-        let (mut news, mut gone, mut read_to_end) = (PositionNews::default(), Vec::new(), Vec::new());
+        let (mut gone, mut read_to_end) = (Vec::new(), Vec::new());
         for (key, mut commit) in before
             .into_iter()
             .filter(|((group, _), _)| counts(group, poll.policy))
@@ -147,32 +154,47 @@ impl LastPositions {
                 read_to_end.push((key, commit));
             }
         }
-        let added = poll
-            .logs
-            .iter()
-            .filter(|(partition, _)| known_partitions.is_some_and(|known| *partition >= known));
         keep_for_awaited_groups(read_to_end, &mut gone, &mut news);
-        for group in groups_in(&gone, CommitState::Vanished) {
-            for (partition, log) in added.clone() {
-                let first = log.log_start - read_ahead(&group, poll.policy);
+        if let Some(known) = known_partitions {
+            gone.extend(self.on_added_partitions(&gone, known, poll));
+        }
+        self.keep_most_needed(gone, poll.policy);
+        news
+    }
+
+    /// A group that trim waits for counts at the log start of the partitions beyond the `known` ones.
+    fn on_added_partitions(
+        &self,
+        gone: &[(GroupPartition, Commit)],
+        known: i32,
+        poll: PolledPositions<'_>,
+    ) -> Vec<(GroupPartition, Commit)> {
+        let mut added = Vec::new();
+        for group in groups_in(gone, CommitState::Vanished) {
+            for (partition, log) in poll.logs.iter().filter(|(partition, _)| *partition >= known) {
+                let first = poll.commit_at_start(&group, *log);
                 let commit = Commit {
                     end: log.high_watermark,
                     ..Commit::between(first, first, CommitState::Vanished)
                 };
                 let key = (Arc::clone(&group), *partition);
-                gone.extend((!self.commits.contains_key(&key)).then_some((key, commit)));
+                added.extend((!self.commits.contains_key(&key)).then_some((key, commit)));
             }
         }
-        gone.sort_by_cached_key(|((group, _), commit)| commit.importance(group, poll.policy));
+        added
+    }
+
+    /// Follows the commits that are `gone`. Beyond [`MOST_GONE`], one for each partition stands for the rest.
+    fn keep_most_needed(&mut self, mut gone: Vec<(GroupPartition, Commit)>, policy: &ReadersPolicy) {
+        gone.sort_by_cached_key(|((group, _), commit)| commit.importance(group, policy));
         let excess = gone.split_off(gone.len().min(MOST_GONE));
         self.commits.extend(gone);
         for ((group, partition), commit) in excess {
-            if commit.is_needed(&group, poll.policy) {
+            if commit.is_needed(&group, policy) {
                 let others = self.commits.entry((Arc::from(OTHER_GROUPS), partition));
                 others.and_modify(|others| others.widen(commit)).or_insert(commit);
             }
         }
-        news
     }
 
     /// How many partitions the topic had before this poll, if that is known. What was stored tells it only if it is
@@ -255,6 +277,7 @@ fn commits_of(
     before: &mut BTreeMap<GroupPartition, Commit>,
     poll: PolledPositions<'_>,
     polled_ms: Option<i64>,
+    news: &mut PositionNews,
 ) -> Vec<(GroupPartition, Commit)> {
     let (mut seen, mut not_begun) = (Vec::new(), Vec::new());
     for (partition, position) in (0..).zip(&group.positions) {
@@ -282,17 +305,21 @@ fn commits_of(
     // These go with the last commit of the group.
     let made_after_ms = seen.iter().filter_map(|(_, commit)| commit.made_after_ms).max();
     for (key, log) in not_begun {
-        let first = log.log_start - read_ahead(&group.name, poll.policy);
-        let is_replaced = |commit: &Commit| match commit.state {
-            CommitState::Released => true,
-            // One that was further has vanished, and is followed as that.
-            CommitState::Committed => Some(commit.offset) <= commit.log_start.max(Some(log.log_start)),
-            CommitState::BeyondEnd | CommitState::Vanished => false,
+        let first = poll.commit_at_start(&group.name, log);
+        // What was stored does not tell an assumed position from a commit at the log start.
+        let was_assumed = |last: &Commit| {
+            let is_recalled = last.log_start.is_none() && last.state == CommitState::Committed;
+            last.is_assumed || (is_recalled && last.offset <= log.log_start)
         };
-        if before.get(&key).is_none_or(is_replaced) {
-            before.remove(&key);
-            seen.push((key, Commit::seen(first, log, None, made_after_ms)));
+        // The end of a former commit is reported, but the group does not go on from there.
+        if let Some(mut last) = before.remove(&key).filter(|last| !was_assumed(last)) {
+            last.follow_gone(&key, log, poll, news);
         }
+        let assumed = Commit {
+            is_assumed: true,
+            ..Commit::seen(first, log, None, made_after_ms)
+        };
+        seen.push((key, assumed));
     }
     seen
 }
@@ -350,6 +377,7 @@ impl Commit {
             state,
             made_after_ms: None,
             is_dated: true,
+            is_assumed: false,
         }
     }
 
@@ -371,6 +399,7 @@ impl Commit {
             },
             made_after_ms: same.map_or(polled_ms, |same| same.made_after_ms),
             is_dated: false,
+            is_assumed: false,
         }
     }
 
@@ -448,8 +477,7 @@ impl Commit {
             if from < log.log_start {
                 news.possibly_lost.push((key.clone(), from..log.log_start));
             }
-            let read_ahead = read_ahead(group, poll.policy);
-            let first = log.log_start - read_ahead;
+            let first = poll.commit_at_start(group, log);
             let most = self.most().min(log.high_watermark);
             // Beyond the end, the log was cut since the commit was last seen.
             let is_unknown = self.is_doubted() || self.offset > log.high_watermark;
@@ -458,7 +486,7 @@ impl Commit {
             self.spread = (most - self.offset).max(0);
             (self.is_beyond_epoch, self.is_dated) = (false, self.is_dated || is_unknown);
             self.end = log.high_watermark;
-            let unread = self.end - self.offset - read_ahead;
+            let unread = self.end - self.next(group, poll.policy);
             if unread <= 0 {
                 if committed < first {
                     self.state = CommitState::Released;
@@ -494,7 +522,7 @@ impl Commit {
         }
         if self.state == CommitState::Vanished && self.offset > log.high_watermark {
             // The log was cut, so other records will have the offsets that the group had read.
-            self.offset = log.log_start - read_ahead(group, poll.policy);
+            self.offset = poll.commit_at_start(group, log);
             (self.spread, self.is_dated) = (log.high_watermark - self.offset, true);
         }
         let next = self.next(group, poll.policy);

@@ -230,7 +230,7 @@ impl ClusterClient for SimulatedClient {
                     id: Arc::clone(id),
                     kind: Some(GroupType::Classic),
                     state: "Empty".to_owned(),
-                    subscribes: false,
+                    subscribes: world.groups_subscribe,
                 }));
                 if world.share_progress().is_some() && number == coordinator_of(SHARE_GROUP) {
                     listed.push(GroupListing {

@@ -43,6 +43,7 @@ const TROUBLES: &[Step] = {
     &[
         DeleteGroup,
         ExpireGroup,
+        StartOver,
         OutdateEpochs,
         EditSize,
         EditSegments,
@@ -107,6 +108,7 @@ pub fn play(setup: Setup) -> Outcome {
 pub fn play_with(setup: Setup, topics: usize, troubles: &[Step]) -> Outcome {
     Simulation::play(setup, async |simulation| {
         simulation.world().has_election = troubles.contains(&Step::TakeOver);
+        simulation.world().groups_subscribe = troubles.contains(&Step::StartOver);
         if troubles.contains(&Step::ReadAndPurge) {
             simulation.world().cluster.limit_size();
         }

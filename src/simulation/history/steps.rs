@@ -32,6 +32,8 @@ pub enum Step {
     Heal,
     DeleteGroup,
     ExpireGroup,
+    /// A group is deleted, and commits on only one partition. The groups of such a history subscribe.
+    StartOver,
     /// A thousand groups commit on one partition.
     Crowd,
     /// The client of a group commits the first leader epoch from now on, and a leader is elected.
@@ -378,6 +380,10 @@ impl Team<'_> {
                 world.commit(&groups, partition, end, true);
             }
             Step::DeleteGroup => world.remove_groups(&groups, false),
+            Step::StartOver => {
+                world.remove_groups(&groups, false);
+                world.commit(&groups, partition, offset, true);
+            }
             Step::Crowd => world.commit(&crowd(), 0, world.cluster.logs[0][0].start, false),
             Step::Alter => world.alter(topic, random.pick(&[8, 35, 70])),
             Step::AlterSize => world.set(topic, RETENTION_BYTES, random.pick(&[-1, 450, 2_000, 1 << 21])),

@@ -206,7 +206,7 @@ impl Ledger {
         logs.iter().enumerate().find_map(|(partition, log)| {
             let record = *lowering.takes(log, log.start..log.end(), now_ms).last()?;
             let mut positions = self.positions[partition].0.iter();
-            let (group, _) = positions.find(|(_, one)| one.now().has_not_read(&record) && !one.is_cut)?;
+            let (group, _) = positions.find(|(_, one)| one.now().has_not_read(&record) && !one.is_unknown)?;
             Some(Overtaken {
                 group: Arc::clone(group),
                 partition,

@@ -214,6 +214,12 @@ impl Ledger {
         self.reports.commit(group, partition, offset);
     }
 
+    /// `group` reads a partition without a commit, so from the `first` offset and serial number of its log.
+    pub fn assign(&mut self, group: &Arc<str>, partition: usize, first: (i64, u64), now_ms: i64) {
+        self.commit(group, partition, first, now_ms);
+        self.positions[partition].0.get_mut(group).unwrap().is_unknown = true;
+    }
+
     pub fn remove_group(&mut self, group: &Arc<str>, has_expired: bool, logs: &TopicLogs, now_ms: i64) {
         for (positions, log) in self.positions.iter_mut().zip(logs) {
             positions.remove(group, has_expired, log, now_ms);

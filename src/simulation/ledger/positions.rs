@@ -29,8 +29,8 @@ pub struct Position {
     polls: Vec<i64>,
     /// The commits that its log was cut below. Each is in doubt also when the group commits it again.
     doubted: Vec<i64>,
-    /// Whether its commit is one of those.
-    pub is_cut: bool,
+    /// Whether its commit is one of those, or it has none.
+    pub is_unknown: bool,
 }
 
 /// The positions by group.
@@ -56,7 +56,7 @@ impl Position {
 
     /// The least progress that may be stored of a group whose last commit has this one. One beyond a cut says nothing.
     fn least_stored(&self, next: u64) -> u64 {
-        if self.is_cut {
+        if self.is_unknown {
             return 0;
         }
         let is_stored = match self.polls[..] {
@@ -107,7 +107,7 @@ impl Positions {
         let position = self.0.entry(Arc::clone(group)).or_default();
         position.history.push((now_ms, Progress::Reads(next)));
         position.polls.clear();
-        position.is_cut = position.doubted.contains(&offset);
+        position.is_unknown = position.doubted.contains(&offset);
     }
 
     pub fn remove(&mut self, group: &str, has_expired: bool, log: &Log, now_ms: i64) {
@@ -162,7 +162,7 @@ impl Positions {
         for (group, commit) in beyond {
             let position = self.0.get_mut(group).unwrap();
             // What is remembered has no epoch, so a poll has to see the cut before the commit expires.
-            (position.is_cut, position.polls) = (true, Vec::new());
+            (position.is_unknown, position.polls) = (true, Vec::new());
             position.doubted.push(commit.offset);
             if commit.epoch.is_none() {
                 position.history.push((now_ms, Progress::Misled));
