@@ -18,6 +18,7 @@ mod habits;
 mod histories;
 mod interrupted;
 mod keeping;
+mod lagging;
 mod once;
 mod outside;
 mod purges;

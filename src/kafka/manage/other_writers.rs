@@ -88,6 +88,14 @@ impl OtherWriters {
         self.with_history(topic, |history| history.reported.newest(reported))
     }
 
+    /// Whether the brokers have yet to be asked for the overrides that Tidemark has set.
+    pub fn awaits_read(&self, topic: &str) -> bool {
+        let topics = self.topics.lock();
+        topics
+            .get(topic)
+            .is_some_and(|history| history.reported.is_altered())
+    }
+
     /// Whether the check of a change by others may wait for the next poll. It may once.
     pub fn postpone(&self, topic: &str) -> bool {
         self.with_history(topic, |history| {

@@ -227,7 +227,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         may_alter
     }
 
-    /// Whether others have changed a topic, or a change or clamp was left half way.
+    /// Whether others have changed a topic, our own change has yet to be read back, or a change or clamp was left half way.
     fn needs_repair(&self, topic: &str, managed: &ManagedTopic, now: &Snapshot) -> bool {
         if now.state.topics.contains_key(topic) && now.state.lacks(topic) {
             if let Some(_lock) = self.cluster.locks.try_lock(topic) {
@@ -237,7 +237,9 @@ impl<C: ClusterClient> ClusterStorage<C> {
         }
         if !self.cluster.declared().is_guarded(topic, managed) {
             self.cluster.writers.forget(topic);
-        } else if self.drift().is_shown_by(now, &Arc::from(topic), managed) {
+        } else if self.drift().is_shown_by(now, &Arc::from(topic), managed)
+            || self.cluster.writers.awaits_read(topic)
+        {
             return true;
         }
         managed.note.is_some() || self.has_stale_clamp(topic, managed)

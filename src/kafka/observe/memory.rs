@@ -11,6 +11,7 @@ use uuid::Uuid;
 use super::deleted_bytes::DeletedBytesMemory;
 use super::mirrors::MirrorMemory;
 use super::outdated_epochs::OutdatedEpochs;
+use super::settled_ids::SettledIds;
 use super::truncation::EpochEnds;
 use crate::check::survey::LogSamples;
 use crate::client::TopicPartition;
@@ -29,6 +30,7 @@ pub struct LogMemory {
     topics: Mutex<Topics>,
     pub(crate) mirrors: MirrorMemory,
     pub(super) epoch_ends: EpochEnds,
+    pub(super) settled_ids: SettledIds,
     pub(super) outdated_epochs: OutdatedEpochs,
     pub(super) deleted_bytes: DeletedBytesMemory,
     pub(super) commit_moves: Mutex<CommitMoves>,

@@ -14,6 +14,7 @@ pub mod observed;
 pub mod observer;
 mod outdated_epochs;
 pub mod settings;
+mod settled_ids;
 mod settling;
 pub(crate) mod sizes;
 pub mod snapshot;

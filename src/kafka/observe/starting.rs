@@ -11,7 +11,6 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::groups::OFFSETS_TOPIC;
 use super::state::is_unknown;
-use super::truncation::is_unsupported;
 use crate::client::{ClusterClient, ClusterDescription, ClusterError};
 
 /// The log of a KRaft controller, which is on disk and no topic.
@@ -72,7 +71,7 @@ async fn existing_topic(
     if let Some(error) = disks
         .into_iter()
         .filter_map(Result::err)
-        .find(|error| !is_answer(error))
+        .find(ClusterError::is_transient)
     {
         return Err(error);
     }
@@ -85,13 +84,7 @@ async fn existing_topic(
     };
     match client.validate_topic(&new, None).await {
         Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(Some(Arc::clone(wanted))),
-        Err(error) if !is_answer(&error) => Err(error),
+        Err(error) if error.is_transient() => Err(error),
         _ => Ok(None),
     }
-}
-
-/// Whether asking again would not tell more.
-fn is_answer(error: &ClusterError) -> bool {
-    let passing = [ErrorCode::BrokerNotAvailable, ErrorCode::NotController];
-    is_unsupported(error) || (error.is_refusal() && error.code().is_some_and(|code| !passing.contains(&code)))
 }

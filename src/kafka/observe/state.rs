@@ -11,6 +11,7 @@ use super::agreement::Reported;
 use super::groups::{ClusterGroups, CoordinatorsOrError, OFFSETS_TOPIC, ReadersIncomplete, coordinators};
 use super::memory::LogMemory;
 use super::mirrors::{ClusterMirrors, is_sync_topic};
+use super::settled_ids::SettledIds;
 use super::settling::{PAUSE, SETTLES_WITHIN};
 use super::starting::confirm_absent;
 use super::truncation::doubt_truncated;
@@ -82,9 +83,12 @@ impl ClusterState {
         let memory = client.memory();
         let known = memory.and_then(|memory| memory.mirrors.sync_topics());
         let mut before = read_started(client, &cluster, topics, known).await?;
+        let of_this_poll = SettledIds::default();
+        let settled_ids = memory.map_or(&of_this_poll, |memory| &memory.settled_ids);
         let mut attempts = ATTEMPTS;
         loop {
             attempts -= 1;
+            let mut unsettled = settled_ids.settle(client, &cluster, &before.topics).await;
             let began = Instant::now();
             let (mut groups, mut mirrors) = futures::join!(
                 ClusterGroups::observe(client, &cluster, &before.coordinators),
@@ -109,6 +113,19 @@ impl ClusterState {
                 logs.insert(partition, Err(leader_changed()));
             }
             Box::pin(after.drop_unconfirmed(client, &cluster, &mut groups, &mut logs)).await;
+            // The brokers agree on these topics now, but one may have caught up since it answered.
+            unsettled.retain(|topic| after.topics.get(topic).is_some_and(Result::is_ok));
+            if !unsettled.is_empty() && !groups.is_unconfirmed() {
+                settled_ids.insert(&after.topics);
+                if attempts > 0 {
+                    memory.inspect(|memory| memory.epoch_ends.clear());
+                    before = after;
+                    continue;
+                }
+                for (_, log) in logs.iter_mut().filter(|(key, _)| unsettled.contains(&key.topic)) {
+                    *log = Err(leader_changed());
+                }
+            }
             if let Some(memory) = memory {
                 memory
                     .epoch_ends

@@ -50,6 +50,10 @@ struct KnownEnd {
 }
 
 impl EpochEnds {
+    pub(super) fn clear(&self) {
+        self.0.lock().clear();
+    }
+
     /// Forgets what a poll could not confirm. A broker that lags may have answered from the log of an earlier term.
     pub(super) fn forget_unconfirmed(
         &self,

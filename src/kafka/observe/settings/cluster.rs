@@ -13,6 +13,8 @@ use super::{
     last, overrides,
 };
 use crate::client::{Answers, ClusterClient, ClusterError, Setting};
+use crate::observe::memory::LogMemory;
+use crate::observe::observer::POLL_INTERVAL;
 use crate::observe::state::ClusterState;
 
 /// What is read beside the deciding keys: `maxAge`, the lowest safe value and the diagnosis depend on them.
@@ -73,7 +75,8 @@ impl ClusterSettings {
     /// not answer keeps the defaults that it has in `previous`.
     ///
     /// Each topic is read from one of its leaders: a change of ours counts as made once the brokers with a replica
-    /// show it, and any other broker may be behind.
+    /// show it, and any other broker may be behind. The leaders take turns, so that one which lags cannot hide a lower
+    /// limit that the others apply.
     ///
     /// # Errors
     /// When no broker answers.
@@ -89,7 +92,10 @@ impl ClusterSettings {
             keys.insert(key);
         }
         let keys: Vec<&str> = keys.into_iter().collect();
-        let shares = shares(state, topics);
+        let uptime = client.memory().map(LogMemory::uptime).unwrap_or_default();
+        // Rounded, because polls begin at multiples of their interval.
+        let turn = uptime.div_duration_f64(POLL_INTERVAL).round() as usize;
+        let shares = shares(state, topics, turn);
         let mut requests = Vec::new();
         for (broker, share) in &shares {
             requests.push(read_broker(client, *broker, share, &keys));
@@ -103,7 +109,7 @@ impl ClusterSettings {
         for (broker, response) in shares.keys().zip(join_all(requests).await) {
             let answered = response.map(|response| {
                 for (topic, overrides) in response.overrides {
-                    if !found.contains_key(&topic) || asked_broker(state, &topic) == Some(*broker) {
+                    if !found.contains_key(&topic) || asked_broker(state, &topic, turn) == Some(*broker) {
                         found.insert(topic, overrides);
                     }
                 }
@@ -229,26 +235,31 @@ impl ClusterSettings {
     }
 }
 
-/// A leader of the topic, or else any broker that is up.
-fn asked_broker(state: &ClusterState, topic: &str) -> Option<i32> {
+/// The leader of the topic whose `turn` it is, or else any broker that is up.
+fn asked_broker(state: &ClusterState, topic: &str, turn: usize) -> Option<i32> {
     let up = || state.cluster.brokers.iter().map(|broker| broker.id);
     let partitions = state
         .metadata(topic)
         .into_iter()
         .flat_map(|found| found.partitions.values());
-    let mut leaders = partitions.filter_map(|partition| partition.leader.as_ref().ok().copied());
-    leaders
-        .find(|leader| up().any(|id| id == *leader))
+    let mut leaders = Vec::new();
+    for leader in partitions.filter_map(|partition| partition.leader.as_ref().ok()) {
+        if !leaders.contains(leader) && up().any(|id| id == *leader) {
+            leaders.push(*leader);
+        }
+    }
+    turn.checked_rem(leaders.len())
+        .map(|index| leaders[index])
         .or_else(|| up().next())
 }
 
 /// The topics to ask each broker for. One that leads none is asked for any, which shows its defaults.
-fn shares(state: &ClusterState, topics: &[Arc<str>]) -> BTreeMap<i32, Vec<Arc<str>>> {
+fn shares(state: &ClusterState, topics: &[Arc<str>], turn: usize) -> BTreeMap<i32, Vec<Arc<str>>> {
     let up = state.cluster.brokers.iter();
     let mut shares: BTreeMap<i32, Vec<Arc<str>>> = up.map(|broker| (broker.id, Vec::new())).collect();
     let existing = || topics.iter().filter(|topic| !state.lacks(topic));
     for topic in existing() {
-        if let Some(share) = asked_broker(state, topic).and_then(|broker| shares.get_mut(&broker)) {
+        if let Some(share) = asked_broker(state, topic, turn).and_then(|broker| shares.get_mut(&broker)) {
             share.push(Arc::clone(topic));
         }
     }
