@@ -100,3 +100,16 @@ fn every_loss_is_an_event_and_is_counted() {
         assert_eq!(close.count(), 1, "{warnings:?}");
     });
 }
+
+#[test]
+fn the_raise_that_is_advised_keeps_records_that_are_older_than_the_limit() {
+    crate::common::play(crate::common::UNTRIMMED, async |simulation| {
+        simulation.pause(ORDERS);
+        simulation.wait(1).await;
+        simulation.world().alter(ORDERS, 1);
+        simulation.wait(30).await;
+        // The unread records are just over 20 days old, and an outage takes three.
+        let warnings = simulation.events(EventKind::HeadroomLow).concat();
+        assert!(warnings.contains("(24d)"), "{warnings}");
+    });
+}

@@ -2,7 +2,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::findings::ABANDONED_AFTER_MS;
-use super::{RetentionLimits, TopicSurvey};
+use super::{PositionSurvey, ReaderSurvey, RetentionLimits, TopicSurvey};
 use crate::contract::Verdict;
 use crate::reason::Reason;
 use crate::retention::{is_for_ever, is_lasting_reader, matches};
@@ -109,7 +109,7 @@ impl TopicSurvey {
             let oldest_ms = reader
                 .positions
                 .iter()
-                .filter_map(|one| one.expiring_age_ms())
+                .filter_map(PositionSurvey::expiring_age_ms)
                 .max();
             let away_ms = match reader.live {
                 Some(false) if reader.is_lasting() => self.offsets_retention_ms.unwrap_or(ABANDONED_AFTER_MS),
@@ -182,6 +182,17 @@ impl Verdict {
 }
 
 impl RetentionLimits {
+    /// What to raise them to, so that `reader` survives an outage. Its next record may be older than the limit, until
+    /// a pass deletes it.
+    pub fn raise_advice_for(self, reader: &ReaderSurvey) -> String {
+        let ages = reader
+            .positions
+            .iter()
+            .filter_map(PositionSurvey::expiring_age_ms);
+        let age_ms = self.age_ms.map(|limit_ms| ages.fold(limit_ms, i64::max));
+        Self { age_ms, ..self }.raise_advice()
+    }
+
     /// What to raise them to, so that a reader at the log start survives an outage: `retention.ms to 10d`.
     pub fn raise_advice(self) -> String {
         let by_age = self.age_ms.map(|ms| {

@@ -226,7 +226,7 @@ impl TopicSurvey {
                 text::shell_word(&reader.name)
             )
         };
-        let raise = self.limits.unwrap_or_default().raise_advice();
+        let raise = self.limits.unwrap_or_default().raise_advice_for(reader);
         let next_step = format!("start its consumers or raise {raise}; if it is abandoned, {ignore}");
         let kind = if lost > 0 || behind_ms >= ABANDONED_AFTER_MS {
             FindingKind::AbandonedGroup
@@ -257,7 +257,7 @@ impl TopicSurvey {
         );
         let next_step = format!(
             "let it catch up, or raise {}",
-            self.limits.unwrap_or_default().raise_advice()
+            self.limits.unwrap_or_default().raise_advice_for(reader)
         );
         Some(TopicFinding {
             group: Some(reader.name.clone()),

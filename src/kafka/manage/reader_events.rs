@@ -275,7 +275,7 @@ fn close_to_a_loss(survey: &Survey, alert_ms: i64) -> BTreeMap<Warning, String> 
                 _ => format!("in {}", about_duration_ms(left_ms)),
             };
             let (kind, name) = (reader.kind.noun(), text::name(&reader.name));
-            let raise = limits.raise_advice();
+            let raise = limits.raise_advice_for(reader);
             let message = format!(
                 "{kind} {name} may lose records of topic {} {when}; let it catch up, or raise {raise}",
                 topic.name
