@@ -141,3 +141,18 @@ fn a_purge_is_reported_if_its_group_starts_over_on_another_partition() {
         assert!(matches!(&lost[..], [only] if only.contains("4-7")), "{lost:?}");
     });
 }
+
+/// Without a commit, Kafka does not show where a group reads.
+#[test]
+fn a_first_commit_that_no_poll_has_seen_shows_no_purge() {
+    play(UNTRIMMED, async |simulation| {
+        simulation.world().groups_subscribe = true;
+        simulation.world().commit(&["audit".into()], 0, 10, true);
+        simulation.wait(20).await;
+        simulation.world().commit(&["audit".into()], 1, 1, true);
+        simulation.world().purge(1, 4);
+        commit(simulation, "audit", 10);
+        simulation.wait(30).await;
+        assert_eq!(simulation.events(EventKind::RecordsLost), [""; 0]);
+    });
+}

@@ -217,7 +217,8 @@ impl Ledger {
     /// `group` reads a partition without a commit, so from the `first` offset and serial number of its log.
     pub fn assign(&mut self, group: &Arc<str>, partition: usize, first: (i64, u64), now_ms: i64) {
         self.commit(group, partition, first, now_ms);
-        self.positions[partition].0.get_mut(group).unwrap().is_unknown = true;
+        let position = self.positions[partition].0.get_mut(group).unwrap();
+        (position.is_unknown, position.uncommitted_until_ms) = (true, i64::MAX);
     }
 
     pub fn remove_group(&mut self, group: &Arc<str>, has_expired: bool, logs: &TopicLogs, now_ms: i64) {

@@ -31,6 +31,8 @@ pub struct Position {
     doubted: Vec<i64>,
     /// Whether its commit is one of those, or it has none.
     pub is_unknown: bool,
+    /// When it last read the partition without a commit.
+    pub uncommitted_until_ms: i64,
 }
 
 /// The positions by group.
@@ -108,6 +110,7 @@ impl Positions {
         position.history.push((now_ms, Progress::Reads(next)));
         position.polls.clear();
         position.is_unknown = position.doubted.contains(&offset);
+        position.uncommitted_until_ms = position.uncommitted_until_ms.min(now_ms);
     }
 
     pub fn remove(&mut self, group: &str, has_expired: bool, log: &Log, now_ms: i64) {

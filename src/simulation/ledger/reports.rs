@@ -139,7 +139,10 @@ impl Reports {
         let poll = self.poll_of(partition);
         for (group, position) in &positions.0 {
             if position.now().has_not_read(last) && !position.is_unknown {
-                let witness = poll.filter(|poll| position.is_behind_since(poll.began_ms, last));
+                let witness = poll.filter(|poll| {
+                    position.uncommitted_until_ms < poll.began_ms
+                        && position.is_behind_since(poll.began_ms, last)
+                });
                 let owed = Owed::Loss(Arc::clone(group), start - 1, witness.map(|poll| poll.process));
                 self.owe(owed, partition, None, now_ms);
             }
