@@ -140,6 +140,8 @@ impl ClusterError {
             error if error.is_denied() => Reason::NotAuthorized,
             error => match error.code() {
                 Some(ErrorCode::LeaderNotAvailable) => Reason::ReplicaOffline,
+                // The broker that was asked had not heard of it yet.
+                Some(ErrorCode::TopicAlreadyExists) => Reason::Progressing,
                 Some(
                     ErrorCode::PolicyViolation
                     | ErrorCode::InvalidConfig

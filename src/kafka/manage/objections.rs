@@ -76,11 +76,12 @@ impl<C: ClusterClient> Authority for LoweringBasis<'_, C> {
     }
 }
 
-/// The pending change of a Topic that is invalid or being deleted. It is not checked again, so its verdict is out of date.
+/// The pending change of a Topic that is invalid, missing or being deleted. It is not checked again, so its verdict is
+/// out of date.
 pub(super) fn held_back(topic: &str, pending: PendingChange) -> PendingChange {
     let message = format!(
-        "{topic}: the pending change is not checked, because its Topic is invalid or being deleted; the status of the \
-         Topic says why"
+        "{topic}: the pending change is not checked, because its Topic is invalid, missing or being deleted; the Topic's \
+         own status says which, as does `tidemark status --data DIR`"
     );
     let verdict = Verdict {
         pending: true,

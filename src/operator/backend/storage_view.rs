@@ -56,7 +56,7 @@ pub fn topic(found: ObservedTopic) -> Topic {
             ready.reason = Reason::Paused.to_string();
             ready.message =
                 "its Topic is paused, invalid or missing, so what it declares may not be in force; the Topic's own status \
-                 says which, as does `tidemark status --data`".to_owned();
+                 says which, as does `tidemark status --data DIR`".to_owned();
         }
     }
     topic.status = Some(status);

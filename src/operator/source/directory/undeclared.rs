@@ -17,7 +17,8 @@ use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCI
 use crate::resource::topic::Topic;
 use crate::status;
 
-const MESSAGE: &str = "nothing is trimmed or changed: its manifest is missing since `tidemark run` started";
+const MESSAGE: &str = "nothing is trimmed or lowered: its manifest is missing since `tidemark run` started, and this \
+                       status has the figures of the run before";
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// The stored Topics that this run has neither found nor paused yet.
