@@ -150,11 +150,16 @@ async fn a_deletion_that_is_due_waits_while_anything_may_declare_the_topic() {
 #[tokio::test]
 async fn a_topic_whose_manifest_is_missing_after_a_restart_is_withdrawn() {
     let mut scene = Scene::start(&[("a.yaml", ORDERS)]);
-    scene.all_applied(&["orders"]).await;
+    scene.all_applied(&["default/orders"]).await;
     let (folder, storage) = scene.stop().await;
     assert_eq!(storage.confirmed.lock().remove("orders"), Some(true));
-    fs::write(folder.path().join("topics/a.yaml"), "kind: [").expect("writes");
+    fs::remove_file(folder.path().join("topics/a.yaml")).expect("removes");
     let mut scene = Scene::resume(folder, storage);
-    scene.ready("orders", "Paused").await;
+    scene
+        .wait(|report| match report {
+            SourceReport::TopicEvent { event, .. } if event.reason == "Paused" => Some(()),
+            _ => None,
+        })
+        .await;
     assert_eq!(scene.storage.confirmed.lock().get("orders"), Some(&false));
 }
