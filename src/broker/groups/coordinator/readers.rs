@@ -216,10 +216,8 @@ impl Coordinator {
         else {
             return Vec::new();
         };
-        let not_begun = (0..image.partitions).filter(|partition| {
-            !reader.former.contains_key(partition)
-                && reader.position(image.id, *partition).state == PositionState::Assigned
-        });
+        let not_begun = (0..image.partitions)
+            .filter(|partition| reader.position(image.id, *partition).state == PositionState::Assigned);
         let retired = not_begun.filter_map(|partition| {
             let last = CommittedOffset {
                 offset: log_start(topic, partition)?,

@@ -96,6 +96,28 @@ fn an_expired_group_was_at_the_log_start_where_it_had_not_begun_or_was_beyond_th
     );
 }
 
+#[test]
+fn a_group_that_expires_again_was_at_the_log_start_where_it_had_not_begun_again() {
+    let mut harness = Harness::default();
+    for partitions in [&[0, 1][..], &[1]] {
+        for partition in partitions {
+            assert_eq!(harness.commit(commit_request("g", "orders", *partition, 8)), None);
+        }
+        let (ids, _) = harness.stable("g", 1);
+        harness.leave("g", &[&ids[0]]).unwrap();
+        harness.advance(8 * DAY_MS);
+        let required = [("orders".to_owned(), "g".to_owned())].into();
+        harness.step(|coordinator, step| coordinator.expire_with_logs(&required, |_, _| Some(2), step));
+    }
+    let coordinator = harness.restarted().coordinator;
+    let id = coordinator.topics.by_name("orders").unwrap().id;
+    let reader = coordinator.reader(&"g".into(), "orders").reader(id, 2);
+    assert_eq!(
+        [0, 1].map(|partition| reader.position(partition).state),
+        [2, 8].map(|offset| PositionState::Expired(Some(offset)))
+    );
+}
+
 /// Two services under one group id, each with its own topic.
 #[test]
 fn a_topic_that_only_one_member_subscribed_to_counts_after_that_member_left() {
