@@ -115,3 +115,18 @@ fn watching_shows_each_change_once_under_the_same_headers() {
     drop(watch);
     assert!(run.stop().success());
 }
+
+#[test]
+fn a_manifest_that_waits_after_a_move_is_not_called_invalid() {
+    let home = TempDir::new("moved");
+    let home = home.path();
+    declare(home, "orders", "{config: {retention.ms: 7d}}");
+    let mut run = Tidemark::run(home, &[]);
+    await_status(home, &["orders", "True"]);
+    let raised = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: orders}\nspec: {config: {retention.ms: 9d}}\n";
+    std::fs::write(home.join("topics/shop.yaml"), raised).unwrap();
+    await_status(home, &["shop.yaml: not applied: ", "takes precedence"]);
+    std::fs::remove_file(home.join("topics/orders.yaml")).unwrap();
+    await_status(home, &["shop.yaml: not applied: ", "takes over at"]);
+    assert!(run.stop().success());
+}

@@ -154,10 +154,7 @@ impl<'a> StatusDirectory<'a> {
         for (file, errors) in &errors {
             for error in errors.iter().filter(asked) {
                 text.push('\n');
-                // One about a Topic that names no line is about a manifest that has gone.
-                let gone = error.line == 0 && error.topic.is_some();
-                let lead = if gone { "" } else { "invalid: " };
-                text.push_str(&paragraph(&format!("{file}: "), &format!("{lead}{error}")));
+                text.push_str(&paragraph(&format!("{file}: "), &described(error)));
             }
         }
         Ok(text)
@@ -208,6 +205,19 @@ impl<'a> StatusDirectory<'a> {
             Reason::EngineUnreachable,
             format!("`tidemark run` does not answer at {control}: {error}"),
         ))
+    }
+}
+
+/// An error with the words that say what it means for its manifest.
+fn described(error: &ValidationError) -> String {
+    if error.line == 0 && error.topic.is_some() {
+        // The manifest has gone.
+        error.to_string()
+    } else if error.field == "metadata.name" {
+        // The manifest may be valid, and wait for another file to give up the name.
+        format!("not applied: {error}")
+    } else {
+        format!("invalid: {error}")
     }
 }
 

@@ -31,7 +31,9 @@ Examples:
   tidemark status                    every Topic
   tidemark status orders -o yaml     one, with its whole status
   tidemark status --watch            every change as it comes
-  tidemark status --control http://127.0.0.1:9097    the topics of a running engine";
+  tidemark status --control http://127.0.0.1:9097    the topics of a running engine
+
+RETENTION and SIZE are the limits in force on each partition. `tidemark topics` shows the bytes on disk.";
 
 /// How often an engine or a cluster is asked while watching.
 const POLL: Duration = Duration::from_secs(2);
