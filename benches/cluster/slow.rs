@@ -40,8 +40,15 @@ pub async fn under_a_quota() {
     let (trimmed, repaired) = (["trimmed".to_owned()], ["repaired".to_owned()]);
     for (names, partitions) in [(&trimmed, PARTITIONS), (&repaired, 1)] {
         create_topics(kafka.bootstrap(), names, partitions).await;
-        for _ in 0..7 {
-            append(&client, names, partitions, (900_000, 2 * DAY_MS)).await;
+        // A minute apart: where it cannot fetch, trim searches by time, and tells no batches of one second apart.
+        for minutes in (0..7).rev() {
+            append(
+                &client,
+                names,
+                partitions,
+                (900_000, 2 * DAY_MS + minutes * 60_000),
+            )
+            .await;
         }
     }
     commit_all(&client, "billing", &repaired, 1, 5).await;

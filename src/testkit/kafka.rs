@@ -20,7 +20,8 @@ pub const CLUSTER_ID: &str = "dGlkZW1hcmstdGVzdHMtMQ";
 pub const NODE_ID: i32 = 1;
 /// What a broker logs when it serves.
 const STARTED: &str = "Kafka Server started";
-const STARTED_WITH_ZOOKEEPER: &str = "] started (kafka.server.KafkaServer)";
+/// With ZooKeeper it reports its start earlier, and knows of no broker until it has heard from the controller.
+const STARTED_WITH_ZOOKEEPER: &str = "Recorded new controller";
 /// The settings that decide what formatting writes, and where.
 const FORMATTING_KEYS: [&str; 8] = [
     "controller.quorum.voters",

@@ -45,9 +45,6 @@ impl Orders {
             config: vec![("retention.ms".to_owned(), Some((168 * HOUR).to_string()))],
             made_by: None,
         };
-        // A broker with ZooKeeper listens before it has heard from the controller.
-        let described = async || orders.client.describe_cluster().await.ok();
-        orders.until("the cluster to have a broker", described).await;
         orders.client.create_topic(&topic, Some(replicas)).await.unwrap();
         let now = SystemClock::new().wall_ms();
         for offset in 0..2 * FIRST_NEW {
