@@ -113,7 +113,7 @@ fn a_look_does_not_end_a_block_for_want_of_a_reader() {
         simulation.world().look("debug", ORDERS);
         simulation.wait(60).await;
         restart(simulation).await;
-        assert_ready(simulation, "NoReadersKnown", "may only have had a look");
+        assert_ready(simulation, "NoReadersKnown", "may not be a lasting reader");
         assert_eq!(simulation.retention_days(), Some(365));
         commit(simulation, "billing", 10);
         declare(

@@ -130,7 +130,7 @@ pub struct ReadersPolicy {
 /// What is known of a change beside its values, and makes its check stricter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ChangeHistory {
-    /// It was blocked for want of a reader. A group that has appeared since may only have had a look.
+    /// It was blocked for want of a reader. A group that has appeared since may not be a lasting reader.
     pub awaits_reader: bool,
     /// It takes back what another client has set, which may have been the rescue of a reader.
     pub sets_back: bool,

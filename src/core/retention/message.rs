@@ -278,7 +278,7 @@ impl GuardVerdict {
             (Decision::Refuse, Reason::NoReadersKnown) if has_readers && self.awaits_reader => (
                 blocked,
                 "no lasting reader was known when it was first checked, and spec.readers.whenNone is Refuse; a group that has \
-                 appeared since may only have had a look, so list the readers under spec.readers.required"
+                 appeared since may not be a lasting reader, so list the readers under spec.readers.required"
                     .to_owned(),
             ),
             (Decision::Refuse, Reason::NoReadersKnown) if has_readers => (

@@ -91,9 +91,9 @@ impl TopicSurvey {
     pub fn ground_of_advice(&self) -> &'static str {
         let mut clients = self.counted().flat_map(|reader| &reader.clients);
         if clients.any(|client| client.contains("-StreamThread-")) {
-            "this follows from the readers alone, and loses keys if Kafka Streams restores a table from the topic"
+            "this assumes that no record is needed again once it is read, and loses keys if Kafka Streams restores a table from the topic"
         } else {
-            "this follows from the readers alone"
+            "this assumes that no record is needed again once it is read"
         }
     }
 
@@ -122,7 +122,7 @@ impl TopicSurvey {
         (advised_ms < limit_ms && Some(advised_ms) > self.trim_older_than_ms).then_some(advised_ms)
     }
 
-    /// Takes back its advice if this verdict on a pending change waits for a reader: its groups may only have had a look.
+    /// Takes back its advice if this verdict on a pending change waits for a reader: its groups may not be lasting readers.
     pub fn heed(&mut self, pending: &Verdict) {
         if pending.reason == Reason::NoReadersKnown {
             (self.advice, self.trim_advice) = (None, None);

@@ -30,7 +30,7 @@ pub(crate) fn is_attempted(object: &DynamicObject, at_ms: i64) -> bool {
     is_denied_since(object, at_ms - GIVEN_UP_AFTER_MS)
 }
 
-/// Whether a deletion was denied for want of a reader. A group that has appeared since may only have had a look.
+/// Whether a deletion was denied for want of a reader. A group that has appeared since may not be a lasting reader.
 pub(crate) fn awaits_reader(object: &DynamicObject) -> bool {
     let recorded = object.annotations().get(DENIED_ANNOTATION);
     recorded.is_some_and(|text| text.ends_with(Reason::NoReadersKnown.as_str()))

@@ -228,7 +228,7 @@ fn a_look_does_not_release_a_denied_deletion(strimzi: &Strimzi) {
     });
     strimzi.commit("debug", "lake", 10);
     let denial = stderr(&delete());
-    assert!(denial.contains("may only have had a look"), "{denial}");
+    assert!(denial.contains("may not be a lasting reader"), "{denial}");
 
     apply(strimzi, &as_advised(manifest, &denial));
     assert!(delete().status.success());
