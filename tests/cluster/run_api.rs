@@ -84,6 +84,13 @@ pub async fn an_observer_reports_and_changes_nothing(kafka: &Kafka) {
     until("the event", TIMEOUT, has_loss);
     assert_eq!(broker.retention_ms(TOPIC).await, Some(5 * DAY + DAY / 2));
 
+    let second = command(&["run", "--kafka", kafka.bootstrap(), "--control", "127.0.0.1:0"]).output();
+    let refusal = String::from_utf8(second.stderr).unwrap();
+    assert!(
+        refusal.contains("another process uses this directory"),
+        "{refusal}"
+    );
+
     // The history outlasts the process.
     let before = events();
     assert!(running.stop().success());

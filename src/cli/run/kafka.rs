@@ -97,8 +97,8 @@ impl KafkaRun<'_> {
         let data = &self.config.data;
         let cluster = with_progress(self.bootstrap, client.describe_cluster()).await?;
         fs::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
-        let managed = ManagedTopics::open(&data.join("cluster.store"))?;
         let _in_use = lock(data).with_context(|| format!("--data {}", data.display()))?;
+        let managed = ManagedTopics::open(&data.join("cluster.store"))?;
         confirm_cluster(&managed, &cluster.id)
             .await
             .with_context(|| format!("--data {}", data.display()))?;
