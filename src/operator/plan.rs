@@ -187,7 +187,9 @@ pub(crate) fn in_doubt(
     doubt: NotApplied,
 ) -> ReconcilePlan {
     let observed = blocked_by_observation(topic, us, observation, ownership);
-    let observed = observed.filter(|blocked| blocked.reason != Reason::Paused);
+    // While a topic is handed over, one of its two Topics is not the owner, and that is no conflict.
+    let is_waiting = doubt.reason == Reason::Paused && matches!(ownership, Ownership::Other(_));
+    let observed = observed.filter(|blocked| blocked.reason != Reason::Paused && !is_waiting);
     ReconcilePlan {
         blocked: Some(observed.unwrap_or(doubt)),
         ..ReconcilePlan::default()

@@ -73,7 +73,7 @@ pub trait Owners: Send + Sync {
         std::future::ready(Ok(()))
     }
 
-    /// What to add to the report of a blocked deletion, where restoring the declaration does not end it.
+    /// How to end a blocked deletion and keep the topic, as a sentence for its report.
     fn how_to_keep(&self, _owner: &Owner) -> Option<String> {
         None
     }

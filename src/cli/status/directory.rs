@@ -12,7 +12,7 @@ use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::conditions::{
     ConditionStatus, MAX_AGE_OK, READY, STORAGE_HEALTHY, TRIM_ACTIVE,
 };
-use tidemark_operator::resource::manifest::ValidationError;
+use tidemark_operator::resource::manifest::{ManifestState, ValidationError};
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::status_files::{CONTROL, StatusFiles, VALIDATION_ERRORS};
 
@@ -210,14 +210,10 @@ impl<'a> StatusDirectory<'a> {
 
 /// An error with the words that say what it means for its manifest.
 fn described(error: &ValidationError) -> String {
-    if error.line == 0 && error.topic.is_some() {
-        // The manifest has gone.
-        error.to_string()
-    } else if error.field == "metadata.name" {
-        // The manifest may be valid, and wait for another file to give up the name.
-        format!("not applied: {error}")
-    } else {
-        format!("invalid: {error}")
+    match error.manifest_state() {
+        ManifestState::Missing => error.to_string(),
+        ManifestState::NotApplied => format!("not applied: {error}"),
+        ManifestState::Invalid => format!("invalid: {error}"),
     }
 }
 

@@ -35,6 +35,27 @@ impl ValidationError {
             topic: None,
         }
     }
+
+    /// What the error means for its manifest.
+    pub fn manifest_state(&self) -> ManifestState {
+        if self.line == 0 && self.field.is_empty() && self.topic.is_some() {
+            ManifestState::Missing
+        } else if self.field == "metadata.name" {
+            ManifestState::NotApplied
+        } else {
+            ManifestState::Invalid
+        }
+    }
+}
+
+/// What has become of a manifest for which an error is reported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ManifestState {
+    /// Its file no longer has it.
+    Missing,
+    /// It cannot have its name. It may be valid, and wait for another file to give the name up.
+    NotApplied,
+    Invalid,
 }
 
 impl fmt::Display for ValidationError {

@@ -2,6 +2,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{NotApplied, Owner};
+use tidemark_core::reason::Reason;
 
 use crate::events::with_ending;
 
@@ -27,9 +28,13 @@ impl OverdueDeletion {
             "deletionDelay is over, and topic {topic} is still there: {}",
             why.message
         );
+        let edit = match why.reason {
+            Reason::NoReadersKnown => "its readers under spec.readers.required, or with whenNone: Allow",
+            _ => "other readers or another minAge",
+        };
         let way_out = format!(
-            "It is tried again all the time. To keep the topic, apply Topic {owner} again; to delete it under other readers \
-             or another minAge, apply it with those and delete it once more"
+            "Tidemark keeps trying. To keep the topic, apply Topic {owner} again. To delete it sooner, apply the Topic \
+             with {edit}, and delete it once more"
         );
         Self {
             topic: topic.to_owned(),

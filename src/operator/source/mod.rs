@@ -12,7 +12,7 @@ pub(crate) mod writes;
 use std::time::Duration;
 
 use super::events::TopicEvent;
-use crate::resource::manifest::ValidationError;
+use crate::resource::manifest::{ManifestState, ValidationError};
 use crate::resource::status::TopicStatus;
 
 /// Time within which an engine that was restarted answers again. Shorter outages are not reported in any
@@ -59,10 +59,14 @@ pub enum SourceReport {
 
 pub fn log(report: &SourceReport) {
     match report {
-        SourceReport::InvalidManifest { file, error } => tracing::warn!(file, %error, "invalid manifest"),
+        SourceReport::InvalidManifest { file, error } => match error.manifest_state() {
+            ManifestState::Missing => tracing::warn!(file, %error, "manifest is missing"),
+            ManifestState::NotApplied => tracing::warn!(file, %error, "manifest is not applied"),
+            ManifestState::Invalid => tracing::warn!(file, %error, "invalid manifest"),
+        },
         SourceReport::ErrorsFixed { file, exists: true } => tracing::info!(file, "manifest is valid again"),
         SourceReport::ErrorsFixed { file, exists: false } => {
-            tracing::info!(file, "invalid manifest was removed")
+            tracing::info!(file, "manifest was removed")
         }
         SourceReport::TopicEvent { topic, event } if event.warning => {
             tracing::warn!(topic, reason = event.reason, "{}", event.note);

@@ -47,6 +47,10 @@ impl Owners for DeclaredTopics<'_> {
         doubt.map_or(Removal::Requested, |doubt| Removal::Unconfirmed(doubt.message))
     }
 
+    fn how_to_keep(&self, _: &Owner) -> Option<String> {
+        Some("To keep the topic, restore its manifest".to_owned())
+    }
+
     fn doubt(&self, owner: &Owner) -> Option<NotApplied> {
         let key = (owner.namespace.clone(), owner.name.clone());
         self.kept.get(&key)?.doubt.as_ref().or(self.doubt).cloned()

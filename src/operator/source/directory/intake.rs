@@ -11,10 +11,11 @@ use tokio::time::Instant;
 use super::declared::uid;
 use super::presence::{self, Absence, Grace, OldestPresent, Presence, effective};
 use super::reading::{DirectoryReading, Unapplied};
+use super::rules::RulesInForce;
 use super::scan::{self, Key, Scan};
 use super::scheduled::ScheduledTopic;
 use super::status_files::MANIFEST_ANNOTATION;
-use super::{DirectorySource, contest, keep, shown};
+use super::{DirectorySettings, DirectorySource, contest, keep, shown};
 use crate::backend::storage::Storage;
 use crate::reconcile::suspension::owned_name;
 use crate::resource::manifest::ValidationError;
@@ -40,6 +41,16 @@ fn is_same_spec(one: &Topic, other: &Topic) -> bool {
         ..topic.spec.clone()
     };
     spec(one) == spec(other)
+}
+
+/// A manifest as it is applied: with what the rules and the settings add to it.
+fn with_defaults(manifest: &Topic, rules: &RulesInForce, settings: &DirectorySettings) -> Topic {
+    let mut topic = rules.defaults_for(manifest.topic_name()).under(manifest.clone());
+    if let Some(when_none) = settings.when_none {
+        let readers = topic.spec.readers.get_or_insert_default();
+        readers.when_none.get_or_insert(when_none);
+    }
+    topic
 }
 
 impl<S: Storage> DirectorySource<S> {
@@ -108,7 +119,9 @@ impl<S: Storage> DirectorySource<S> {
             self.recall(key);
             let entry = self.topics.get_mut(key);
             let known = entry.and_then(|entry| Some((&entry.topic, entry.presence.as_mut()?)));
-            let effective = effective(key, files, known, uncreated.contains(key), &scan, &grace);
+            let is_uncreated = uncreated.contains(key);
+            let defaults = |manifest: &Topic| with_defaults(manifest, &self.rules, &self.settings);
+            let effective = effective(key, files, known, is_uncreated, defaults, &scan, &grace);
             let mut doubt = effective.doubt;
             for (file, error) in effective.errors {
                 scan.errors.entry(file).or_default().push(error);
@@ -121,6 +134,9 @@ impl<S: Storage> DirectorySource<S> {
                     }
                     _ => self.take_up(key, topic, &file, &scan, grace.now),
                 }
+            }
+            if doubt.is_some() {
+                self.mark_outdated(key);
             }
             self.set_doubt(key, doubt, false);
         }
@@ -150,6 +166,12 @@ impl<S: Storage> DirectorySource<S> {
         }
     }
 
+    fn mark_outdated(&mut self, key: &Key) {
+        if let Some(presence) = self.topics.get_mut(key).and_then(|entry| entry.presence.as_mut()) {
+            presence.mark_outdated();
+        }
+    }
+
     fn set_doubt(&mut self, key: &Key, doubt: Option<NotApplied>, is_moved: bool) {
         let Some(entry) = self.topics.get_mut(key) else {
             return;
@@ -170,6 +192,12 @@ impl<S: Storage> DirectorySource<S> {
         let mut errors = Vec::new();
         for key in Vec::from_iter(missing.cloned()) {
             let successor = self.successor(&key);
+            if successor
+                .as_ref()
+                .is_some_and(|other| !other.can_take_over || !other.is_same)
+            {
+                self.mark_outdated(&key);
+            }
             let Some(entry) = self.topics.get_mut(&key) else {
                 continue;
             };
@@ -205,7 +233,13 @@ impl<S: Storage> DirectorySource<S> {
                         "whose topic goes to Topic {} at {end} unless it is restored by then",
                         shown(&heir.key)
                     );
-                    (presence.file.clone(), why)
+                    let waiting = format!(
+                        "this Topic takes its topic over from Topic {} at {end}, unless that one is restored by then",
+                        shown(&key)
+                    );
+                    let file = presence.file.clone();
+                    self.set_doubt(&heir.key, Some(NotApplied::new(Reason::Paused, waiting)), false);
+                    (file, why)
                 }
                 (_, Some(heir)) => {
                     self.hand_over(&key, &heir.key);
@@ -335,14 +369,7 @@ impl<S: Storage> DirectorySource<S> {
 
     /// Takes a manifest as an API server takes an apply: the generation grows when the spec is another one.
     fn take_up(&mut self, key: &Key, manifest: &Topic, file: &str, scan: &Scan, now: Instant) {
-        let mut topic = self
-            .rules
-            .defaults_for(manifest.topic_name())
-            .under(manifest.clone());
-        if let Some(when_none) = self.settings.when_none {
-            let readers = topic.spec.readers.get_or_insert_default();
-            readers.when_none.get_or_insert(when_none);
-        }
+        let mut topic = with_defaults(manifest, &self.rules, &self.settings);
         let old = self.topics.get(key).map(|entry| &entry.topic);
         topic.status = old.and_then(|old| old.status.clone());
         topic.metadata.uid = Some(uid(key));

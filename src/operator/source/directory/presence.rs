@@ -32,8 +32,8 @@ pub struct Presence {
     unsound: Arc<BTreeSet<String>>,
     /// When it was first found in this run.
     since: Option<Instant>,
-    /// Whether it was invalid when it was last found.
-    is_invalid: bool,
+    /// Whether a later manifest of the Topic or its topic was seen, and not applied.
+    is_outdated: bool,
     missing: Option<Missing>,
 }
 
@@ -96,7 +96,7 @@ impl Presence {
             device: None,
             unsound: Arc::default(),
             since: None,
-            is_invalid: false,
+            is_outdated: false,
             missing: None,
         }
     }
@@ -109,9 +109,14 @@ impl Presence {
             device: scan.device_of(file),
             unsound: Arc::clone(&scan.unsound),
             since: since.or(Some(now)),
-            is_invalid: false,
+            is_outdated: false,
             missing: None,
         });
+    }
+
+    /// A later manifest is not applied. It may keep the topic, so the applied one no longer suffices to delete it.
+    pub fn mark_outdated(&mut self) {
+        self.is_outdated = true;
     }
 
     /// Whether a grace runs.
@@ -147,11 +152,11 @@ impl Presence {
         };
         if let Some(file) = own.or(other) {
             Some(format!(
-                "{file} holds something else than valid manifests: nothing is changed until it is mended or removed"
+                "{file} holds something other than valid manifests: nothing is changed until it is corrected or removed"
             ))
-        } else if self.is_invalid && topic.deletion_policy() == DeletionPolicy::Delete {
-            let why = "its last manifest was invalid, and may have protected records: nothing is deleted. Restore a \
-                       valid one, and remove that";
+        } else if self.is_outdated && topic.deletion_policy() == DeletionPolicy::Delete {
+            let why = "its last manifest was invalid or not applied yet, and may have protected records: nothing is \
+                       deleted. Restore a valid manifest, and remove it when the Topic is ready";
             Some(why.to_owned())
         } else if self.place.is_none() {
             Some("it has been missing since `tidemark run` started: nothing is changed".to_owned())
@@ -190,8 +195,16 @@ impl Presence {
             return Absence::Confirmed;
         }
         let end = missing.end();
+        let name = owned_name(topic);
+        let effect = match topic.deletion_policy() {
+            DeletionPolicy::Retain => format!("Its topic {name} stays"),
+            DeletionPolicy::Delete => format!(
+                "The deletion of its topic {name} then begins. If you are renaming the Topic, give the new one \
+                 `topicName: {name}`"
+            ),
+        };
         Absence::Unconfirmed(format!(
-            "which is treated as deleted at {end} unless it is restored by then"
+            "which is treated as deleted at {end} unless it is restored by then. {effect}"
         ))
     }
 }
@@ -210,11 +223,13 @@ pub struct Effective<'a> {
 /// Picks the declaration that counts: the file that had the Topic keeps it, also when a copy sorts before it.
 /// Another file takes over once the first one has been without the Topic for the grace, or at once where that
 /// changes nothing. Without such a file, several have to agree, unless the topic `is_uncreated`.
+/// `with_defaults` makes of a manifest what would be applied.
 pub fn effective<'a>(
     key: &Key,
     files: &'a BTreeMap<String, Declaration>,
     known: Option<(&Topic, &mut Presence)>,
     is_uncreated: bool,
+    with_defaults: impl Fn(&Topic) -> Topic,
     scan: &Scan,
     grace: &Grace,
 ) -> Effective<'a> {
@@ -224,11 +239,14 @@ pub fn effective<'a>(
     };
     let mut needs_agreement = !is_uncreated;
     if let Some((topic, presence)) = known {
+        let is_unchanged = |other: &Topic| with_defaults(other).spec == topic.spec;
         if let Some(same) = files.get_key_value(&presence.file) {
-            (presence.missing, presence.is_invalid) = (None, same.1.topic.is_none());
+            presence.missing = None;
             counts = same;
             needs_agreement = false;
-        } else if let Some(reason) = presence.keeps_topic(topic, counts.1, scan, grace) {
+        } else if let is_same = counts.1.topic.as_ref().is_some_and(is_unchanged)
+            && let Some(reason) = presence.keeps_topic(counts.0, is_same, scan, grace)
+        {
             for (file, declaration) in files {
                 let error = declared(
                     key,
@@ -296,7 +314,7 @@ pub fn may_be_meant(topic: &Topic, scan: &Scan, unapplied: &Unapplied) -> Option
     }
     if let Some(mention) = unapplied.mentioning(topic) {
         return Some(format!(
-            "nothing is changed while this could still be meant to: {mention}"
+            "nothing is changed while another document may be meant to declare it: {mention}"
         ));
     }
     if topic.deletion_policy() != DeletionPolicy::Delete {
@@ -307,26 +325,19 @@ pub fn may_be_meant(topic: &Topic, scan: &Scan, unapplied: &Unapplied) -> Option
 }
 
 impl Presence {
-    /// Why another file does not take the Topic over yet.
-    fn keeps_topic(
-        &mut self,
-        topic: &Topic,
-        other: &Declaration,
-        scan: &Scan,
-        grace: &Grace,
-    ) -> Option<String> {
+    /// Why the file `other` does not take the Topic over yet. It `is_same` if it declares the spec that is applied.
+    fn keeps_topic(&mut self, other: &str, is_same: bool, scan: &Scan, grace: &Grace) -> Option<String> {
         let unreadable = scan.unreadable.contains(&self.file);
         let missing = self.missing(grace);
         if unreadable {
             missing.grace = None;
             return Some("which cannot be read now".to_owned());
         }
-        let same = other.topic.as_ref().is_some_and(|other| other.spec == topic.spec);
-        if same || missing.is_over(grace) {
+        if is_same || missing.is_over(grace) {
             return None;
         }
         Some(format!(
-            "which no longer declares it; this file takes over at {} unless it is restored there",
+            "which no longer declares it; {other} takes over at {} unless it is restored there",
             missing.end()
         ))
     }

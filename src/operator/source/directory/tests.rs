@@ -24,12 +24,16 @@ const ORDERS: &str = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: 
 
 impl Scene {
     fn start(files: &[(&str, &str)]) -> Self {
+        Self::resume(Self::folder_with(files), Arc::new(FakeStorage::default()))
+    }
+
+    fn folder_with(files: &[(&str, &str)]) -> tempfile::TempDir {
         let folder = tempfile::tempdir().expect("a directory");
         fs::create_dir(folder.path().join("topics")).expect("topics");
         for (name, text) in files {
             fs::write(folder.path().join("topics").join(name), text).expect("writes");
         }
-        Self::resume(folder, Arc::new(FakeStorage::default()))
+        folder
     }
 
     fn resume(folder: tempfile::TempDir, storage: Arc<FakeStorage>) -> Self {
@@ -39,8 +43,12 @@ impl Scene {
 
     fn watch(folder: tempfile::TempDir, manifests: std::path::PathBuf, storage: Arc<FakeStorage>) -> Self {
         let mut settings = DirectorySettings::new(manifests, folder.path().join("status"));
-        settings.quiet = Duration::from_millis(20);
         settings.removal_after = Duration::from_millis(150);
+        Self::run(folder, settings, storage)
+    }
+
+    fn run(folder: tempfile::TempDir, mut settings: DirectorySettings, storage: Arc<FakeStorage>) -> Self {
+        settings.quiet = Duration::from_millis(20);
         let (sender, reports) = mpsc::unbounded_channel();
         let report: Reporter = Arc::new(move |report| {
             let _gone = sender.send(report);
@@ -401,7 +409,7 @@ async fn a_copy_does_not_take_the_topic_over() {
     fs::remove_file(scene.topics().join("b.yaml")).expect("removes");
     let reported = scene.error("a.yaml").await;
     assert!(
-        reported.contains("was declared in b.yaml, which no longer declares it; this file takes over at"),
+        reported.contains("was declared in b.yaml, which no longer declares it; a.yaml takes over at"),
         "{reported}"
     );
     scene

@@ -17,8 +17,8 @@ use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCI
 use crate::resource::topic::Topic;
 use crate::status;
 
-const MESSAGE: &str = "nothing is trimmed or lowered: its manifest is missing since `tidemark run` started, and this \
-                       status has the figures of the run before";
+const MESSAGE: &str = "nothing is trimmed or lowered: its manifest has been missing since `tidemark run` started, so \
+                       the figures in this status are from an earlier run. Restore the manifest";
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// The stored Topics that this run has neither found nor paused yet.

@@ -1,4 +1,6 @@
 //! A topic is deleted for a positive reason only, and handed over when its Topic moves.
+use tidemark_core::contract::WhenNone;
+
 use super::*;
 
 fn deleting() -> String {
@@ -43,7 +45,7 @@ async fn a_removed_file_deletes_nothing_while_another_is_spoilt_or_names_the_top
     for (text, why) in [
         (
             "404: Not Found",
-            "c.yaml holds something else than valid manifests",
+            "c.yaml holds something other than valid manifests",
         ),
         (
             "kind: ConfigMap\nmetadata: {name: app}\ndata: {topic: orders}",
@@ -162,4 +164,75 @@ async fn a_topic_whose_manifest_is_missing_after_a_restart_is_withdrawn() {
         })
         .await;
     assert_eq!(scene.storage.confirmed.lock().get("orders"), Some(&false));
+}
+
+/// `a.yaml` would delete its topic. The grace does not end, and `whenNone` is added as on a Kafka cluster.
+async fn scene_with_endless_grace() -> Scene {
+    let rest = ORDERS.replace("orders", "rest");
+    let folder = Scene::folder_with(&[("a.yaml", &deleting()), ("b.yaml", &rest)]);
+    let mut settings = DirectorySettings::new(folder.path().join("topics"), folder.path().join("status"));
+    settings.removal_after = Duration::from_secs(3600);
+    settings.when_none = Some(WhenNone::Refuse);
+    let mut scene = Scene::run(folder, settings, Arc::default());
+    scene.all_applied(&["default/orders", "default/rest"]).await;
+    scene
+}
+
+#[tokio::test]
+async fn a_later_manifest_that_was_never_applied_keeps_the_topic() {
+    for manifest in [
+        ORDERS.to_owned(),
+        deleting().replace("spec: {", "spec: {minAge: 1d, "),
+        ORDERS.replace("7d", "7 dayz"),
+        in_shop(ORDERS),
+    ] {
+        let mut scene = scene_with_endless_grace().await;
+        scene.write("c.yaml", &manifest);
+        fs::remove_file(scene.topics().join("a.yaml")).expect("removes");
+        let waits = ["takes over at", "whose topic goes to"];
+        scene
+            .wait(|report| match report {
+                SourceReport::InvalidManifest { error, .. } => {
+                    waits.into_iter().find(|words| error.message.contains(words))
+                }
+                _ => None,
+            })
+            .await;
+        fs::remove_file(scene.topics().join("c.yaml")).expect("removes");
+        let reported = scene.error("a.yaml").await;
+        assert!(reported.contains("nothing is deleted"), "{manifest}: {reported}");
+        scene.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_file_that_only_moves_takes_over_at_once_also_where_defaults_are_added() {
+    let mut scene = scene_with_endless_grace().await;
+    fs::rename(scene.topics().join("a.yaml"), scene.topics().join("c.yaml")).expect("renames");
+    scene.outlast_the_grace().await;
+    assert_eq!(
+        scene.record("orders.yaml").annotations()[MANIFEST_ANNOTATION],
+        "c.yaml"
+    );
+    scene.stop().await;
+}
+
+#[tokio::test]
+async fn a_topic_that_waits_to_take_over_is_in_no_conflict() {
+    let mut scene = scene_with_endless_grace().await;
+    scene.write("a.yaml", &in_shop(ORDERS));
+    let ready = scene
+        .wait(|report| match report {
+            SourceReport::Status { topic, status } if topic == "shop/orders" => {
+                status.condition("Ready").cloned()
+            }
+            _ => None,
+        })
+        .await;
+    assert_eq!(ready.reason, "Paused");
+    assert!(
+        ready.message.contains("over from Topic default/orders at"),
+        "{ready:?}"
+    );
+    scene.stop().await;
 }
