@@ -143,6 +143,16 @@ fn a_look_does_not_release_a_deletion() {
 }
 
 #[test]
+fn a_lowering_that_deletes_nothing_stays_beside_a_throw_away_group() {
+    play(days(50), None, async |simulation| {
+        simulation.world().look("console-consumer-1", ORDERS);
+        declare(simulation, days(21)).await;
+        assert_eq!(simulation.events(EventKind::RolledBack), [""; 0]);
+        assert_eq!(simulation.retention_days(), Some(21));
+    });
+}
+
+#[test]
 fn a_throw_away_group_starts_no_trim_and_holds_it_back() {
     play(
         Spec {

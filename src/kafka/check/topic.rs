@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
-use tidemark_core::contract::{DeclaredReader, ReadersPolicy};
+use tidemark_core::contract::{DeclaredReader, ReadersPolicy, WhenNone};
 use tidemark_core::decision::{Facts, Unchecked};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::retention::{CountedReader, Reader, counted_readers};
@@ -155,6 +155,14 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         matches!(self.observed.change, CheckedChange::Made(_))
     }
 
+    /// Whether it is not enough that the readers lose nothing, because none of them may count as known. Their
+    /// positions are then too loose a bound on what the change deletes.
+    fn blocks_any_deletion(&self, counted: &[CountedReader]) -> bool {
+        let policy = self.observed.policy;
+        policy.when_none == WhenNone::Refuse
+            && (policy.awaits_reader() || !counted.iter().any(CountedReader::is_lasting))
+    }
+
     async fn readers(&self) -> Result<Vec<Reader>, PlanError> {
         let ObservedChange {
             topic, state, policy, ..
@@ -230,7 +238,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             prover,
             positions,
             figures_bytes: share(figures_bytes).max(MIN_FIGURES_BYTES),
-            estimates: !self.is_in_force(),
+            estimates: !self.is_in_force() || self.blocks_any_deletion(counted),
             is_certain: observed.is_certain(&prover.change),
         };
         let outcome = check.run().await;

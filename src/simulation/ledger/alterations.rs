@@ -177,7 +177,9 @@ impl Ledger {
             )));
         }
         let mut groups = self.positions.iter().flat_map(|positions| positions.0.keys());
-        if terms.spec.needs_reader && groups.all(|group| self.looks.contains(group)) {
+        // The day for which a raise stays is that of a reader. Without one, only the safety margin counts.
+        let needs_reader = terms.spec.needs_reader && breach != Breach::RaiseSetBack;
+        if needs_reader && groups.all(|group| self.looks.contains(group)) {
             return Err(Breach::WithoutReader.because("records may go that have had only a look"));
         }
         Ok(())
