@@ -190,7 +190,10 @@ impl<'a> Filled<'a> {
         let tolerance = (promised / 10).max(i64::from(self.partitions) * MIB);
         eventually(&format!("{name} to free {promised} bytes"), TIMEOUT, || {
             let freed = before - site.bytes_on_disk(&name, self.partitions);
-            ((freed - promised).abs() <= tolerance).then_some(()).ok_or(freed)
+            // Once the segment of the future has gone, `retention.ms` takes what has expired behind it.
+            let may_be_more = self.cause == Cause::Future && freed > promised;
+            let is_as_promised = may_be_more || (freed - promised).abs() <= tolerance;
+            is_as_promised.then_some(()).ok_or(freed)
         });
     }
 
