@@ -48,7 +48,7 @@ async fn trim_is_paused_until_the_manifest_is_back() {
 
     std::fs::remove_file(home.join("topics/orders.yaml")).unwrap();
     run.start_again();
-    until_status(&home, "orders", "its manifest is missing").await;
+    until_status(&home, "orders", "its manifest has been missing").await;
     let mut kafka = Client::connect(run.bootstrap(), "test").await.unwrap();
     for name in ["orders", "clicks"] {
         for days in [10, 1] {
