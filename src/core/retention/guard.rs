@@ -18,7 +18,7 @@ use std::sync::Arc;
 use super::effect::effect;
 use super::losses::{AtRisk, Losses, Worst};
 use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions, ShortStop};
-use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown, is_lasting_reader};
+use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown, has_known_reader};
 use super::rules::Rules;
 use crate::contract::{
     IgnoredReader, LoweringEffect, OnLoss, PartitionVerdict, ReaderKind, ReadersPolicy, WhenNone,
@@ -260,10 +260,7 @@ fn find_blockers(
     policy: &ReadersPolicy,
     last_data: &mut LastData<'_>,
 ) -> Blockers {
-    let no_readers = !counted.all().any(|(reader, required)| {
-        let is_named = required || reader.kind == ReaderKind::Declared;
-        is_named || (!policy.awaits_reader() && is_lasting_reader(reader.kind, &reader.name, required))
-    });
+    let no_readers = !has_known_reader(counted.all(), policy);
     let refuses_none = policy.when_none == WhenNone::Refuse;
     let mut takes_data = false;
     let mut can_clamp = policy.readers_from_start().next().is_none();

@@ -49,7 +49,7 @@ pub use projected_partition::{
 pub use promise::{Promise, Promises};
 pub use readers::{
     CountedPosition, CountedReader, Position, PositionState, Reader, Reading, Role, Unknown, counted_readers,
-    is_lasting_reader, matches,
+    has_known_reader, is_lasting_reader, matches,
 };
 pub use rules::{Rules, is_for_ever, is_lower};
 pub use size_limit::check_size_limit;

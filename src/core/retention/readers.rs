@@ -351,6 +351,17 @@ pub fn is_lasting_reader(kind: ReaderKind, name: &str, required: bool) -> bool {
     }
 }
 
+/// Whether one of the counted `readers`, each with whether it is required, is a known reader for `whenNone`.
+pub fn has_known_reader<'a>(
+    mut readers: impl Iterator<Item = (&'a Reader, bool)>,
+    policy: &ReadersPolicy,
+) -> bool {
+    readers.any(|(reader, required)| {
+        let is_named = required || reader.kind == ReaderKind::Declared;
+        is_named || (!policy.awaits_reader() && is_lasting_reader(reader.kind, &reader.name, required))
+    })
+}
+
 /// Programs that want a new group at each start often name it so.
 fn is_uuid(name: &str) -> bool {
     name.split('-').map(str::len).eq([8, 4, 4, 4, 12])

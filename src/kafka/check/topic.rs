@@ -6,7 +6,7 @@ use futures::{StreamExt, TryStreamExt};
 use tidemark_core::contract::{DeclaredReader, ReadersPolicy, WhenNone};
 use tidemark_core::decision::{Facts, Unchecked};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
-use tidemark_core::retention::{CountedReader, Reader, counted_readers};
+use tidemark_core::retention::{CountedReader, Reader, counted_readers, has_known_reader};
 use tidemark_core::telemetry::defences::Defence;
 
 use super::bounds::ReaderVerdict;
@@ -155,12 +155,12 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         matches!(self.observed.change, CheckedChange::Made(_))
     }
 
-    /// Whether it is not enough that the readers lose nothing, because none of them may count as known. Their
+    /// Whether it is not enough that the readers lose nothing, because none of them counts as known. Their
     /// positions are then too loose a bound on what the change deletes.
     fn blocks_any_deletion(&self, counted: &[CountedReader]) -> bool {
         let policy = self.observed.policy;
-        policy.when_none == WhenNone::Refuse
-            && (policy.awaits_reader() || !counted.iter().any(CountedReader::is_lasting))
+        let readers = counted.iter().map(|one| (&one.reader, one.required));
+        policy.when_none == WhenNone::Refuse && !has_known_reader(readers, policy)
     }
 
     async fn readers(&self) -> Result<Vec<Reader>, PlanError> {
