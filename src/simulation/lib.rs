@@ -273,6 +273,15 @@ impl Simulation {
         self.manager().inspect(|manager| manager.notice_edit(topic));
     }
 
+    /// Sets the required group, also of a Topic that is being deleted.
+    pub fn require(&self, topic: usize, group: &str) {
+        if let Some(resource) = &mut self.world().resources[topic] {
+            let readers = resource.topic.spec.readers.get_or_insert_default();
+            readers.required = Some(vec![group.to_owned()]);
+        }
+        self.manager().inspect(|manager| manager.notice_edit(topic));
+    }
+
     fn edit(&self, topic: usize, spec: Option<Spec>, edit: impl FnOnce(&mut Topic)) {
         let world = &mut *self.world();
         let now_ms = world.now_ms();

@@ -16,6 +16,8 @@ use crate::{Moment, Outcome, Setup, Simulation, Spec};
 
 /// They have different coordinators.
 const GROUPS: [&str; 2] = ["billing", "audit"];
+/// A group whose name shows that it has only had a look.
+const THROW_AWAY_GROUP: &str = "console-consumer-2";
 const STEPS: usize = 30;
 /// The seeds that this divides have a history without a disturbance, in which plans are held to what then happens.
 pub const PREDICTION_EVERY: u64 = 10;
@@ -44,11 +46,13 @@ const TROUBLES: &[Step] = {
         DeleteGroup,
         ExpireGroup,
         StartOver,
+        Abandon,
         OutdateEpochs,
         EditSize,
         EditSegments,
         EditClamp,
         EditMinAge,
+        EditWhenNone,
         EditRules,
         LowerNearLimit,
         LowerAndReset,
@@ -112,10 +116,14 @@ pub fn play_with(setup: Setup, topics: usize, troubles: &[Step]) -> Outcome {
         if troubles.contains(&Step::ReadAndPurge) {
             simulation.world().cluster.limit_size();
         }
+        let spec = Spec {
+            needs_reader: troubles.contains(&Step::EditWhenNone),
+            ..Spec::days(50).trimmed_after(5)
+        };
         let mut team = Team {
             simulation,
             random: Random::seeded(setup.seed).fork(),
-            specs: vec![Spec::days(50).trimmed_after(5); topics],
+            specs: vec![spec; topics],
             taken: Vec::new(),
             cut_ends: Vec::new(),
             command: None,

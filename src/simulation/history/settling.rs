@@ -1,7 +1,7 @@
 //! The end of a history: the faults end, every reader catches up, and what is declared has to come about.
 use tokio::time::sleep_until;
 
-use super::{Step, Team, crowd};
+use super::{GROUPS, Step, THROW_AWAY_GROUP, Team, crowd};
 use crate::cluster::partitions;
 use crate::log::DAY_MS;
 use crate::{Breach, Spec};
@@ -80,6 +80,24 @@ impl Team<'_> {
             .sum()
     }
 
+    /// Whether a change or a deletion waits for a required group, because it was first checked without a reader. A
+    /// history in which no commit was ever removed has no excuse for that.
+    fn awaits_reader(&self, topic: usize) -> bool {
+        use Step::*;
+        let removals = [
+            Abandon,
+            DeleteGroup,
+            ExpireGroup,
+            StartOver,
+            Replace,
+            DeleteResource,
+            DeleteWithDelay,
+        ];
+        let ready = self.simulation.condition_of(topic, "Ready");
+        removals.iter().any(|step| self.taken.contains(step))
+            && ready.is_some_and(|(reason, _)| reason == "NoReadersKnown")
+    }
+
     /// Has the readers catch up and the Topic declared. Returns what has not come about yet.
     fn missing(&mut self, topic: usize, old_before_ms: i64) -> Option<&'static str> {
         // Only a commit of another offset shows that an outdated epoch is no sign of a cut.
@@ -89,6 +107,13 @@ impl Team<'_> {
             }
         }
         self.catch_up(topic);
+        if self.taken.contains(&Step::Abandon) {
+            self.simulation.world().look(THROW_AWAY_GROUP, topic);
+        }
+        if self.awaits_reader(topic) {
+            self.specs[topic].required = Some(GROUPS[0]);
+            self.simulation.require(topic, GROUPS[0]);
+        }
         let spec = self.specs[topic];
         let declared = self.simulation.world().resources[topic]
             .as_ref()

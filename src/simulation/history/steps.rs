@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{GROUPS, Team, crowd, seconds};
+use super::{GROUPS, THROW_AWAY_GROUP, Team, crowd, seconds};
 use crate::cluster::{
     BROKERS, COORDINATORS, Health, OFFSETS_RETENTION_MS, PARTITIONS, Partition, partitions,
 };
@@ -34,6 +34,8 @@ pub enum Step {
     ExpireGroup,
     /// A group is deleted, and commits on only one partition. The groups of such a history subscribe.
     StartOver,
+    /// All groups are deleted, and a throw-away group may have a look.
+    Abandon,
     /// A thousand groups commit on one partition.
     Crowd,
     /// The client of a group commits the first leader epoch from now on, and a leader is elected.
@@ -42,6 +44,8 @@ pub enum Step {
     EditSegments,
     EditClamp,
     EditMinAge,
+    /// `whenNone` and `retention.ms` are chosen anew. Such a history begins with `Refuse`.
+    EditWhenNone,
     EditRules,
     /// Retention is lowered to within seconds or minutes of the only unread records.
     LowerNearLimit,
@@ -128,7 +132,12 @@ impl Team<'_> {
         self.taken.push(step);
         let (topic, simulation) = (partition.topic, &mut *self.simulation);
         match step {
-            Step::Edit | Step::EditSize | Step::EditSegments | Step::EditClamp | Step::EditMinAge => {
+            Step::Edit
+            | Step::EditSize
+            | Step::EditSegments
+            | Step::EditClamp
+            | Step::EditMinAge
+            | Step::EditWhenNone => {
                 self.edit(step, target);
             }
             Step::EditRules => self.edit_rules(target),
@@ -182,6 +191,9 @@ impl Team<'_> {
             Step::EditSegments => spec.segment_s = random.pick(&[None, Some(1), Some(86_400)]),
             Step::EditClamp => {
                 (spec.clamps, spec.retention_days) = (!random.one_in(4), random.pick(&RETENTION_DAYS))
+            }
+            Step::EditWhenNone => {
+                (spec.needs_reader, spec.retention_days) = (!random.one_in(4), random.pick(&RETENTION_DAYS))
             }
             Step::EditMinAge => {
                 spec.min_age_days = random.pick(&MIN_AGE_DAYS);
@@ -270,6 +282,7 @@ impl Team<'_> {
         let spec = Spec {
             retention_bytes: Some(self.random.pick(&SIZES)).filter(|_| self.random.one_in(4)),
             headroom_s: self.random.pick(&MARGINS_S),
+            needs_reader: self.specs[topic].needs_reader,
             ..Spec::days(self.random.pick(&[8, 18, 35, 70])).trimmed_after(self.random.pick(&[5, 15]))
         };
         self.simulation.world().note(format_args!("{spec:?}"));
@@ -383,6 +396,14 @@ impl Team<'_> {
             Step::StartOver => {
                 world.remove_groups(&groups, false);
                 world.commit(&groups, partition, offset, true);
+            }
+            Step::Abandon => {
+                for group in GROUPS {
+                    world.remove_groups(&[group.into()], false);
+                }
+                if random.one_in(2) {
+                    world.look(THROW_AWAY_GROUP, topic);
+                }
             }
             Step::Crowd => world.commit(&crowd(), 0, world.cluster.logs[0][0].start, false),
             Step::Alter => world.alter(topic, random.pick(&[8, 35, 70])),
