@@ -432,11 +432,12 @@ impl Team<'_> {
                     .then(crowd)
                     .into_iter()
                     .flatten();
+                let named = GROUPS.into_iter().chain([THROW_AWAY_GROUP]);
                 self.cut_ends.push((partition, end));
                 world.cut(
                     partition,
                     offset,
-                    &Vec::from_iter(GROUPS.into_iter().map(Arc::from).chain(crowd)),
+                    &Vec::from_iter(named.map(Arc::from).chain(crowd)),
                 );
                 world.produce(partition, random.index(12), 20);
             }
