@@ -87,8 +87,11 @@ impl Case {
         add(&mut before, 3, "retention.ms", &|random| {
             (age(random) + 4 * HOUR).to_string()
         });
+        // On a tiered log, Kafka may count a segment both as local and as remote, and then deletes more than the limit
+        // asks (KAFKA-20732 is one cause). That depends on timing, so such twins get a limit that they do not reach.
+        let least_size = if is_tiered { 1 << 20 } else { 600 };
         add(&mut before, 3, "retention.bytes", &|random| {
-            (size(random) + 600).to_string()
+            (size(random) + least_size).to_string()
         });
         let mut change = String::new();
         while change.is_empty() {
