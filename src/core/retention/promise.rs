@@ -53,18 +53,34 @@ impl PassView<'_> {
     }
 
     /// How many segments the rules from before a change would have deleted by now.
-    ///
-    /// A segment that was closed since the change may have stayed open under them, and would then go only together with
-    /// later records. So it counts only if they also take what would have closed it at the latest.
     fn deleted_before(&self, rules: &Rules, promise: &Promise) -> usize {
-        let (profile, before) = (self.profile, &promise.before);
-        let deleted = self.plan(before).deleted();
+        let before = &promise.before;
+        let plan = self.plan(before);
         let closed_since = match promise.covers_to {
-            i64::MAX if !rules.rolls_sooner_than(before) => return deleted,
+            i64::MAX if !rules.rolls_sooner_than(before) => return plan.deleted(),
             i64::MAX => 0,
             // Whatever `rules` say: segments may have been smaller for a while.
-            end => profile.position_of(end.saturating_sub(1)).unwrap_or(0),
+            end => self.profile.position_of(end.saturating_sub(1)).unwrap_or(0),
         };
+        // A segment that the size limit may have left has to expire before the age limit reaches any later one.
+        let by_size = self.in_whole_segments(before, closed_since, plan.by_start + plan.by_size);
+        let rest = PassView {
+            log_start: self.start_after(by_size),
+            ..*self
+        };
+        let by_age = rest.plan(&Rules {
+            retention_bytes: -1,
+            ..*before
+        });
+        by_size.max(self.in_whole_segments(before, closed_since, by_age.deleted()))
+    }
+
+    /// How many of the `deleted` oldest segments also go if the rules from `before` a change had closed them.
+    ///
+    /// A segment from `closed_since` on may have stayed open under those rules, and would then go only together with
+    /// later records. So it counts only if what would have closed it at the latest is deleted too.
+    fn in_whole_segments(&self, before: &Rules, closed_since: usize, deleted: usize) -> usize {
+        let profile = self.profile;
         if deleted == profile.len() || deleted <= closed_since {
             return deleted;
         }

@@ -1,5 +1,4 @@
-//! Histories that the long run found, cut down. In both a change goes in between two records of one append,
-//! and owes nothing for the second.
+//! Histories that the long run found, cut down.
 use tidemark_core::contract::{OnLoss, ReadersPolicy, WhenNone};
 use tidemark_core::retention::Rules;
 
@@ -54,6 +53,7 @@ fn pass(late: bool) -> Action {
     }
 }
 
+/// A change that goes in between two records of one append owes nothing for the second.
 #[test]
 fn a_clamped_change_goes_in_during_an_append() {
     let clamp = ReadersPolicy {
@@ -81,4 +81,22 @@ fn a_blocked_change_goes_in_during_an_append() {
         pass(false),
     ];
     run(rules(500, 120, 100_000, 100), 1, &actions).unwrap();
+}
+
+/// The former settings would have one segment, which is too large for the size limit to take and too young to expire.
+#[test]
+fn old_records_in_a_smaller_segment_do_not_take_the_young_ones_before_them() {
+    let fetch = Action::Commit {
+        client: FETCHER,
+        partition: 0,
+        to: To::By(1),
+    };
+    let actions = [
+        append(4, 214, 49),
+        fetch,
+        edit(rules(50, 120, 400, 200), None),
+        append(4, -749, 44),
+        pass(false),
+    ];
+    run(rules(50, 120, 400, 100_000), 1, &actions).unwrap();
 }
