@@ -295,7 +295,7 @@ async fn deleted_records_hide_the_first_that_is_kept(cluster: &mut Cluster) {
     assert_eq!(cluster.log_starts(&["deleted"]).await, [1]);
 }
 
-/// Ages are even tens of minutes and limits odd fives, so that the time a test takes decides nothing.
+/// Ages are whole hours and limits half hours, so that the time a test takes decides nothing.
 async fn random_topics(cluster: &mut Cluster, kafka: &Kafka, count: usize) {
     cluster.now = SystemClock::new().wall_ms();
     let mut random = Random::seeded(seed(1));
@@ -306,12 +306,9 @@ async fn random_topics(cluster: &mut Cluster, kafka: &Kafka, count: usize) {
         let length = 4 + below(16);
         let (ordered, future) = (below(3) > 0, below(3) == 0);
         let records = (0..length).map(|offset| {
-            let tens = if ordered { length - offset } else { below(length) };
-            let ahead = if future && below(6) == 0 { 10 * HOUR } else { 0 };
-            (
-                usize::try_from(100 + below(800)).unwrap(),
-                tens * 10 * MINUTE - ahead,
-            )
+            let hours = if ordered { length - offset } else { below(length) };
+            let ahead = if future && below(6) == 0 { 60 * HOUR } else { 0 };
+            (usize::try_from(100 + below(800)).unwrap(), hours * HOUR - ahead)
         });
         let records: Vec<_> = records.collect();
         cluster.topic(&name, 1_000 + below(2_000), &records).await;
@@ -319,7 +316,7 @@ async fn random_topics(cluster: &mut Cluster, kafka: &Kafka, count: usize) {
         cluster.commit(&name, position).await;
         let bytes = if below(2) == 0 { -1 } else { below(length * 500) };
         let change = vec![
-            ("retention.ms", (below(length) * 10 + 5) * MINUTE),
+            ("retention.ms", below(length) * HOUR + HOUR / 2),
             ("retention.bytes", bytes),
         ];
         in_order.extend((ordered && !future).then(|| name.clone()));
