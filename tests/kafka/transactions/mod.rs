@@ -6,6 +6,7 @@ mod script;
 pub mod session;
 mod tool;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -136,11 +137,38 @@ fn is_wanted(step: &Step, is_restarted: bool, kafka: &str, ours: &str) -> bool {
         }
 }
 
+/// Kafka's response after the `earlier` steps, with the offset instead of UNSTABLE_OFFSET_COMMIT wherever a plain commit
+/// has superseded the pending ones. The engine forgets those over a restart, since they can change nothing.
+fn without_superseded(earlier: &[&Step], kafka: &[String]) -> String {
+    let mut last_commits = BTreeMap::new();
+    for (step, response) in earlier.iter().zip(kafka) {
+        match (&step.action, response.as_str()) {
+            (Action::Commit { partition, offset }, "committed true") => {
+                last_commits.insert(partition, offset)
+            }
+            (Action::CommitInTransaction { partition, .. }, "error 0") => last_commits.remove(partition),
+            _ => None,
+        };
+    }
+    let response = kafka[earlier.len()].clone();
+    last_commits
+        .iter()
+        .fold(response, |response, (partition, offset)| {
+            response.replace(
+                &format!("{partition}: (88, -1)"),
+                &format!("{partition}: (0, {offset})"),
+            )
+        })
+}
+
 /// The first difference of a script unless it is wanted, with the steps that led to it.
 fn difference(script: &Script, kafka: &[String], ours: &[String]) -> Option<String> {
     let at = kafka.iter().zip(ours).position(|(kafka, ours)| kafka != ours)?;
     let steps: Vec<&Step> = script.halves.iter().flatten().collect();
-    if is_wanted(steps[at], at >= script.halves[0].len(), &kafka[at], &ours[at]) {
+    let is_restarted = at >= script.halves[0].len();
+    if is_wanted(steps[at], is_restarted, &kafka[at], &ours[at])
+        || is_restarted && without_superseded(&steps[..at], kafka) == ours[at]
+    {
         eprintln!("{} ends at step {at}, with a wanted difference", script.name);
         return None;
     }

@@ -35,8 +35,8 @@ static TIMESTAMP: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_mil
 /// TRANSACTION_ABORTABLE for all of them by the version of the first. So writes take turns.
 static VERIFICATION: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
-/// Ends the line of a transactional batch, if one with a lower sequence or a higher epoch was sent to its partition
-/// and not appended since the last that was.
+/// Ends the line of a producer's batch, if a transactional one with a lower sequence or a higher epoch was sent to its
+/// partition and not appended since the last that was.
 pub const AFTER_UNWRITTEN: &str = ", after an unwritten one";
 
 /// What a client remembers.
@@ -311,13 +311,12 @@ impl Session {
             "error {} offset {} for sequence {sequence}",
             result.error_code, result.base_offset
         );
+        let unwritten = self.unwritten.entry((producer, data.index)).or_default();
+        let is_remembered = |(epoch, lower): &(i16, i32)| *epoch > header.producer_epoch || *lower < sequence;
+        if header.producer_id >= 0 && unwritten.iter().any(is_remembered) {
+            line.push_str(AFTER_UNWRITTEN);
+        }
         if header.is_transactional() {
-            let unwritten = self.unwritten.entry((producer, data.index)).or_default();
-            let is_remembered =
-                |(epoch, lower): &(i16, i32)| *epoch > header.producer_epoch || *lower < sequence;
-            if unwritten.iter().any(is_remembered) {
-                line.push_str(AFTER_UNWRITTEN);
-            }
             if result.base_offset == log_end {
                 unwritten.clear();
             } else {
