@@ -32,6 +32,11 @@ pub fn binary_version(release: &str) -> &str {
     if profile().is_some() { release } else { THIS }
 }
 
+/// Whether the binary in the images has failpoints. Only a build with debug assertions does.
+pub fn has_failpoints() -> bool {
+    profile().is_none_or(|profile| profile == "dev")
+}
+
 /// The manifests of the next release: a copy in which only the version differs.
 pub fn next_release() -> TempDir {
     let tree = TempDir::new("next-release");

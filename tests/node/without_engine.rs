@@ -110,26 +110,34 @@ fn the_leader_is_killed_during_a_change_and_the_other_pod_ends_it() {
     );
     the_console_of_the_plugin_has_the_cluster(node);
 
-    // The process aborts between altering the topic and verifying the change.
     let before = holder(node);
     let (leader, _) = before.split_once('_').unwrap();
-    let arm = format!("/api/v1/namespaces/tidemark/pods/{leader}:9098/proxy/failpoints/cluster::altered/1");
-    node.kubectl(["create", "--raw", &arm, "-f", "-"]).run_with(b"{}");
-    node.apply(&invoices("1d").to_string());
-    until("the leader to die", NODE_TIMEOUT, || {
-        get(
-            node,
-            &format!("pod/{leader}"),
-            "{.status.containerStatuses[0].restartCount}",
-        ) != "0"
-    });
+    let failpoint =
+        format!("/api/v1/namespaces/tidemark/pods/{leader}:9098/proxy/failpoints/cluster::altered/1");
+    let arm = format!("echo '{{}}' | kubectl create --raw {failpoint} -f -");
+    if images::has_failpoints() {
+        // The process aborts between altering the topic and verifying the change.
+        node.shell(&arm);
+        node.apply(&invoices("1d").to_string());
+        until("the leader to die", NODE_TIMEOUT, || {
+            get(
+                node,
+                &format!("pod/{leader}"),
+                "{.status.containerStatuses[0].restartCount}",
+            ) != "0"
+        });
+    } else {
+        // Nobody can make a released binary abort, so its pod is deleted at whichever step of the change it is.
+        prints(node, &arm, 1, "could not find the requested resource");
+        node.apply(&invoices("1d").to_string());
+    }
     node.kubectl(["-n", "tidemark", "delete", "pod", leader, "--wait=false"])
         .run();
     shows(node, "1d unlimited True Applied");
     until("the change to be verified", NODE_TIMEOUT, || {
         get(node, "topic/invoices", "{.status.note}") == "null"
     });
-    assert_ne!(holder(node), before);
+    until("another leader", NODE_TIMEOUT, || holder(node) != before);
 
     node.apply(&invoices("1s").to_string());
     shows(node, "1d unlimited False SlowReader ledger");
