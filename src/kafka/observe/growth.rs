@@ -87,10 +87,7 @@ impl Growth {
         let oldest_recent = || {
             let samples = memory.samples(topic, metadata.id).into_iter();
             // One from before a partition was added, or had a leader, gives it no rate.
-            let samples = samples.filter(|sample| {
-                let known = sample.high_watermarks.iter().filter(|offset| **offset >= 0);
-                known.count() >= metadata.partitions.len()
-            });
+            let samples = samples.filter(|sample| sample.known_partitions() >= metadata.partitions.len());
             samples.map(|sample| sample.at).find(|at| at.elapsed() < max_age)
         };
         if oldest_recent().is_none() {
@@ -251,6 +248,40 @@ mod tests {
             Growth::observe(&client, &state, topic, true).await;
             assert_eq!(began.elapsed(), Duration::ZERO, "after {seconds} s");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_verification_waits_for_no_sample_after_a_poll_that_found_no_leader() {
+        let (led, leaderless) = (0, -1);
+        // The polls up to the check, and from there up to the verification, each so many ms after the one before.
+        let scenes: [[&[(u64, i64)]; 2]; 3] = [
+            [&[(0, leaderless), (1_900, led)], &[(200, led)]],
+            [
+                &[(0, led), (50_000, led), (25_000, leaderless), (1_900, led)],
+                &[(200, led)],
+            ],
+            [&[(0, led), (58_000, led)], &[(2_000, leaderless), (2_000, led)]],
+        ];
+        let mut delayed = Vec::new();
+        for scene in scenes {
+            let mut client = FakeClient::new(vec![1], Vec::new());
+            let state = ClusterState::observe(&client, None).await.unwrap();
+            let (topic, metadata) = (&Arc::from("orders"), state.metadata("orders").unwrap());
+            client.memory = Some(LogMemory::default());
+            for (polls, is_in_force) in scene.into_iter().zip([false, true]) {
+                for (after_ms, end) in polls {
+                    tokio::time::advance(Duration::from_millis(*after_ms)).await;
+                    let ends = vec![*end; metadata.partitions.len()];
+                    client.memory().unwrap().record(topic, metadata.id, ends.into());
+                }
+                let began = Instant::now();
+                Growth::observe(&client, &state, (topic, metadata), is_in_force).await;
+                if is_in_force && !began.elapsed().is_zero() {
+                    delayed.push(scene);
+                }
+            }
+        }
+        assert!(delayed.is_empty(), "{delayed:?}");
     }
 
     /// A record every 15 s, of which a poll sees one or none.

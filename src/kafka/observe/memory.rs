@@ -62,6 +62,17 @@ pub(crate) struct GrowthSample {
     pub high_watermarks: Arc<[i64]>,
 }
 
+impl GrowthSample {
+    /// How many partitions it has a high watermark for.
+    pub fn known_partitions(&self) -> usize {
+        self.high_watermarks.iter().filter(|offset| **offset >= 0).count()
+    }
+
+    fn knows_more_than(&self, other: &Self) -> bool {
+        self.known_partitions() > other.known_partitions()
+    }
+}
+
 impl LogMemory {
     /// A monotonic time.
     pub(super) fn uptime(&self) -> Duration {
@@ -74,16 +85,17 @@ impl LogMemory {
         let mut topics = self.topics.lock();
         topics.sweep(at);
         let samples = &mut topics.entry(topic, id).samples;
-        let is_repeated = |last: &GrowthSample| {
-            at - last.at < MIN_WINDOW && last.high_watermarks.len() == high_watermarks.len()
-        };
+        let sample = GrowthSample { at, high_watermarks };
+        let is_repeated = |last: &GrowthSample| at - last.at < MIN_WINDOW && !sample.knows_more_than(last);
         if samples.back().is_some_and(is_repeated) {
             return;
         }
-        samples.push_back(GrowthSample { at, high_watermarks });
-        // The last two stay, so that one of them is old enough for a rate.
+        samples.push_back(sample);
+        // The last two stay, so that one of them is old enough for a rate. So does the last one from before a
+        // partition lost its leader: the verification of a change would have to wait for another.
         if let Some(earlier) = samples.len().checked_sub(4)
             && samples[earlier + 1].at - samples[earlier].at < SAMPLE_INTERVAL
+            && !samples[earlier + 1].knows_more_than(&samples[earlier + 2])
         {
             samples.remove(earlier + 1);
         }
