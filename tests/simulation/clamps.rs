@@ -3,7 +3,7 @@ use tidemark_core::contract::EventKind;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka::apply::clamp_mark::{is_clamp, marked};
 use tidemark_simulation::cluster::ORDERS;
-use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
+use tidemark_simulation::log::{DAY_MS, RECORD_BYTES, RETENTION_BYTES, RETENTION_MS};
 use tidemark_simulation::{Simulation, Spec};
 
 use crate::ten_days::{HOUR_MS, assert_ready, commit, declare, fill, play, setting, settle, skip};
@@ -164,4 +164,28 @@ fn the_limit_from_before_returns_while_the_topic_is_invalid_or_being_deleted() {
             assert_eq!(simulation.log_start(0), 0);
         });
     }
+}
+
+#[test]
+fn a_clamp_says_that_it_does_not_lower_a_size_limit() {
+    play(3, async |simulation| {
+        for retention_bytes in [None, Some(RECORD_BYTES)] {
+            declare(
+                simulation,
+                Spec {
+                    retention_bytes,
+                    ..CLAMPED
+                },
+            )
+            .await;
+            assert_ready(simulation, "Clamped");
+            assert_eq!(setting(simulation, RETENTION_BYTES), None);
+            let (_, message) = simulation.condition("RetentionApplied").unwrap();
+            assert_eq!(
+                message.contains("retention.bytes stays as it is"),
+                retention_bytes.is_some(),
+                "{message}"
+            );
+        }
+    });
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{DesiredTopic, ReaderKind, ReadersPolicy, Verdict};
 use tidemark_core::decision::{Decision, Facts, decide};
+use tidemark_core::keys::effects::rank;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::ConfigEdit;
@@ -11,7 +12,7 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::error::PlanError;
 use super::facts::ObservedChange;
-use super::prover::{COMPACTION_LAG, TOMBSTONES};
+use super::prover::{COMPACTION_LAG, RETENTION_BYTES, TOMBSTONES};
 use super::settings::SettingsChange;
 use super::support::check_support;
 use super::tightening::Tightening;
@@ -74,6 +75,21 @@ pub fn can_clamp(verdict: &Verdict) -> bool {
     let mut at_risk = verdict.readers_at_risk.iter();
     let from_start = at_risk.any(|reader| reader.kind == ReaderKind::Declared && reader.detail.is_some());
     verdict.reason == Reason::SlowReader && !is_beyond_limits && !from_start
+}
+
+/// Warns if a clamped change lowers the size limit. Its author may count on a bound for the disk, and has none yet.
+pub(crate) fn warn_of_unclamped_size(verdict: &mut Verdict) {
+    let lowers_size = verdict.changes.iter().any(|change| {
+        change.key == RETENTION_BYTES
+            && rank(RETENTION_BYTES, &change.to) < rank(RETENTION_BYTES, &change.from)
+    });
+    if lowers_size {
+        verdict.add_warning(
+            "retention.bytes stays as it is until the declared value is safe, because a clamp on a Kafka cluster \
+             lowers only retention.ms"
+                .to_owned(),
+        );
+    }
 }
 
 /// The verdict on a change of a topic, changing nothing.
