@@ -1,7 +1,7 @@
 //! The help of the commands: `--help` has every flag under the heading of its mode, and `-h` fits a screen.
 use std::ffi::OsString;
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command, Parser};
 
 /// Flags by their long names.
@@ -151,8 +151,20 @@ pub fn parse<T: Parser>(arguments: &[OsString]) -> Result<T, clap::Error> {
             let summary = summarised(T::command()).mut_subcommands(summarised);
             Err(summary.try_get_matches_from(arguments).err().unwrap_or(help))
         }
-        Err(error) => Err(error),
+        Err(error) => Err(with_kafka_tip(error, arguments)),
     }
+}
+
+/// `status` and `events` lack the `--kafka` of most commands, and the parser would advise passing it as a topic's name.
+fn with_kafka_tip(mut error: clap::Error, arguments: &[OsString]) -> clap::Error {
+    let kafka = ContextValue::String("--kafka".to_owned());
+    if error.get(ContextKind::InvalidArg) == Some(&kafka)
+        && arguments.iter().any(|word| word == "status" || word == "events")
+    {
+        let tip = "this command asks Tidemark, not the brokers, so leave out --kafka";
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+    error
 }
 
 fn summarised(command: Command) -> Command {

@@ -236,8 +236,11 @@ impl ApplyCommand {
             let tip = Tip("add --yes to apply this plan".to_owned());
             return Err(anyhow!("nothing was applied: there is no terminal to ask on").context(tip));
         }
-        if A::TARGET == Target::Kafka && due.iter().any(Candidate::trims) && !asking.readers.has_file() {
-            note("no Topic or KafkaTopic counts here; give their minAge and readers with --readers FILE");
+        if A::TARGET == Target::Kafka && !asking.readers.has_file() {
+            note(
+                "apply reads no manifest, so it ignores the minAge and the readers of a Topic or KafkaTopic; \
+                 give them with --readers FILE",
+            );
         }
         if !self.yes {
             confirm(&question(&due))?;

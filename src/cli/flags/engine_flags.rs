@@ -182,6 +182,10 @@ impl EngineFlags {
                     "--listen"
                 };
                 match cause.kind() {
+                    ErrorKind::AddrInUse if flag == "--listen" => format!(
+                        "another process has that port. If it is your Kafka broker, guard it with `tidemark run --kafka \
+                         HOST:PORT`. To run an engine beside it, choose another port with {flag}; port 0 takes a free one"
+                    ),
                     ErrorKind::AddrInUse => {
                         format!(
                             "another process has that port: stop it, or choose another with {flag}; port 0 takes a free one"

@@ -39,7 +39,7 @@ const SMALL_FILE: u64 = 64 * 1024;
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirectoryError {
     /// Another process has the lock.
-    #[error("{path} is in use by another engine ({holder}); stop it, or choose another --data directory")]
+    #[error("{path} is in use by another process ({holder}); stop it, or choose another --data directory")]
     InUse {
         path: PathBuf,
         /// What the holder wrote about itself.
@@ -343,7 +343,7 @@ fn lock_out_kafka(logs: &Path) -> Result<Option<File>, DataDirectoryError> {
         Ok(()) => Ok(Some(file)),
         Err(Errno::WOULDBLOCK | Errno::ACCESS) => Err(DataDirectoryError::InUse {
             path,
-            holder: "a Kafka broker".to_owned(),
+            holder: "a Kafka broker, or tidemark run --kafka".to_owned(),
         }),
         Err(errno) => Err(DataDirectoryError::LockUnsupported {
             path,

@@ -141,7 +141,7 @@ fn a_usage_error_is_answered_with_what_to_do() {
             "run --listen localhost:9092",
             &["--listen", "localhost:9092", "IP:PORT", "127.0.0.1:9092"],
         ),
-        (&taken, &["cannot listen on", "in use", "--listen"]),
+        (&taken, &["cannot listen on", "in use", "--listen", "run --kafka"]),
         (
             "run --topics empty --listen 127.0.0.1:0 --control 127.0.0.1:0 --data file",
             &["file: not a directory", "--data"],
@@ -174,6 +174,8 @@ fn a_usage_error_is_answered_with_what_to_do() {
         ("engine --identity ''", &["--identity", "must not be empty"]),
         ("engine --log loud", &["loud", "info"]),
         ("status", &["tidemark run", "--data"]),
+        ("status --kafka 127.0.0.1:1", &["leave out --kafka"]),
+        ("events --kafka=127.0.0.1:1", &["leave out --kafka"]),
         ("plan", &["--file <FILE>"]),
         ("plan -f nowhere.yaml", &["nowhere.yaml", "No such file"]),
         ("plan -f empty", &["no Topic in empty", "kind: Topic"]),
