@@ -48,8 +48,9 @@ Examples:
   tidemark apply --kafka localhost:9092 --topic orders --set retention.ms=1d
   tidemark run --kafka localhost:9092 --topics ./topics
 
-Without --kafka, commands use the engine, which is Tidemark's own storage in place of Kafka:
-  tidemark run --topics deploy/examples  run engine and operator in one process
+Without --kafka, run starts the engine, which is Tidemark's own storage in place of Kafka.
+The other commands then ask the Tidemark that runs on this machine:
+  tidemark run --topics deploy/examples  start the engine, and apply these manifests
   tidemark status                        show settings in force, blocked changes and their readers
   tidemark plan -f orders.yaml           check which unread records a change would delete";
 

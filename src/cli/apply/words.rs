@@ -74,7 +74,7 @@ impl Narrator {
         let trimmed: Vec<&str> = stored.iter().map(|one| one.topic()).collect();
         let ways = [
             (
-                "To restore the former settings, but no deleted record:",
+                "Deleted records do not come back. To restore the former settings:",
                 flags.restoring(target, due),
             ),
             (

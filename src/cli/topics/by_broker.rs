@@ -197,8 +197,8 @@ fn screen(directories: &[DirectorySurvey], typed: &str, columns: Option<usize>, 
     let notes = [
         has_trim.then(FreeingStep::short_margin),
         (!steps.is_empty()).then(|| {
-            "A segment leaves this page a minute before it leaves the disk (file.delete.delay.ms), so wait that long before \
-             you delete more."
+            "A deleted segment stays on disk for a minute (file.delete.delay.ms) but is no longer listed here, so wait that \
+             long before you delete more."
                 .to_owned()
         }),
         has_volume.then(|| DirectorySurvey::RESERVED_BLOCKS.to_owned()),

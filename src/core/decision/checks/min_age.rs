@@ -35,6 +35,7 @@ pub(in crate::decision) fn finding(subject: &str, min_age_ms: i64, breach: MinAg
             "Wait until they are that old".to_owned(),
         ),
     };
-    Finding::blocks(Reason::BelowMinAge, subject, &why)
-        .with_next_step(format!("{step}, or lower minAge; no accepted loss lifts it"))
+    Finding::blocks(Reason::BelowMinAge, subject, &why).with_next_step(format!(
+        "{step}, or lower minAge; accepting the loss is not enough"
+    ))
 }

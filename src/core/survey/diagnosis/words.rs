@@ -133,7 +133,7 @@ impl FreeingStep {
         });
         let past = self
             .deletes_ms
-            .map(|ms| format!("up to {} of its past goes", about_duration_ms(ms)));
+            .map(|ms| format!("up to {} of records are deleted", about_duration_ms(ms)));
         [past, unread, self.condition.clone()]
             .into_iter()
             .flatten()

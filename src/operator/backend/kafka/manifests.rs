@@ -186,7 +186,7 @@ fn note_policies(verdict: &mut Verdict, defaults: &ManagedTopic, desired: &Desir
     let fields = fields.collect::<Vec<_>>().join(", ");
     if !fields.is_empty() && verdict.verdict == Outcome::Unchanged {
         verdict.add_not_checked(format!(
-            "whether these fields are new, which a Kafka cluster does not store and --base shows: {fields}"
+            "whether these fields have changed (Kafka does not store them; compare with --base): {fields}"
         ));
     }
 }
