@@ -1,8 +1,11 @@
 //! A broker that has not heard the controller's news, and answers all the same.
+use std::time::Duration;
+
 use tidemark_core::contract::EventKind;
 use tidemark_kafka::ClusterState;
 use tidemark_simulation::cluster::{BROKERS, Health, ORDERS};
-use tidemark_simulation::{Fault, Spec};
+use tidemark_simulation::log::DAY_MS;
+use tidemark_simulation::{Fault, Moment, Spec};
 
 use crate::common::{LOWERED, TRIMMED, UNTRIMMED, after_requests, play};
 
@@ -187,4 +190,26 @@ fn a_leader_that_lags_hides_no_lowering_by_another_client() {
             assert_eq!(simulation.retention_days(), Some(days), "{broker}");
         });
     }
+}
+
+#[test]
+fn a_rollback_keeps_the_higher_value_that_a_lagging_broker_reports() {
+    play(UNTRIMMED, async |simulation| {
+        simulation.declare(Spec {
+            retention_bytes: Some(1 << 30),
+            ..Spec::days(70)
+        });
+        simulation.until(Moment::Write, Duration::from_secs(60)).await;
+        after_requests(simulation, 1).await;
+        assert_eq!(simulation.retention_days(), Some(70));
+        simulation.manager().unwrap().freeze(Duration::from_secs(20));
+        simulation.world().alter(ORDERS, 60);
+        simulation.world().cluster.set_health(3, Health::Lagging);
+        simulation.world().alter(ORDERS, 70);
+        simulation.until(Moment::Write, Duration::from_secs(60)).await;
+        simulation.wait(1).await;
+        let limits = simulation.world().cluster.image.limits(ORDERS).unwrap();
+        assert_eq!(limits.retention_ms, 60 * DAY_MS, "{}", simulation.trace());
+        assert!(limits.retention_bytes > 1 << 30);
+    });
 }

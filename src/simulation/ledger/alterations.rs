@@ -2,6 +2,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::ConfigEdit;
 
 use super::{Breach, Checked, Ledger, Sent, TopicLogs, any_passes};
@@ -16,6 +17,15 @@ struct Lowering {
     after: Limits,
     by_age: bool,
     by_size: bool,
+}
+
+/// An edit of a lowering, which a rollback may take back.
+#[derive(Debug, Clone)]
+pub(super) struct CheckedEdit {
+    made: ConfigEdit,
+    /// The value from before it.
+    former: Option<String>,
+    checked_ms: i64,
 }
 
 /// A reader that was behind when a lowering came into force.
@@ -85,10 +95,10 @@ impl Ledger {
         any_passes(sent.may_have_seen(&self.settings).map(|seen| {
             let mut edits = edits.to_vec();
             edits.retain(|edit| {
-                let undoes = |(made, former): &(ConfigEdit, Option<String>)| {
-                    made.name == edit.name
-                        && made.value.as_ref() == seen.get(&edit.name)
-                        && *former == edit.value
+                let undoes = |checked: &CheckedEdit| {
+                    checked.made.name == edit.name
+                        && checked.made.value.as_ref() == seen.get(&edit.name)
+                        && self.may_restore(checked, defaults, edit.value.as_ref())
                 };
                 !self.checked_edits.iter().any(undoes)
             });
@@ -99,13 +109,33 @@ impl Ledger {
         }))
     }
 
+    /// A rollback restores the former value, or a higher one that the topic has had since and that a lagging broker may
+    /// still report. The higher value deletes no record that the former one keeps.
+    fn may_restore(&self, checked: &CheckedEdit, defaults: Limits, value: Option<&String>) -> bool {
+        let (key, former) = (&checked.made.name, checked.former.as_ref());
+        let limits = |value: Option<&String>| {
+            defaults.with(&Overrides::from_iter(
+                value.map(|value| (key.clone(), value.clone())),
+            ))
+        };
+        let mut since = self
+            .settings
+            .iter()
+            .filter(|(at_ms, ..)| *at_ms >= checked.checked_ms);
+        value == former
+            || (since.any(|(.., overrides)| overrides.get(key) == value)
+                && Lowering::between(limits(former), limits(value)).is_none())
+    }
+
     /// Notes what a rollback of these edits may restore, by the settings that their check may have seen.
     pub fn allow_rollback(&mut self, sent: &Sent, edits: &[ConfigEdit]) {
         let seen = sent.may_have_seen(&self.settings);
         let former = seen.flat_map(|seen| {
-            edits
-                .iter()
-                .map(|edit| (edit.clone(), seen.get(&edit.name).cloned()))
+            edits.iter().map(|edit| CheckedEdit {
+                made: edit.clone(),
+                former: seen.get(&edit.name).cloned(),
+                checked_ms: sent.checked_ms,
+            })
         });
         self.checked_edits.extend(former);
     }

@@ -12,8 +12,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use tidemark_core::settings::Overrides;
-use tidemark_protocol::admin::ConfigEdit;
 
+use self::alterations::CheckedEdit;
 pub(crate) use self::alterations::Overtaken;
 pub(crate) use self::deletions::Trim;
 use self::positions::Positions;
@@ -98,8 +98,8 @@ pub(crate) struct Ledger {
     positions: [Positions; PARTITIONS],
     /// The overrides of the topic, each with when and by whom they were set.
     settings: Vec<(i64, Author, Overrides)>,
-    /// Each edit that a lowering has had, with the value from before it.
-    checked_edits: Vec<(ConfigEdit, Option<String>)>,
+    /// Each edit that a lowering has had.
+    checked_edits: Vec<CheckedEdit>,
     /// By partition, the log starts in the same way.
     starts: [Vec<(i64, Author, i64)>; PARTITIONS],
     /// When the topic was last deleted, and when each log was last cut.
