@@ -15,8 +15,7 @@ use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 
-use crate::check::plan::warn_of_unclamped_size;
-use crate::check::plan::{gather, verdict_on};
+use crate::check::plan::{gather, mark_clamped, verdict_on};
 use crate::client::{ChangeRequest, ClusterClient, ClusterError, Setting, TopicMetadata};
 use crate::edits::edits;
 use crate::memory::managed::ManagedTopic;
@@ -409,8 +408,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             verdict.add_not_checked(not_validated(error, "AlterConfigs"));
         }
         if policy.clamps() && can_clamp(&verdict) {
-            verdict.meet(Fate::WouldBeClamped);
-            warn_of_unclamped_size(&mut verdict);
+            mark_clamped(&mut verdict, Fate::WouldBeClamped);
         }
         Ok(verdict)
     }

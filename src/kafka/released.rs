@@ -18,7 +18,7 @@ use tidemark_core::survey::{
 };
 
 use crate::check::lowering::{Lowering, ReplicaSettings};
-use crate::check::plan::{can_clamp, warn_of_unclamped_size};
+use crate::check::plan::{can_clamp, mark_clamped};
 use crate::check::tightening::Tightening;
 use crate::client::{ClusterClient, ClusterError};
 use crate::exporter::metrics::ClusterMetrics;
@@ -306,8 +306,7 @@ pub fn as_applied(mut verdict: Verdict, desired: &DesiredTopic) -> Verdict {
         }]);
     }
     if can_clamp(&verdict) && desired.readers.on_loss == OnLoss::Clamp {
-        verdict.meet(Fate::WouldBeClamped);
-        warn_of_unclamped_size(&mut verdict);
+        mark_clamped(&mut verdict, Fate::WouldBeClamped);
     } else if verdict.verdict != Outcome::Refused
         && let Some(part) = partition_decrease(desired.partitions.unwrap_or(count), count)
     {

@@ -81,6 +81,11 @@ pub fn of_a_pull_request(bootstrap: &str) {
     );
     for (name, spec, reason) in [
         ("orders", "{readers: {onLoss: Clamp}}", "(Clamped)"),
+        (
+            "orders",
+            "{config: {retention.bytes: 1Gi}, readers: {onLoss: Clamp}}",
+            "retention.bytes stays as it is",
+        ),
         ("orders", "{topicName: renamed}", "(Immutable)"),
         (
             "orders",

@@ -3,8 +3,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::{DesiredTopic, ReaderKind, ReadersPolicy, Verdict};
-use tidemark_core::decision::{Decision, Facts, decide};
-use tidemark_core::keys::effects::rank;
+use tidemark_core::decision::{Decision, Facts, Fate, decide};
+use tidemark_core::keys::effects::keeps_as_long;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::ConfigEdit;
@@ -77,11 +77,12 @@ pub fn can_clamp(verdict: &Verdict) -> bool {
     verdict.reason == Reason::SlowReader && !is_beyond_limits && !from_start
 }
 
-/// Warns if a clamped change lowers the size limit. Its author may count on a bound for the disk, and has none yet.
-pub(crate) fn warn_of_unclamped_size(verdict: &mut Verdict) {
+/// Makes a verdict say that its change is clamped, or would be. If the change lowers the size limit, the verdict gets a
+/// warning, because its author may count on a bound for the disk and has none yet.
+pub(crate) fn mark_clamped(verdict: &mut Verdict, fate: Fate<'_>) {
+    verdict.meet(fate);
     let lowers_size = verdict.changes.iter().any(|change| {
-        change.key == RETENTION_BYTES
-            && rank(RETENTION_BYTES, &change.to) < rank(RETENTION_BYTES, &change.from)
+        change.key == RETENTION_BYTES && !keeps_as_long(RETENTION_BYTES, Some(&change.from), Some(&change.to))
     });
     if lowers_size {
         verdict.add_warning(

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::changes::Changes;
 use super::decide::{ClampFacts, FormerLimits, decide_clamp};
 use super::describe;
-use crate::check::plan::warn_of_unclamped_size;
+use crate::check::plan::mark_clamped;
 use crate::client::ClusterClient;
 use crate::memory::managed::{ClampedLimits, ManagedTopic};
 use crate::{ClusterState, least_retention_ms};
@@ -70,8 +70,7 @@ impl<C: ClusterClient> Changes<'_, C> {
             _ => {}
         }
         let mut clamped = blocked;
-        clamped.meet(Fate::Clamped);
-        warn_of_unclamped_size(&mut clamped);
+        mark_clamped(&mut clamped, Fate::Clamped);
         Ok(clamped)
     }
 
