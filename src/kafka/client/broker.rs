@@ -35,6 +35,8 @@ pub(super) struct BrokerClient {
     size_connection: Mutex<Option<BrokerConnection>>,
     /// Whether the last attempt to connect has succeeded.
     has_connected: AtomicBool,
+    /// When a change of settings has last timed out. A broker that has lost the controller still answers reads.
+    pub change_timed_out_at: parking_lot::Mutex<Option<Instant>>,
 }
 
 impl fmt::Debug for BrokerClient {
@@ -53,6 +55,7 @@ impl BrokerClient {
             fetch_connection: Mutex::default(),
             size_connection: Mutex::default(),
             has_connected: AtomicBool::new(false),
+            change_timed_out_at: parking_lot::Mutex::default(),
         }
     }
 

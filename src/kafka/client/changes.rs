@@ -81,15 +81,14 @@ impl Routing {
         request: &m::IncrementalAlterConfigsRequest,
     ) -> Result<(Arc<BrokerClient>, Answers<Arc<str>, ()>), ClusterError> {
         let broker = self.connected(self.deadline()).await?;
-        let results = self
-            .send(&broker, request)
-            .await?
-            .responses
-            .into_iter()
-            .map(|result| {
-                let checked = ClusterError::check(result.error_code, result.error_message.as_ref());
-                (Arc::from(result.resource_name.as_str()), checked)
-            });
+        let response = self.send(&broker, request).await;
+        if has_timed_out(&response) {
+            *broker.change_timed_out_at.lock() = Some(Instant::now());
+        }
+        let results = response?.responses.into_iter().map(|result| {
+            let checked = ClusterError::check(result.error_code, result.error_message.as_ref());
+            (Arc::from(result.resource_name.as_str()), checked)
+        });
         Ok((broker, results.collect()))
     }
 
@@ -199,6 +198,17 @@ impl Routing {
     fn timeout_ms(&self) -> i32 {
         // The broker gives up before this client does, so that its response still arrives.
         i32::try_from(self.timeout().as_millis() / 2).unwrap_or(i32::MAX)
+    }
+}
+
+/// Whether this client has given up waiting for the broker, or the broker for the controller.
+fn has_timed_out(response: &Result<m::IncrementalAlterConfigsResponse, ClusterError>) -> bool {
+    match response {
+        Ok(response) => response
+            .responses
+            .iter()
+            .any(|result| result.error_code == ErrorCode::RequestTimedOut.code()),
+        Err(error) => matches!(error, ClusterError::TimedOut { .. }),
     }
 }
 

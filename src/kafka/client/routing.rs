@@ -158,7 +158,8 @@ impl Routing {
             problem,
         })?;
         let mut known: Vec<_> = self.known.lock().brokers.values().cloned().collect();
-        known.sort_by_cached_key(|broker| !broker.is_connected());
+        // Polls connect to every broker, so a connection alone does not show that a broker can take a change.
+        known.sort_by_cached_key(|broker| (!broker.is_connected(), *broker.change_timed_out_at.lock()));
         let others = known.split_off(known.len().min(1));
         let mut attempts = Vec::new();
         let mut add = |broker: Arc<BrokerClient>, is_seed: bool| {

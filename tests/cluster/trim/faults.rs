@@ -8,7 +8,8 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::PositionState;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::ClusterState;
-use tidemark_kafka::client::{ClusterClient, KafkaClient};
+use tidemark_kafka::apply::steps::edits;
+use tidemark_kafka::client::{ClusterClient, ConnectOptions, KafkaClient};
 use tidemark_operator::backend::storage::Storage as _;
 use tokio::sync::Notify;
 
@@ -30,6 +31,7 @@ async fn one_brokers_word_deletes_nothing() {
     a_coordinator_that_lags_hides_no_group(cluster).await;
     a_reset_just_before_an_election_counts(cluster).await;
     a_deposed_coordinator_is_not_believed(cluster).await;
+    a_raise_leaves_a_broker_that_has_lost_the_controller(cluster).await;
     a_trim_that_stood_still_spares_a_new_topic(cluster).await;
     offsets_that_are_used_twice_are_not_read(cluster).await;
     cures::an_outdated_epoch_is_cured_without_a_rewind(cluster).await;
@@ -148,6 +150,36 @@ async fn a_deposed_coordinator_is_not_believed(cluster: &TroubledCluster) {
     cluster.until_in_sync(OFFSETS_TOPIC, &ALL).await;
     process.settle().await;
     assert_eq!(cluster.peers.log_start(TOPIC).await, 3);
+}
+
+/// Such a broker answers every read, but cannot pass a change on.
+async fn a_raise_leaves_a_broker_that_has_lost_the_controller(cluster: &TroubledCluster) {
+    const TOPIC: &str = "raised";
+    cluster.peers.days(TOPIC, &[], 10).await;
+    let mut options = ConnectOptions::new([cluster.address(2)]);
+    options.deadline = Duration::from_secs(10);
+    let client = KafkaClient::new(options);
+    let raise = edits(&[].into(), &[("retention.ms".to_owned(), "-1".to_owned())].into());
+    let poll_and_raise = async || {
+        // The first broker is left out, because the client would prefer it, and it cannot be cut off.
+        for broker in [2, 3] {
+            until("a connection", async || client.list_groups(broker).await.ok()).await;
+        }
+        client.alter_topic(TOPIC, &raise, false).await
+    };
+
+    cluster.relay.cut_off(2);
+    assert!(poll_and_raise().await.is_err());
+    assert_eq!(poll_and_raise().await, Ok(()));
+    cluster.relay.release();
+    cluster.until_in_sync(OFFSETS_TOPIC, &ALL).await;
+    let is_raised = async || {
+        cluster
+            .peers
+            .is_everywhere(TOPIC, "retention.ms", Some("-1"))
+            .await
+    };
+    until("the raise to show", is_raised).await;
 }
 
 async fn a_trim_that_stood_still_spares_a_new_topic(cluster: &TroubledCluster) {
