@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de};
 use tidemark_broker::groups::ports::ReaderListener;
 use tidemark_core::contract::{ReaderKind, Verdict};
 use tidemark_core::newtypes::{Offset, TopicRef};
@@ -63,9 +63,21 @@ pub enum PendingTarget {
     #[serde(rename_all = "camelCase")]
     Settings {
         config: Overrides,
+        #[serde(deserialize_with = "by_partition")]
         partition_config: BTreeMap<i32, Overrides>,
     },
     Deletion,
+}
+
+/// Serde buffers the fields of a tagged enum, and does not parse a buffered JSON key as a number.
+fn by_partition<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<i32, Overrides>, D::Error> {
+    BTreeMap::<String, Overrides>::deserialize(deserializer)?
+        .into_iter()
+        .map(|(partition, own)| match partition.parse() {
+            Ok(partition) => Ok((partition, own)),
+            Err(_) => Err(de::Error::custom(format!("{partition:?} is not a partition"))),
+        })
+        .collect()
 }
 
 /// Its name in earlier releases.
