@@ -19,8 +19,9 @@ use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_broker::groups::config::GroupConfig;
 use tidemark_broker::groups::topics::TopicImage;
 use tidemark_core::contract::{DesiredTopic, PartitionConfig, Verdict};
-use tidemark_core::decision::decide;
+use tidemark_core::decision::{Doubt, decide};
 use tidemark_core::names::collide;
+use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CheckPeriod, PositionState, Reader};
 use tidemark_core::spec_rules::SpecFacts;
 use tidemark_core::telemetry::clock::{Clock, millis};
@@ -37,10 +38,11 @@ use crate::guard::checker::Proposal;
 use crate::guard::compaction::DataTimes;
 use crate::guard::decide::DeclaredTopic;
 use crate::guard::facts::ProposedChange;
-use crate::guard::{declare, planned, trim_spec};
+use crate::guard::{declare, layers, planned, trim_spec};
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectoryError;
 use crate::state::log_starts::DurableLogStarts;
+use crate::state::unreadable::UnreadableRecords;
 use crate::state::{data_directory, state_check};
 use crate::topics::record::TopicRecord;
 
@@ -85,6 +87,7 @@ pub struct AtRest {
     scratch: PathBuf,
     store: Store,
     records: BTreeMap<String, TopicRecord>,
+    unreadable: UnreadableRecords,
     log_starts: DurableLogStarts,
     groups: Groups,
     clock: Arc<dyn Clock>,
@@ -141,6 +144,7 @@ impl AtRest {
         Ok(Self {
             data: data.to_owned(),
             scratch: scratch.to_owned(),
+            unreadable: UnreadableRecords::find(&store, records.values())?.0,
             store,
             records,
             log_starts,
@@ -233,7 +237,13 @@ impl AtRest {
             proposed,
             reports: &reports,
         };
-        let mut verdict = decide(check.facts()?).verdict();
+        let mut facts = check.facts()?;
+        if let Some(why) = self.unreadable.doubt(record.id)
+            && layers::might_lower_any(record.baseline(), proposed)
+        {
+            facts.doubts.push(Doubt::Because(Reason::ReaderUnknown, why));
+        }
+        let mut verdict = decide(facts).verdict();
         record.describe(&mut verdict);
         verdict.changes = record.layers.changes_to(proposed);
         verdict.trim = first_trim::for_existing_topic(desired, proposed, &reports, &readers, period);

@@ -143,6 +143,7 @@ impl<'a> Wiring<'a> {
         scan.take_marker(files.as_ref(), &logs)?;
         let found = scan.records().map(|record| record.id).collect();
         let state_check = StateCheck::new(&directory, &store, generation, found, is_new_store);
+        state_check.check_records(&store, scan.records())?;
         let earlier = Earlier::load(&store, is_new_store)?;
         groups.postpone_expiration(earlier.away_ms(config.clock.wall_ms()));
         let hold = (!config.kafka_exact).then_some(config.clock_jump_hold);

@@ -9,12 +9,13 @@ use tidemark_operator::backend::storage::Storage;
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::{DAY, Desired, Scene, run};
+use crate::state_missing::confirm;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request};
 use crate::support::wait::{TIMEOUT, eventually};
 
 /// Changes the state store of a scene while no engine runs on it.
-async fn while_stopped(scene: &mut Scene, change: impl FnOnce(&mut Batch)) {
+pub async fn while_stopped(scene: &mut Scene, change: impl FnOnce(&mut Batch)) {
     scene.engine.shutdown().await;
     let store = Store::open(&scene.config.data.join("state.redb")).unwrap();
     let mut batch = Batch::new();
@@ -69,6 +70,7 @@ async fn a_change_that_waits_and_cannot_be_read_any_more_is_not_in_force_in_part
                 .any(|event| event.kind == EventKind::ChangeDropped && event.message.contains("rolled back")),
             "{reported:?}"
         );
+        confirm(&scene).await;
         // Asked for again, it is checked against what was in force before it.
         assert_eq!(scene.apply("t", &lower).await.verdict, Outcome::Clamped);
         scene.pass().await;

@@ -3,11 +3,15 @@
 use std::path::Path;
 use std::time::Duration;
 
-use tidemark_core::contract::{OnLoss, Outcome, PassReport};
+use tidemark_core::contract::{DeleteTopic, DeletionPolicy, OnLoss, Outcome, PassReport, TrimPolicy};
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::offline::AtRest;
+use tidemark_log::fs::checkpoints::parse_id;
+use tidemark_log::store::Table;
+use tidemark_operator::backend::storage::Storage as _;
 
-use crate::doors::{POLICY_VIOLATION, delete_records, set};
+use crate::doors::{POLICY_VIOLATION, delete_records, delete_topic, set};
+use crate::remembered::while_stopped;
 use crate::scene::{DAY, Desired, Scene};
 use crate::support::random::Random;
 
@@ -37,7 +41,7 @@ fn forget_generation(data: &Path) {
     std::fs::write(&path, identity.to_string()).unwrap();
 }
 
-async fn confirm(scene: &Scene) -> PassReport {
+pub async fn confirm(scene: &Scene) -> PassReport {
     let path = "/v1/retention/state";
     scene.control.post(path, None::<&()>).await.unwrap()
 }
@@ -223,4 +227,79 @@ async fn no_history_with_a_lost_or_older_store_costs_a_reader_a_record() {
         scene.engine.shutdown().await;
     }
     assert!(steps_without_state > 0 && deleted > 0);
+}
+
+/// The reader has read everything, so only the doubt keeps the records.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_with_an_unreadable_record_deletes_nothing_until_the_state_is_confirmed() {
+    let trimming = |desired: Desired| {
+        let trim = TrimPolicy {
+            older_than_ms: DAY / 2,
+        };
+        desired
+            .readers(|readers| readers.headroom_ms = Some(0))
+            .change(|topic| topic.trim = Some(trim))
+    };
+    for (table, cause) in [
+        (Table::PendingChanges, "pending change"),
+        (Table::Engine, "vanished group"),
+    ] {
+        let mut scene = Scene::read_to("g", 100, &base()).await;
+        scene.apply("other", &base()).await;
+        let id = parse_id(&scene.observe("t").await.id).unwrap();
+        let key = match table {
+            Table::Engine => format!("vanished-reader/{id}/billing"),
+            _ => "t".to_owned(),
+        };
+        while_stopped(&mut scene, |batch| _ = batch.put(table, key, "{")).await;
+        for days in [40, 50] {
+            let found = scene.observe("t").await.health;
+            assert_eq!(found.reason.as_str(), "StateMissing");
+            assert!(
+                found.message.contains(cause) && found.message.contains("tidemark confirm state"),
+                "{found:?}"
+            );
+            assert!(scene.observe("other").await.health.is_healthy());
+            let raise = base().set("retention.ms", days * DAY);
+            scene
+                .apply_expecting("t", &raise, Outcome::Applied, "Applied")
+                .await;
+            let deletion = DeleteTopic {
+                owner: "uid-1".to_owned(),
+                policy: Some(DeletionPolicy::Delete),
+                ..DeleteTopic::default()
+            };
+            assert_eq!(
+                scene.control.delete("t", &deletion).await.unwrap().verdict,
+                Outcome::Refused
+            );
+            scene
+                .apply_expecting("t", &trimming(lower()), Outcome::Refused, "ReaderUnknown")
+                .await;
+            assert_eq!(
+                set(&mut scene, "t", "retention.ms", "86400000").await.0,
+                POLICY_VIOLATION
+            );
+            assert_eq!(delete_records(&mut scene, "t", 50).await.0, POLICY_VIOLATION);
+            assert_eq!(delete_topic(&mut scene, "t").await.0, POLICY_VIOLATION);
+            scene.pass().await;
+            scene.pass().await;
+            assert_eq!(scene.log_start("t", 0).await, 0);
+            scene
+                .restart(|config| {
+                    let scratch = tempfile::tempdir().unwrap();
+                    let at_rest =
+                        AtRest::open(&config.data, scratch.path(), Duration::ZERO, config.clock.clone());
+                    let planned = at_rest.unwrap().plan("t", &lower().0).unwrap();
+                    assert!(planned.message.contains(cause), "{}", planned.message);
+                })
+                .await;
+        }
+        confirm(&scene).await;
+        scene.resumed("t").await;
+        scene.pass().await;
+        assert!(scene.log_start("t", 0).await > 60, "trim goes on");
+        scene.restart(|_| {}).await;
+        assert_eq!(health(&scene).await, "Healthy");
+    }
 }

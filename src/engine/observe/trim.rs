@@ -76,8 +76,7 @@ pub(crate) fn doubt_about(
     state: &StateCheck,
     clock: &ClockGuard,
 ) -> Option<TrimObstacle> {
-    if topic.is_some_and(|topic| state.doubt(topic.record.id).is_some()) {
-        let cause = "the state store is missing or older than the logs, so readers may be missing";
+    if let Some(cause) = topic.and_then(|topic| state.doubt(topic.record.id)) {
         return Some(TrimObstacle::new(Reason::ReadersIncomplete, cause));
     }
     let is_clock_in_doubt = clock.times_for_verdict().or_ms.is_some();

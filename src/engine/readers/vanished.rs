@@ -20,14 +20,14 @@ use crate::readers::watch::ReaderWatch;
 use crate::topics::catalog::TopicState;
 
 /// Begins the keys in the store; the id of a topic and a group follow.
-const KEY_PREFIX: &str = "vanished-reader/";
+pub(crate) const KEY_PREFIX: &str = "vanished-reader/";
 /// The most positions that are remembered. Groups beyond them are reported, and their losses are not counted.
 const MAX_POSITIONS: usize = 100_000;
 
 /// A vanished group on one topic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct VanishedReader {
+pub struct VanishedReader {
     topic_id: Uuid,
     topic: String,
     group: String,
@@ -124,6 +124,7 @@ impl VanishedReaders {
         let stored = store.scan(Table::Engine)?.into_iter();
         let readers = stored
             .filter(|(key, _)| key.starts_with(KEY_PREFIX.as_bytes()))
+            // The state check has put the topic of an unreadable one in doubt.
             .filter_map(|(_, value)| serde_json::from_slice::<VanishedReader>(&value).ok())
             .map(|reader| (reader.key(), reader));
         Ok(Self {

@@ -5,3 +5,4 @@ pub mod log_starts;
 pub(crate) mod permissions;
 pub mod producer_ids;
 pub(crate) mod state_check;
+pub(crate) mod unreadable;

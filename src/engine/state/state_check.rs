@@ -8,7 +8,7 @@
 //! Meanwhile no topic that was found at the start is lowered or deleted, and no retention pass touches it:
 //! its settings are gone (then it keeps everything) or may be outdated. The generations stay as they are, so
 //! the doubt outlives restarts. It ends when an administrator confirms the store, or when the right file is
-//! put back.
+//! put back. A topic with an [unreadable record](super::unreadable) is in the same doubt.
 use std::collections::HashSet;
 
 use parking_lot::Mutex;
@@ -19,6 +19,8 @@ use uuid::Uuid;
 
 use crate::events::Events;
 use crate::state::data_directory::DataDirectory;
+use crate::state::unreadable::UnreadableRecords;
+use crate::topics::record::TopicRecord;
 
 /// Where in the store the generation is kept.
 const GENERATION: &str = "state-generation";
@@ -27,6 +29,7 @@ const GENERATION: &str = "state-generation";
 #[derive(Debug, Default)]
 pub(crate) struct StateCheck {
     doubt: Mutex<Option<StateDoubt>>,
+    unreadable: Mutex<UnreadableRecords>,
 }
 
 #[derive(Debug, Clone)]
@@ -80,11 +83,31 @@ impl StateCheck {
         check
     }
 
+    /// Puts those of `topics` in doubt that have an unreadable record.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub fn check_records<'a>(
+        &self,
+        store: &Store,
+        topics: impl Iterator<Item = &'a TopicRecord> + Clone,
+    ) -> Result<(), StoreError> {
+        let (unreadable, marks) = UnreadableRecords::find(store, topics)?;
+        if !marks.is_empty()
+            && let Err(error) = store.write_blocking(marks)
+        {
+            tracing::warn!(%error, "cannot store which topics have an unreadable record");
+        }
+        *self.unreadable.lock() = unreadable;
+        Ok(())
+    }
+
     /// Why what is known of a topic cannot be believed, if so.
     pub fn doubt(&self, topic: Uuid) -> Option<String> {
-        let doubt = self.doubt.lock();
-        let doubt = doubt.as_ref().filter(|doubt| doubt.topics.contains(&topic))?;
-        Some(doubt.message.clone())
+        match &*self.doubt.lock() {
+            Some(doubt) if doubt.topics.contains(&topic) => Some(doubt.message.clone()),
+            _ => self.unreadable.lock().doubt(topic),
+        }
     }
 
     /// What a topic reports while its state is in doubt.
@@ -104,25 +127,28 @@ impl StateCheck {
         if !self.is_in_doubt() {
             return Ok(false);
         }
+        UnreadableRecords::remove_marks(store)?;
+        *self.unreadable.lock() = UnreadableRecords::default();
         begin_generation(directory, store)?;
         *self.doubt.lock() = None;
         Ok(true)
     }
 
     pub fn is_in_doubt(&self) -> bool {
-        self.doubt.lock().is_some()
+        self.doubt.lock().is_some() || !self.unreadable.lock().is_empty()
     }
 
     pub fn report(&self, events: &Events) {
         if let Some(doubt) = &*self.doubt.lock() {
             events.emit(EventKind::RetentionBlocked, "", None, doubt.message.clone());
         }
+        self.unreadable.lock().report(events);
     }
 
     /// Begins a new generation, in the store first: a crash in between leaves a store that is ahead, which is
     /// no doubt.
     pub fn advance(&self, directory: &DataDirectory, store: &Store) {
-        if self.is_in_doubt() {
+        if self.doubt.lock().is_some() {
             return;
         }
         if let Err(error) = begin_generation(directory, store) {

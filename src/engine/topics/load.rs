@@ -80,7 +80,7 @@ impl TopicScan {
     }
 
     /// The records of the topics that are about to be opened.
-    pub fn records(&self) -> impl Iterator<Item = &TopicRecord> {
+    pub fn records(&self) -> impl Iterator<Item = &TopicRecord> + Clone {
         self.inventory.topics.iter().map(|start| &start.record)
     }
 }
