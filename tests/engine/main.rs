@@ -43,6 +43,7 @@ mod log_directory;
 mod members;
 mod open_transaction;
 mod paused;
+mod pending_changes;
 mod promises;
 mod readers;
 mod recovery;

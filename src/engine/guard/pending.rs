@@ -199,6 +199,24 @@ impl Pending {
         }
     }
 
+    /// A change from the store, which watches nothing until its next check.
+    pub(crate) fn restored(record: PendingRecord, verdict: Verdict) -> Self {
+        Self {
+            record,
+            verdict: Verdict {
+                pending: true,
+                ..verdict
+            },
+            watch: Watch::default(),
+            any_reader: true,
+            partitions: Vec::new(),
+            checked: Instant::now(),
+            checked_ms: i64::MIN,
+            outdated: Outdated::Readers,
+            movers: Movers::default(),
+        }
+    }
+
     /// What is outdated in the verdict once this reader is at `position`.
     fn outdated_by(&self, kind: ReaderKind, reader: &str, partition: i32, position: i64) -> Outdated {
         let verdict = &self.verdict;

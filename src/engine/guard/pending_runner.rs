@@ -3,16 +3,20 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemark_core::contract::{EventKind, Verdict};
-use tidemark_log::store::Table;
+use tidemark_core::contract::{EventKind, Outcome, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_log::store::{Batch, Table};
 
-use crate::guard::checker::Proposal;
 use crate::guard::decide::{Change, DeletedBy, PendingUpdate, Transition};
-use crate::guard::pending::{BeforeCheck, PartitionState, Pending, PendingRecord, PendingTarget};
+use crate::guard::pending::{PartitionState, Pending, PendingRecord, PendingTarget};
 use crate::guard::{Guard, decide};
 use crate::refusal::Refusal;
 use crate::topics::catalog::TopicState;
+use crate::topics::record::TopicRecord;
 use crate::topics::registry::TopicLock;
+
+/// A key in [`Table::Engine`], from the first start of a release that reads every pending change.
+const PENDING_CHANGES_READ: &str = "pending-changes-read";
 
 /// Checks pending changes again.
 #[derive(Debug)]
@@ -34,15 +38,19 @@ impl PendingRunner {
         let Some(before) = self.guard.pending.get(name) else {
             return self.take_back(&lock, &topic);
         };
-        let change = match &before.record.target {
+        let change = self.change_of(&before.record);
+        self.guard.change(&lock, &topic, change, false)?;
+        self.report_new_verdict(&topic, &before.verdict);
+        Ok(())
+    }
+
+    fn change_of(&self, pending: &PendingRecord) -> Change {
+        match &pending.target {
             PendingTarget::Deletion => Change::Delete(DeletedBy::Pending),
             target @ PendingTarget::Settings { .. } => {
                 Change::Resume(target.layers(&self.guard.config.defaults))
             }
-        };
-        self.guard.change(&lock, &topic, change, false)?;
-        self.report_new_verdict(&topic, &before.verdict);
-        Ok(())
+        }
     }
 
     /// Wakes the operator if the change is still pending, with another verdict than `before`.
@@ -128,10 +136,7 @@ impl PendingRunner {
     /// The store cannot be read.
     pub fn restore(&self) -> Result<(), Refusal> {
         let lock = self.guard.topics.lock()?;
-        for (key, value) in self.guard.topics.store.scan(Table::PendingChanges)? {
-            let name = String::from_utf8_lossy(&key).into_owned();
-            self.restore_pending(&name, &value);
-        }
+        self.restore_pending(&lock)?;
         for topic in self.guard.topics.catalog.snapshot().iter() {
             let name = &topic.record.name;
             if self.guard.pending.get(name).is_none()
@@ -154,36 +159,58 @@ impl PendingRunner {
         Ok(())
     }
 
-    fn restore_pending(&self, name: &str, value: &[u8]) {
-        let topic = self.guard.topics.catalog.by_name(name);
-        let record = match serde_json::from_slice::<PendingRecord>(value) {
-            Ok(record) => record,
-            Err(error) => {
-                let owner = topic.as_ref().and_then(|topic| topic.record.owner.as_ref());
-                let message = format!(
-                    "{name}: pending change dropped because its record in the state store is unreadable ({error}); apply the Topic again"
-                );
-                self.guard
-                    .events
-                    .emit(EventKind::ChangeDropped, name, owner, message);
-                return;
-            }
-        };
-        let Some(topic) = topic else { return };
-        let layers = record.target.layers(&self.guard.config.defaults);
-        let proposal = match &record.target {
-            PendingTarget::Deletion => Proposal::DeleteTopic,
-            PendingTarget::Settings { .. } => Proposal::Settings(&layers),
-        };
-        let before = BeforeCheck::capture(&topic, self.guard.checker.clock_guard.now_for_verdict());
-        let evaluation = self.guard.checker.check(&topic, proposal, &topic.record.readers);
-        let mut verdict = evaluation.verdict(&topic.record);
-        verdict.pending = true;
-        if topic.record.paused && matches!(record.target, PendingTarget::Settings { .. }) {
-            decide::hold_for_pause(&mut verdict, &topic.record);
+    /// Gives each stored change its verdict, and applies none.
+    fn restore_pending(&self, lock: &TopicLock<'_>) -> Result<(), Refusal> {
+        let Guard {
+            topics,
+            pending,
+            events,
+            ..
+        } = &*self.guard;
+        let is_upgrade = topics
+            .store
+            .get(Table::Engine, PENDING_CHANGES_READ.as_bytes())?
+            .is_none();
+        let mut batch = Batch::new();
+        if is_upgrade {
+            batch.put(Table::Engine, PENDING_CHANGES_READ, "");
         }
-        let pending = Pending::checked(record, &verdict, &evaluation, before);
-        self.guard.pending.put(name, pending);
+        for (key, value) in topics.store.scan(Table::PendingChanges)? {
+            let name = String::from_utf8_lossy(&key);
+            // The state check has put the topic of an unreadable one in doubt.
+            let (Some(topic), Ok(record)) = (
+                topics.catalog.by_name(&name),
+                serde_json::from_slice::<PendingRecord>(&value),
+            ) else {
+                continue;
+            };
+            // The check takes the history of the change from there.
+            let unchecked = Verdict::of(Outcome::Refused, Reason::Progressing, String::new());
+            pending.put(&name, Pending::restored(record.clone(), unchecked));
+            let verdict = self.guard.change(lock, &topic, self.change_of(&record), true)?;
+            if may_be_withdrawn(&record, &topic.record, &verdict, is_upgrade) {
+                pending.remove(&name);
+                batch.remove(Table::PendingChanges, name.as_bytes());
+                let message = format!(
+                    "{name}: a pending change that an earlier release left in the state store is dropped, because the \
+                     Topic may have withdrawn it; the settings in force stay"
+                );
+                events.emit(
+                    EventKind::ChangeDropped,
+                    &name,
+                    topic.record.owner.as_ref(),
+                    message,
+                );
+            } else {
+                pending.put(&name, Pending::restored(record, verdict));
+            }
+        }
+        if !batch.is_empty()
+            && let Err(error) = topics.store.write_blocking(batch)
+        {
+            tracing::warn!(%error, "cannot remove withdrawn changes from the state store; the next start tries again");
+        }
+        Ok(())
     }
 
     fn adopt_defaults(&self, lock: &TopicLock<'_>, topic: &Arc<TopicState>) -> Result<(), Refusal> {
@@ -207,4 +234,31 @@ impl PendingRunner {
         }
         Ok(())
     }
+}
+
+/// Releases up to 0.5.0 forget a change with settings per partition at each start, and leave it in the store whatever
+/// the Topic declares afterwards. `verdict` is that of its first check.
+fn may_be_withdrawn(
+    pending: &PendingRecord,
+    topic: &TopicRecord,
+    verdict: &Verdict,
+    is_upgrade: bool,
+) -> bool {
+    let is_per_partition = matches!(
+        &pending.target,
+        PendingTarget::Settings { partition_config, .. } if !partition_config.is_empty()
+    );
+    // They roll back the clamp of a change that they forget.
+    if !is_per_partition || topic.before.is_some() {
+        return false;
+    }
+    // Without an id of its own, the change may be newer than the last answered request.
+    let is_superseded = !pending.request_id.is_empty()
+        && topic
+            .requests
+            .back()
+            .is_some_and(|newest| !newest.verdict.pending);
+    // A Topic that returns to the settings in force causes no request. But a release that still knew a change which
+    // nothing blocks would have applied it. One that is blocked is withdrawn by the next reconciliation.
+    is_superseded || (is_upgrade && verdict.verdict != Outcome::Refused)
 }
