@@ -166,8 +166,11 @@ impl StandaloneConsumers {
         let mut stored = StoredEntries::new();
         for (key, value) in store.scan(Table::Fetchers)? {
             if key == OVERFLOW {
-                let topics = value.as_chunks().0.iter().copied().map(Uuid::from_bytes);
-                for id in topics.chain(value.is_empty().then_some(ALL_TOPICS)) {
+                let (ids, rest) = value.as_chunks();
+                // A list that is cut off may have named any topic.
+                let is_any = ids.is_empty() || !rest.is_empty();
+                let topics = ids.iter().copied().map(Uuid::from_bytes);
+                for id in topics.chain(is_any.then_some(ALL_TOPICS)) {
                     fetchers.memory.note_overflow(id, runtime.now().monotonic_ms);
                 }
             } else {

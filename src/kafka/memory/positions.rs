@@ -96,7 +96,8 @@ pub struct LastPositions {
     polled_ms: Option<i64>,
     /// The groups that were ignored at that poll or since, so that their commits may be older than it.
     unwatched: BTreeSet<Arc<str>>,
-    /// The groups of a stored list that was cut off, until the first poll. They may have had further commits.
+    /// The groups of a stored list that is cut off or unreadable, until the first poll. They may have had further
+    /// commits.
     partly_stored: BTreeSet<Arc<str>>,
 }
 

@@ -3,6 +3,7 @@
 //! Bounds keep at least as much. A group that vanishes unseen counts at the least offset of all groups, and is let go
 //! only when retention has passed the greatest.
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
@@ -74,10 +75,16 @@ impl LastPositions {
                 ..Commit::between(position.offset, most, position.standing)
             });
         }
+        let groups = stored.position_bounds.iter().flat_map(|bounds| &bounds.groups);
+        let unreadable = groups.filter(|group| runs(&group.partitions).any(|run| run.is_none()));
+        self.partly_stored
+            .extend(unreadable.map(|group| Arc::from(group.name.as_str())));
         let bounded = stored.position_bounds.iter().flat_map(|bounds| {
             bounds.groups.iter().flat_map(move |group| {
                 let name: Arc<str> = Arc::from(group.name.as_str());
-                numbers(&group.partitions)
+                runs(&group.partitions)
+                    .flatten()
+                    .flatten()
                     .map(move |number| ((Arc::clone(&name), number), bounded(bounds, number)))
             })
         });
@@ -232,11 +239,10 @@ fn ranges(numbers: &[i32]) -> String {
     Vec::from_iter(runs).join(",")
 }
 
-/// The numbers of such a text, as far as it can be read.
-fn numbers(ranges: &str) -> impl Iterator<Item = i32> {
-    let runs = ranges.split(',').filter_map(|run| {
+/// The ranges of such a text; `None` for one that cannot be read.
+fn runs(ranges: &str) -> impl Iterator<Item = Option<RangeInclusive<i32>>> {
+    ranges.split(',').map(|run| {
         let (first, last) = run.split_once('-').unwrap_or((run, run));
         Some(first.parse().ok()?..=last.parse().ok()?)
-    });
-    runs.flatten()
+    })
 }

@@ -189,6 +189,18 @@ fn a_group_does_not_vanish_from_partitions_that_it_never_read() {
 }
 
 #[test]
+fn a_group_whose_stored_partitions_are_unreadable_holds_trim() {
+    let mut known = LastPositions::default();
+    poll_wide(&mut known, &[group_at("billing", 4, 1_200)], 1_200, 0..10);
+    let mut damaged = stored(&known);
+    damaged.position_bounds[0].groups[0].partitions = "all".to_owned();
+    let mut known = LastPositions::default();
+    known.recall(&damaged);
+    poll_wide(&mut known, &[], 1_200, 0..10);
+    assert!(held_at(&known).is_some_and(|offset| offset <= 4));
+}
+
+#[test]
 fn groups_that_are_too_many_to_name_hold_trim_after_a_restart() {
     let groups = Vec::from_iter((0..5_000).map(|number| group_at(&format!("group-{number}"), 4, 1)));
     let mut known = LastPositions::default();
